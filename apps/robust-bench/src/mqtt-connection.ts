@@ -1,5 +1,5 @@
 // A minimal MQTT client for benchmarks. It must not retain a chunk after the callback returns, because the read buffer
-// is shared (tcp-websocket-stream.ts).
+// is shared (broker-byte-stream.ts).
 
 import {
   ACK_BYTES,
@@ -23,8 +23,8 @@ import {
   writeAck,
 } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
+import { type ByteStream, openByteStream } from './broker-byte-stream.js';
 import type { Target } from './run-parameters.js';
-import { type ByteStream, openByteStream } from './tcp-websocket-stream.js';
 
 /** The connection options of one client. */
 export interface ClientOptions {

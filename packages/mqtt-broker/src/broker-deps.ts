@@ -26,7 +26,7 @@ import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { ProtocolChecks } from './limits/protocol-strictness.js';
 import { ReplacedBrokerCheck } from './metadata/replaced-broker-check.js';
 import type { ResolvedBrokerOptions } from './options.js';
-import type { OpenListener } from './transport/listener.js';
+import type { OpenListener } from './transport/listener-interface.js';
 
 export interface BrokerDeps<Opened = never> {
   readonly clock: Clock;

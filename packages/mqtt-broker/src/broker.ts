@@ -41,7 +41,7 @@ import type { BrokerNumbers } from './sys/broker-stats.js';
 import { SysTopics } from './sys/sys-topics.js';
 import { type AttachOptions, attachTo, type WebServer } from './transport/attach-websocket.js';
 import { transportOf } from './transport/duplex-stream-adapter.js';
-import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener.js';
+import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener-interface.js';
 import type { ResolvedListener } from './transport/listener-options.js';
 import { openListener } from './transport/open-listener.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';

@@ -21,8 +21,8 @@ import { type CallIdentity, callMetadata, takesIfEnd } from '../transport/call-m
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
-import type { AppendGroup } from './append-group.js';
 import { ReconnectingStream } from './reconnecting-stream.js';
+import type { AppendGroup } from './shard-append-batch.js';
 
 /** Maximum message size, unless a single append is larger. Limits head-of-line blocking. */
 const MESSAGE_BYTES_MAX = 512 * KiB;

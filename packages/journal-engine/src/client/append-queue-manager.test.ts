@@ -4,8 +4,8 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { parseShardId, StorageError } from '@robustmq/storage-adapter';
 import type { AppendConnection, ConnectedQueue } from './append-connection.js';
-import type { AppendGroup } from './append-group.js';
 import { AppendQueueManager } from './append-queue-manager.js';
+import type { AppendGroup } from './shard-append-batch.js';
 
 it('reports within seconds which shard is stalled and why, and when it recovers', async () => {
   const clock = new ManualClock();

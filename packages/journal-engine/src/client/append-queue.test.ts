@@ -4,8 +4,8 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { type AppendOptions, parseShardId, StorageError } from '@robustmq/storage-adapter';
 import type { AppendConnection } from './append-connection.js';
-import type { AppendGroup } from './append-group.js';
 import { AppendQueue } from './append-queue.js';
+import type { AppendGroup } from './shard-append-batch.js';
 
 /** A connection that records appends, and responds when the test tells it to. */
 class HeldConnection {

@@ -25,7 +25,7 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import type { AppendConnection, GroupOutcome } from './append-connection.js';
-import { AppendGroup } from './append-group.js';
+import { AppendGroup } from './shard-append-batch.js';
 
 /** Must be below the five batches that the journal tracks per producer. */
 const IN_FLIGHT_MAX = 4;

@@ -1,7 +1,7 @@
 // Control messages between the server and a listener process, sent as JSON in `control` frames.
 
 import type { LimitName } from '../limits/limit-violation-reporter.js';
-import type { Listener, OpenListenerDeps } from '../transport/listener.js';
+import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import type { ClientTransport } from '../transport/transport.js';
 

@@ -12,7 +12,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import type { Listener, OpenListenerDeps } from '../transport/listener.js';
+import type { Listener, OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import { openListener } from '../transport/open-listener.js';
 import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';

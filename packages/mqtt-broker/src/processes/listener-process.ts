@@ -11,7 +11,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { LimitName } from '../limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { MqttError } from '../protocol/errors.js';
-import type { Listener } from '../transport/listener.js';
+import type { Listener } from '../transport/listener-interface.js';
 import { openListener } from '../transport/open-listener.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { ClientRelay } from './client-relay.js';

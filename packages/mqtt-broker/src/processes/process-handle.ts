@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { MqttError } from '../protocol/errors.js';
-import type { OpenListenerDeps } from '../transport/listener.js';
+import type { OpenListenerDeps } from '../transport/listener-interface.js';
 import type { ResolvedListener } from '../transport/listener-options.js';
 import {
   ALIVE_EVERY_MS,

@@ -8,7 +8,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { MqttError } from '../protocol/errors.js';
-import type { Accept, OpenListenerDeps } from './listener.js';
+import type { Accept, OpenListenerDeps } from './listener-interface.js';
 import { peerOfSocket } from './socket-acceptor.js';
 import { TrustedAddressSet } from './trusted-address-set.js';
 import { messageLimits, notSpokenHere, pathOf, refuse, upgradesTo, withoutSlash } from './websocket-upgrade.js';

@@ -1,4 +1,4 @@
-import type { ListenDeps, Listener, OpenListenerDeps } from './listener.js';
+import type { ListenDeps, Listener, OpenListenerDeps } from './listener-interface.js';
 import type { ResolvedListener } from './listener-options.js';
 import { listenQuic } from './quic-listener.js';
 import { SocketAcceptor } from './socket-acceptor.js';

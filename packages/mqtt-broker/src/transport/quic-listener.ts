@@ -13,7 +13,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { MqttError } from '../protocol/errors.js';
 import { closedBecause } from './connection-closed-error.js';
-import { bindError, type Listener, type OpenListenerDeps } from './listener.js';
+import { bindError, type Listener, type OpenListenerDeps } from './listener-interface.js';
 import type { ResolvedListener } from './listener-options.js';
 import { StreamTransport } from './stream-transport.js';
 import { hostOfUrl } from './tcp-listener.js';

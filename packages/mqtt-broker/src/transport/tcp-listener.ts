@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
-import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener.js';
+import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { peerCertificateOf } from './peer-certificate.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import type { SocketAcceptor } from './socket-acceptor.js';

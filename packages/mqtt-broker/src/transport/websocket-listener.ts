@@ -3,7 +3,7 @@ import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { foreignProtocolOf } from '../protocol/detect-protocol.js';
-import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener.js';
+import type { Accept, ListenDeps, Listener, OpenListenerDeps } from './listener-interface.js';
 import { boundHost, boundPort, closed, hostOfUrl, listenAt } from './tcp-listener.js';
 import { logHandshakeFailure } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';

@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import { originForm } from '@robustmq/stdx/http-request-target';
 import { WebSocketServer } from 'ws';
-import type { Accept, OpenListenerDeps } from './listener.js';
+import type { Accept, OpenListenerDeps } from './listener-interface.js';
 import { withCertificate } from './tcp-listener.js';
 import { logUntrusted } from './tls-handshake-errors.js';
 import type { PeerAddress } from './transport.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { bindError } from './listener.js';
+import { bindError } from './listener-interface.js';
 
 it.each([
   ['::1', '[::1]:1883: EADDRINUSE'],
