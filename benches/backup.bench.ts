@@ -58,6 +58,8 @@ async function runCommand(
   const write = `require('node:fs').writeFileSync(${JSON.stringify(usage)}, JSON.stringify(process.resourceUsage()))`;
   writeFileSync(hook, `process.on('exit', () => ${write});`);
   const env = { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(hook)}` };
-  const wallMs = await elapsedMs(async () => console.error((await promisify(execFile)(LAUNCHER, args, { env })).stdout));
+  const wallMs = await elapsedMs(async () =>
+    console.error((await promisify(execFile)(LAUNCHER, args, { env })).stdout),
+  );
   return { ...JSON.parse(readFileSync(usage, 'utf8')), wallMs };
 }

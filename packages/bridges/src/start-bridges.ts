@@ -3,10 +3,10 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Duration, milliseconds } from '@robustmq/stdx/duration';
 import { hash32 } from '@robustmq/stdx/hash32';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Bridge } from './bridge-connection-loop.js';
 import { PRESETS, type Preset, presetViolation } from './contract/cloud-broker-limits.js';
 import type { Sink } from './contract/sink-interface.js';

@@ -4,8 +4,8 @@
 // terminal, or disguise a name. Long strings, such as a 60,000-byte client id, are truncated and logged with their
 // length. Passwords in URLs are masked.
 
-import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import pino, { type DestinationStream } from 'pino';
 import pretty from 'pino-pretty';

@@ -1,5 +1,4 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
-import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import type {
@@ -9,6 +8,7 @@ import type {
   MetricSample,
   MetricsRegistry,
 } from '@robustmq/stdx/metrics';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import { openHandles } from './open-handle-metrics.js';
 

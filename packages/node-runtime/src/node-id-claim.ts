@@ -6,8 +6,8 @@
 
 import { type KeyValue, type LeaseId, type MetaClient, MetaError, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Logger } from '@robustmq/stdx/logger';
 import { type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
+import type { Logger } from '@robustmq/stdx/logger';
 import { RuntimeError } from './errors.js';
 import { decodeNodeRecord, encodeNodeRecord, type NodeRecord, nodeKey } from './node-registration-record.js';
 import { limitedSignal } from './timeout-signal.js';

@@ -19,8 +19,8 @@ import {
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Address, formatAddress } from './config/address.js';
 import { HealthService } from './gen/grpc/health/v1/health.js';
 import type { Health } from './health.js';

@@ -2,9 +2,9 @@
 //
 // An error thrown by main is printed once, with its causes, and determines the exit code.
 
-import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { type Environment, readEnvironment } from './config/environment.js';
 import { RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';

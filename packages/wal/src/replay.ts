@@ -10,8 +10,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
-import type { Logger } from '@robustmq/stdx/logger';
 import { reportMiB } from '@robustmq/stdx/byte-progress-reporter';
+import type { Logger } from '@robustmq/stdx/logger';
 import { type Checkpoint, loadCheckpoint, type NewestFile, storeCheckpoint } from './checkpoint-file.js';
 import type { Disk, DiskFile } from './disk/disk.js';
 import { WalError } from './errors.js';

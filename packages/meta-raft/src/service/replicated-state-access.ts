@@ -1,6 +1,6 @@
+import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Prng } from '@robustmq/stdx/prng';
 import { Watermark } from '@robustmq/stdx/watermark';
 import { type Attempt, retrying } from '../client/retry.js';

@@ -1,6 +1,6 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Prng } from '@robustmq/stdx/prng';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { RequestLimits } from '../client/call-to-command-mapping.js';
 import type { StateAccess } from '../client/state-access-interface.js';
 import type { ResponseHeader } from '../gen/etcdserverpb/rpc.js';

@@ -26,10 +26,10 @@
 //     4 transact  same as the kind transact; at most 8 levels deep, including the outermost
 
 import { unreachable } from '@robustmq/stdx/assert';
+import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
-import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import { writeU64 } from '@robustmq/stdx/u64';
 import {
   type Command,

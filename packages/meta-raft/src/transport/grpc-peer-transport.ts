@@ -2,9 +2,9 @@ import { type ChannelCredentials, type ServiceError, status } from '@grpc/grpc-j
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
 import { channelCredentials } from '../client/first-byte-timeout.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';

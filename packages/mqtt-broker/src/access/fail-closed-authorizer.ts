@@ -2,8 +2,8 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Authorizer, ClientIdentity, Decision } from './authorizer.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';

@@ -9,8 +9,8 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
 import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
 import type { DeliveredAs, DeliveredMessage } from '../delivery/in-process-message-types.js';

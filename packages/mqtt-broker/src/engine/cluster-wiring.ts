@@ -160,7 +160,7 @@ export class ClusterWiring {
   /** Dispatches the messages that peers append to the shard. */
   #follow(shard: number, id: ShardId): void {
     const { storage, clock, messages } = this.#deps;
-    const { path, dispatched: dispatched } = messages;
+    const { path, dispatched } = messages;
     let state: 'quiet' | 'looking' = 'quiet';
     const look = () => {
       state = 'quiet';

@@ -17,7 +17,7 @@ export class Findings {
 
   add(what: string, why: string, name?: string): void {
     const key = `${what}:${why}`;
-    const finding = this.#found.get(key) ?? { what, why, count: 0, names: new Array<string>() };
+    const finding = this.#found.get(key) ?? { what, why, count: 0, names: [] as string[] };
     this.#found.set(key, finding);
     finding.count++;
     if (name === undefined || finding.names.length >= NAMES_MAX) return;

@@ -16,11 +16,11 @@
 //   - A will that was delayed does not overwrite a newer retained message, which may come from the reconnected client.
 
 import { assert } from '@robustmq/stdx/assert';
+import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
-import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';

@@ -2,8 +2,8 @@
 
 import { type ChannelCredentials, ServerCredentials } from '@grpc/grpc-js';
 import { tlsCredentials } from '@robustmq/meta-raft/client';
-import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import type { FileInForce } from '@robustmq/stdx/certificate-expiry-warnings';
+import type { AddedMember } from '@robustmq/stdx/optional-member-type';
 import { loadTlsFiles } from './tls-files.js';
 
 /** Paths of PEM files: all three, or none. */

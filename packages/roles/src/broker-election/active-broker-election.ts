@@ -16,8 +16,8 @@ import {
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { limitedSignal, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Logger } from '@robustmq/stdx/logger';
 import { LONG_AGO, type Moment } from '@robustmq/stdx/dual-clock-timestamp';
+import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { ActiveBrokerMonitor, type ProbeHolder } from './active-broker-monitor.js';
 import { CLAIM_KEYS, encodeClaim, type Holder } from './claim-record.js';

@@ -1,9 +1,9 @@
 // The in-memory driver, for tests and for brokers without durability. All data is lost when the process exits.
 
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
 import { firstWhere } from '@robustmq/stdx/binary-search';
 import { ownCopy, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import type { Clock } from '@robustmq/stdx/clock';
 import { appendResult } from '../contract/append-result.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';

@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 
 /**
  * Longer than the failover of a shard's writer. The wait is limited because storage may be unreachable from this broker
