@@ -125,7 +125,7 @@ async function configurationReference() {
 async function programsReference() {
   const { programOf: server } = await load('packages/roles/src/cli/command-line.ts');
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
-  const app = { name: 'robust-server', summary: 'The server, and the commands that look after it.' };
+  const app = { name: 'robust-server', summary: 'The server and its administration commands.' };
   return commandsReference([server(app, {}), bench({})]);
 }
 

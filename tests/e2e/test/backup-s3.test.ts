@@ -104,7 +104,7 @@ function newBytesIn(output: string): number {
     expect(settings?.toString()).not.toContain(secret);
     const createdSeconds = (backups[0]?.createdMs ?? 0) / 1000;
     expect(await original.metric()).toBe(createdSeconds);
-    expect(await reader.type(PAGE, `robust-server backup check --from ${LOCATION}`)).toMatch(/ is good: /);
+    expect(await reader.type(PAGE, `robust-server backup check --from ${LOCATION}`)).toMatch(/ is valid: /);
 
     await original.server.end('SIGKILL');
     await rm(join(directory, 'data'), { recursive: true });

@@ -173,7 +173,7 @@ it(
     // The restored cluster has a new id, so its backups do not replace those of the original.
     await restored.type(CREATE, { '--keep 7': '--keep 1' });
     expect(await restored.type('robust-server backup list')).toContain('another cluster');
-    expect((await restored.type(CHECK)).match(/ is good: /g)).toHaveLength(2);
+    expect((await restored.type(CHECK)).match(/ is valid: /g)).toHaveLength(2);
     expect(await (await Machine.configure(3, [])).fail(RESTORE, backups)).toContain(`${backups}/${manifest}`);
 
     const typed = [old, restored].flatMap(({ reader }) => [...reader.typed]);

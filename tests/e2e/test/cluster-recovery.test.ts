@@ -170,7 +170,7 @@ describe('when a majority of nodes is lost', () => {
     await Promise.all(joined.map((node) => node.waitFor(({ msg }) => msg === 'this node is a voting member now')));
     await copied(1, 3);
     const nodes = await type('robust-server journal nodes --config robust-server.toml', 1, THREE);
-    expect(nodes.stdout).toMatch(/node 1 serves[\s\S]*node 4 serves[\s\S]*node 5 serves/);
+    expect(nodes.stdout).toMatch(/node 1 is active[\s\S]*node 4 is active[\s\S]*node 5 is active/);
     await publish(1, numbers(MESSAGES, 500));
     await lose(1);
     const next = await serving([4, 5]);

@@ -21,9 +21,9 @@ it('journal nodes, drain and serve report the data and the state of a node', asy
   const type = (...words: string[]) => runCommand(['journal', ...words, '--set', `grpc.bind=${grpc}`]);
   const before = await type('nodes');
   expect(before).toMatchObject({ code: 0, stderr: '' });
-  expect(before.stdout).toMatch(/^node 1 serves: \d+ segments, writes [1-9]\d* shards\n$/);
+  expect(before.stdout).toMatch(/^node 1 is active: \d+ segments, writer of [1-9]\d* shards\n$/);
   expect((await type('drain', '1')).stdout).toContain('the drain starts when one joins');
-  expect((await type('nodes')).stdout).toMatch(/^node 1 drains: /);
+  expect((await type('nodes')).stdout).toMatch(/^node 1 is draining: \d+ segments/);
   expect((await type('serve', '1')).stdout).toBe('node 1 is back in service\n');
   expect((await type('nodes')).stdout).toBe(before.stdout);
   const unknown = await type('drain', '7');

@@ -160,7 +160,7 @@ it('an operator drains and resumes nodes from any node, and no client reconnects
   const dashboard = await connect(cluster.urlOf(1), DASHBOARD);
   await dashboard.subscribeAsync('plant/#', { qos: 1 });
   expect(await run(3, 'brokers', 'list')).toBe(
-    'node 1 serves: 1 client, 1 session\nnode 2 serves: 1 client, 1 session\nnode 3 serves: 0 clients, 0 sessions\n',
+    'node 1 is active: 1 client, 1 session\nnode 2 is active: 1 client, 1 session\nnode 3 is active: 0 clients, 0 sessions\n',
   );
   expect(await run(3, 'clients', 'list', '--matching', 'dash')).toMatch(/^dashboard from .* on node 1$/m);
 

@@ -214,7 +214,7 @@ function AsTable({ flow, label }: { flow: Flow; label: string }): JSX.Element {
   const bands = flow.bands.flat().filter((band) => band.outcome !== 'nobody');
   return (
     <details class="astable">
-      <summary>As a table</summary>
+      <summary>Show as table</summary>
       <table>
         <caption class="unseen">{label}</caption>
         <thead>

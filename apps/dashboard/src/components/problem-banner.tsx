@@ -63,7 +63,7 @@ function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
         <span class="more">{more}</span>
       </p>
       <span class="row">
-        {client !== undefined && <a href={link('why', { client, does: 'get', topic })}>Why</a>}
+        {client !== undefined && <a href={link('why', { client, does: 'get', topic })}>Troubleshoot</a>}
         {todo.length > 0 && (
           <button type="button" class="plain" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
             What to do

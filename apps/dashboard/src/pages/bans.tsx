@@ -57,10 +57,10 @@ export function Bans(): JSX.Element {
                 <td data-t="Reason">{reason}</td>
                 <td class="num">
                   <Confirm
-                    label="Lift…"
+                    label="Remove…"
                     isPlain
                     question={`The ${kind} ${value} will be able to connect again.`}
-                    verb="Lift the ban"
+                    verb="Remove the ban"
                     act={() => done(remove<Done>('/bans', { kind, value }))}
                   />
                 </td>

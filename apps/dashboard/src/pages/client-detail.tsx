@@ -71,7 +71,9 @@ function ClientSummary({ client }: { client: Client }): JSX.Element {
         {client.state === 'losing' && (
           <>
             {' '}
-            <a href={link('why', { client: client.id, does: 'get', topic: client.subscriptions[0]?.filter })}>Why</a>
+            <a href={link('why', { client: client.id, does: 'get', topic: client.subscriptions[0]?.filter })}>
+              Troubleshoot
+            </a>
           </>
         )}
       </p>
@@ -115,7 +117,7 @@ function Facts({ client }: { client: Client }): JSX.Element {
     [
       'Queued',
       waiting
-        ? `${plural(waiting, 'message')}${oldestMs === undefined ? '' : `, the oldest for ${duration(nowMs.value - oldestMs)}`}`
+        ? `${plural(waiting, 'message')}${oldestMs === undefined ? '' : `, the oldest is ${duration(nowMs.value - oldestMs)} old`}`
         : 'none',
     ],
     ['Session', sessionText(sessionEndsS)],

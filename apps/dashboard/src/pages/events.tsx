@@ -88,7 +88,7 @@ export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Ele
             <td class="dim" data-t="Time">
               {clockSeconds(event.lastMs)}
             </td>
-            <td data-t="Kind">{event.kind}</td>
+            <td data-t="Kind">{event.kind === 'left' ? 'disconnected' : event.kind}</td>
             <td data-t="Client" class="who">
               {event.client !== undefined && (
                 <a href={link('clients', { id: event.client })}>
@@ -97,7 +97,7 @@ export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Ele
               )}
             </td>
             <td>
-              {event.say} {event.topic !== undefined && <a href={whyOf(event)}>Why</a>}
+              {event.say} {event.topic !== undefined && <a href={whyOf(event)}>Troubleshoot</a>}
             </td>
           </tr>
         ))}

@@ -77,7 +77,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
             </button>
           )}
           <a class="button" href={link('why', { does: 'get', topic: name })}>
-            Why?
+            Troubleshoot
           </a>
         </div>
       </div>

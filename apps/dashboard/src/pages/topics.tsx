@@ -137,7 +137,7 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
         <h3>Topic</h3>
         <h3>3 min</h3>
         <h3>Value</h3>
-        <h3>Per s</h3>
+        <h3>Msg/s</h3>
       </div>
       {lines.length === 0 && matching ? (
         <p class="tools">

@@ -24,7 +24,7 @@ export function Traces(): JSX.Element {
       <Problems />
       <div class="title">
         <h1>Traces</h1>
-        <a href={link('why')}>Back to Why</a>
+        <a href={link('why')}>Back to Troubleshoot</a>
       </div>
       {hasRole('operate') ? <TraceList chosen={id} /> : <p>Traces require the operate role.</p>}
       {isFollowed && <Entries key={id} />}

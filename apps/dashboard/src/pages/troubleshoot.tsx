@@ -131,7 +131,7 @@ function Diagnosis({ question }: { question: Query }): JSX.Element | null {
       </div>
       <div class="parts">
         <section class="part">
-          <h2>What happened</h2>
+          <h2>Recent events</h2>
           <div>
             {result.happened.length > 0 ? (
               <EventLog events={result.happened} />
@@ -141,7 +141,7 @@ function Diagnosis({ question }: { question: Query }): JSX.Element | null {
           </div>
         </section>
         <section class="part">
-          <h2>What would happen now</h2>
+          <h2>Current checks</h2>
           <Steps steps={result.steps} />
         </section>
         <section class="part">
@@ -196,8 +196,8 @@ function Todo({ todo: { say, command } }: { todo: ToDo }): JSX.Element {
 function asText({ say, happened, steps, todo }: WhyAnswer): string {
   return [
     say,
-    ['What happened', ...happened.map((event) => `${clockTime(event.lastMs)} ${event.say}`)].join('\n'),
-    ['What would happen now', ...steps.map((step) => `${step.outcome}: ${step.what}. ${step.say}`)].join('\n'),
+    ['Recent events', ...happened.map((event) => `${clockTime(event.lastMs)} ${event.say}`)].join('\n'),
+    ['Current checks', ...steps.map((step) => `${step.outcome}: ${step.what}. ${step.say}`)].join('\n'),
     ['What to do', ...todo.flatMap((one) => [one.say, ...(one.command ? [`  ${one.command}`] : [])])].join('\n'),
   ].join('\n\n');
 }

@@ -34,7 +34,7 @@ export const TITLES: Readonly<Record<Page, string>> = {
   topics: 'Topics',
   clients: 'Clients',
   events: 'Events',
-  why: 'Why',
+  why: 'Troubleshoot',
   traces: 'Traces',
   access: 'Access',
   nodes: 'Nodes',

@@ -44,7 +44,7 @@ const ROWS: readonly (readonly [readonly string[], string])[] = [
   [['↑', '↓'], 'move in the tree and in lists'],
   [['→', '←'], 'expand or collapse a branch'],
   [['Enter'], 'open the selected item'],
-  [['g', 'o', 't', 'c', 'w', 'a', 'n'], 'go to a page: g, then its first letter'],
+  [['g', 'o', 't', 'c', 'w', 'a', 'n'], 'go to a page: g, then its first letter (w for Troubleshoot)'],
   [['Esc'], 'close or go back'],
 ];
 

@@ -9,7 +9,7 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['overview', 'Overview'],
   ['topics', 'Topics'],
   ['clients', 'Clients'],
-  ['why', 'Why'],
+  ['why', 'Troubleshoot'],
   ['access', 'Access'],
   ['nodes', 'Nodes'],
 ];

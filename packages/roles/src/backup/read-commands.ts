@@ -90,7 +90,7 @@ async function checkOne(
     await trialRestore(loaded, manifest, { store: withProgress('restoring', { store, manifest }, terminal), clock });
     terminal.print('restored into a temporary directory: all sessions and messages are present');
   }
-  terminal.print(`${manifest.name} is good: all files are intact, and every cursor is within the copied messages`);
+  terminal.print(`${manifest.name} is valid: all files are intact, and every cursor is within the copied messages`);
 }
 
 export async function restoreCommand(loaded: LoadedConfig, from: string, terminal: BackupTerminal): Promise<ExitCode> {

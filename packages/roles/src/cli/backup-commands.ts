@@ -72,7 +72,7 @@ export function backupCommands({ version, load, running, terminal }: BackupComma
         ...FROM_FLAG,
         restore: {
           type: 'boolean',
-          describe: 'also restore it into a temporary directory (TMPDIR), and count the result',
+          describe: 'also restore it into a temporary directory (TMPDIR), and count the restored sessions and messages',
         },
       },
       examples: [{ typed: 'backup check --from /backup', does: 'verify the newest backup' }],

@@ -23,7 +23,7 @@ export function retryCommands(
   return [
     command({
       typed: 'bridges retry <name>',
-      about: 'retry a waiting or held bridge immediately',
+      about: 'retry a failing bridge immediately',
       ...{ args, flags: CONFIG_FLAGS },
       examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
       run: post('/bridge/retry'),

@@ -160,7 +160,8 @@ type NodeSummary = BrokerSummary & { readonly node: number };
 
 function describe({ node, state, clients, sessions, unheard }: NodeSummary): string {
   const silent = unheard.length === 0 ? '' : `; it cannot reach node ${unheard.join(' and node ')}`;
-  return `node ${node} ${state}: ${pluralize(clients, 'client')}, ${pluralize(sessions, 'session')}${silent}`;
+  const status = state === 'serves' ? 'is active' : state;
+  return `node ${node} ${status}: ${pluralize(clients, 'client')}, ${pluralize(sessions, 'session')}${silent}`;
 }
 
 const pluralize = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;

@@ -9,7 +9,7 @@ import { CONFIG_FLAGS } from './config-flags.js';
 export function importCommand(app: AppIdentity, deps: Omit<ImportDeps, 'check'>): Command<Promise<ExitCode>> {
   return command({
     typed: 'import <file>',
-    about: 'import the settings, users, sessions and messages of a Mosquitto',
+    about: 'import the settings, users, sessions and messages of a Mosquitto broker',
     args: { file: { type: 'string', demandOption: true, describe: 'mosquitto.conf' } },
     flags: {
       config: { ...CONFIG_FLAGS.config, describe: 'the settings file to write (default: robust-server.toml)' },

@@ -57,7 +57,9 @@ it('names the next step for a node that is no longer needed', () => {
   expect(describeNode({ ...spare, standing: 'live', shards: 0 })).toMatch(
     /^node 2 is drained: all its data is replicated elsewhere.* Stop it$/,
   );
-  expect(describeNode({ ...spare, standing: 'live', shards: 1 })).toBe('node 2 drains: 4 segments, writes 1 shards');
+  expect(describeNode({ ...spare, standing: 'live', shards: 1 })).toBe(
+    'node 2 is draining: 4 segments, writer of 1 shards',
+  );
   expect(describeNode({ ...spare, standing: 'gone', shards: 1 })).toBe(
     'node 2 is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run `journal forget 2`',
   );

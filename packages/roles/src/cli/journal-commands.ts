@@ -152,7 +152,7 @@ async function setMode(config: Config, node: number, mode: JournalNodeHoldings['
 /** Formats a journal node as one line. */
 export function describeNode(holdings: JournalNodeHoldings): string {
   const { node, mode, standing, segments, shards, isSpare, filesToRemove, deadDisks } = holdings;
-  const has = `${segments} segments, writes ${shards} shards`;
+  const has = `${segments} segments, writer of ${shards} shards`;
   if (mode === 'drains' && segments + shards === 0) {
     if (standing === 'gone' || filesToRemove === 0) return `node ${node} is drained: nothing is left`;
     // Files count as pending until they are deleted from all of the node's disks.
@@ -164,6 +164,6 @@ export function describeNode(holdings: JournalNodeHoldings): string {
     return `node ${node} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`journal forget ${node}\``;
   if (isSpare && mode === 'drains' && shards === 0)
     return `node ${node} is drained: all its data is replicated elsewhere, and no further node is available for its replicas. Stop it`;
-  const does = mode === 'drains' ? 'drains' : 'serves';
-  return standing === 'live' ? `node ${node} ${does}: ${has}` : `node ${node} is offline, and still holds ${has}`;
+  const status = mode === 'drains' ? 'is draining' : 'is active';
+  return standing === 'live' ? `node ${node} ${status}: ${has}` : `node ${node} is offline: ${has}`;
 }
