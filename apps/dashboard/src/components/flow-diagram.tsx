@@ -161,7 +161,7 @@ interface ItemNameProps {
 const CHARACTER_WIDTH = 7.2;
 
 function ItemName({ item, layout, width, onHighlight }: ItemNameProps): JSX.Element {
-  const side = `${['l', 'm', 'r'][item.column]}${hasTwoLines(item) ? ' tall' : ''}`;
+  const side = `${['l', 'm', 'r'][item.column]}${hasTwoLines(item) ? ' two-lines' : ''}`;
   const style = nameBox(item, layout, width);
   const isBeside = !hasTwoLines(item) && (!layout.isNarrow || item.column === 2);
   const room = Number.parseFloat(style['width'] ?? '0') / CHARACTER_WIDTH - (isBeside ? item.note.length : 0);
