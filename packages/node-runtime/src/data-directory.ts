@@ -23,7 +23,10 @@ import { RuntimeError } from './errors.js';
 
 /** The layout version that this release reads and writes. */
 export const DATA_FORMAT = 1;
-/** Marks a directory with imported sessions. Earlier releases would misread their queues, and refuse this version. */
+/**
+ * The layout version of a directory with imported sessions. Earlier releases refuse to open this version. That is
+ * intended, because they would misread the queues of those sessions.
+ */
 const IMPORTED_FORMAT = 2;
 
 const IDENTITY_FILE = 'identity.json';

@@ -71,8 +71,8 @@ export class Health {
   }
 
   /**
-   * Returns a function that restores the current set of checks. Call that function after the components that start
-   * later have stopped again.
+   * Saves the current checks and exemptions, and returns a function that restores them. Call that function once the
+   * components that were started after mark() have stopped.
    */
   mark(): () => void {
     const checks = new Map(this.#checks);

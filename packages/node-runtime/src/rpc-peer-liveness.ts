@@ -15,7 +15,10 @@ export type PeerState = 'answers' | 'silent' | 'gone';
 
 /** The default timeout of a probe. */
 const PROBE_TIMEOUT_MS = 1_000;
-/** The timeout of an introduction. It can be long, because the process has to wait or exit anyway. */
+/**
+ * The timeout of introduce(). It can be long, because a process introduces itself only if its node id or cluster name
+ * conflicts. It then has to wait or exit anyway.
+ */
 const INTRODUCTION_MS_MAX = 10_000;
 
 /** Probes whether a specific process is still running on a peer, through its health service (rpc-health.ts). */

@@ -283,7 +283,8 @@ async function runWork<Result>(work: () => Result | Promise<Result>): Promise<Re
 
 function startFailed(notDone: string, thrown: unknown, hint: string): RuntimeError {
   const cause = translateKnownError(thrown);
-  // The hint is about timeouts. A permanent error includes its own advice.
+  // Omit the step's hint for a permanent error. The hint is meant for timeouts, and such an error includes its own
+  // advice.
   const advice = cause instanceof CodedError && cause.next === 'never' ? '' : hint;
   return new RuntimeError('START_FAILED', `${notDone}: ${errorMessage(cause)}${advice}`, { cause });
 }

@@ -3,8 +3,8 @@ import type { Clock } from './clock.js';
 import { nextTurn } from './pause.js';
 
 /**
- * The length of one time slice. It delays another client's packet by at most two slices: one before the packet is read,
- * and one before the response is sent.
+ * The length of one time slice. The loop delays another client's packet by at most two slices: one before the packet is
+ * read, and one before the response is sent.
  */
 const PORTION_MS = 2;
 

@@ -71,7 +71,10 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   #waiting: (() => void)[] = [];
   /** The number of consecutive permission errors. */
   #denials = 0;
-  /** False for the first stream, because a caller may request a future revision. */
+  /**
+   * True once the server has accepted this watch. Only later streams are checked for a rollback, because the first
+   * stream may have been asked to start at a future revision.
+   */
   #isResumed = false;
 
   constructor(init: GrpcWatchInit) {

@@ -48,9 +48,9 @@ export class RequestSequence {
    * Resolves when the client is registered, so that a retry of its first write can be recognized. `register` sends an
    * empty transaction with the given identity, and may retry it freely.
    *
-   * The state evicts a client after an idle hour, so the registration is renewed periodically. The renewal happens only
-   * while no write is in flight. If the client had been evicted, the state would otherwise treat a retry of that write
-   * as a new write.
+   * The state machine evicts a client after an idle hour, so the registration is renewed periodically. It is not
+   * renewed while a write is in flight. If the client was evicted after that write, a new registration would make a
+   * retry look like a new write. The write would then be applied twice.
    */
   ensureRegistered(register: (identity: RequestIdentity) => Promise<void>): Promise<void> {
     const isOld = this.#clock.now() - this.#registeredMs > REGISTRATION_INTERVAL_MS;

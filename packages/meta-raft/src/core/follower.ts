@@ -35,8 +35,8 @@ export function acceptLeader(state: RaftState, leader: NodeId): void {
     assert(role.leader === undefined || role.leader === leader, 'a term has one leader');
     role.leader = leader;
     state.electionElapsed = 0;
-    // Restore the normal timeout if a disconnect shortened it. Otherwise a learner would forget its leader again
-    // between two heartbeats.
+    // Restore the normal election timeout if a disconnect shortened it. The short timeout can expire between two
+    // heartbeats, and a learner forgets its leader whenever the timeout expires.
     state.electionTimeout = Math.max(state.electionTimeout, state.config.electionTicks);
   } else {
     becomeFollower(state, state.term, leader);

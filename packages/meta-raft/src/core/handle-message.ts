@@ -63,7 +63,8 @@ function respondToStaleTerm(state: RaftState, message: Message): void {
   switch (message.type) {
     case 'append-request':
     case 'heartbeat':
-      // With pre-vote enabled, only this response tells a returning leader that it has been replaced.
+      // Respond with the current term, so that a replaced leader steps down. With pre-vote enabled, a leader that
+      // returns from a partition may not learn the new term in any other way.
       state.sendWhenDurable({
         type: 'append-response',
         from: state.id,

@@ -40,9 +40,9 @@ export function becomeLeader(state: RaftState): void {
     peers: new Map(),
     reads: new ReadIndexQueue(state.config.readsMax),
     firstIndex,
-    // A membership change from an earlier leader may still be unapplied, so wait for the empty entry, which comes after
-    // it. Applying the empty entry also proves a commit in this term. Without such a commit, adding or removing a
-    // single voter is unsafe.
+    // Accept no membership change until this term's first (empty) entry is applied. There are two reasons:
+    //   - A membership change from an earlier leader may still be unapplied.
+    //   - Adding or removing a single voter is safe only after the leader has committed an entry in its own term.
     pendingMembershipIndex: firstIndex,
     uncommittedBytes: 0,
     transfer: undefined,

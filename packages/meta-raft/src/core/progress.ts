@@ -124,8 +124,8 @@ export class Progress {
       this.#next += entries;
       this.#state.inflights.add(this.#next - 1, bytes);
     }
-    // If the window is full, even an empty append pauses the peer again. Only one probe may be sent each time a pause
-    // ends.
+    // A heartbeat response unpauses the peer even if its window is full. Pause it again after this append, even an
+    // empty one, so that each response triggers only one probe.
     this.#state.paused = this.#state.inflights.isFull;
     this.#check();
   }
@@ -179,7 +179,7 @@ export class Progress {
     const probe = { kind: 'probe' as const, paused: false };
     this.#state = probe;
     this.#next = known + 1;
-    // Commit notifications may have been lost too.
+    // The appends after `known` may have been lost, along with the commit index that they carried.
     this.sentCommit = Math.min(this.sentCommit, known);
     this.#check();
     return probe;

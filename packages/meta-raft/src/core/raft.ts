@@ -145,8 +145,8 @@ export class Raft {
    * Suspends or resumes this node's part in elections. The driver suspends voting while votes cannot be persisted. That
    * happens if the local disk is full or, on a leader, if the disks of a quorum are full.
    *
-   * A suspended node neither sends nor handles vote requests. Otherwise its term would overtake the term of a live
-   * leader. A suspended leader stays leader even without a quorum, because no successor could be elected.
+   * A suspended node neither sends nor handles vote requests, because an election could raise its term above the term
+   * of a live leader. A suspended leader stays leader even without a quorum, because no successor could be elected.
    */
   setVoting(voting: Voting): void {
     this.#state.voting = voting;

@@ -142,9 +142,9 @@ export interface VoteResponse extends MessageHeader {
   readonly type: 'vote-response' | 'pre-vote-response';
   readonly verdict: 'granted' | 'rejected';
   /**
-   * The responder's commit position. From it, a candidate with an outdated membership learns that a newer one is
-   * committed. Without this field, a removed node could be the only electable node, and it would refuse to vote for the
-   * others.
+   * The responder's commit position. It tells a candidate that a membership change in the candidate's log is committed.
+   * Without this field, an election could deadlock: the others still need the vote of a removed node, which rejects
+   * them because its log is longer.
    */
   readonly committed: LogPosition;
 }

@@ -99,7 +99,8 @@ export class GroupSpace {
       return;
     }
     this.#yieldAtMs ??= nowMs + YIELD_AFTER_MS;
-    // While entries are uncommitted, the peers' disks may be full too.
+    // Do not transfer while this disk is full and entries are uncommitted. The commit may be stuck because the peers'
+    // disks are full too.
     if (this.isFull && log.commitIndex < log.lastIndex) return;
     if (nowMs < this.#yieldAtMs) return;
     this.#yieldAtMs = nowMs + YIELD_AGAIN_MS;

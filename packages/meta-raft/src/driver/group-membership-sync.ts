@@ -132,7 +132,8 @@ export class GroupMembershipSync {
       const demoted = made.learners.filter((node) => isVoter(before, node));
       const votesElsewhere = () =>
         others.some((group) => demoted.some((node) => isVoter(group.status().membership, node)));
-      // The requesting node is about to stop, but the other groups need its acknowledgement to demote it.
+      // A node requests demotion just before it stops. Do not respond until all groups have demoted it, because they
+      // need its acknowledgement to commit that change.
       if (demoted.length > 0)
         await this.#until(
           () => !votesElsewhere(),
@@ -186,7 +187,7 @@ export class GroupMembershipSync {
     try {
       if (leader === undefined) {
         const leaderlessMs = clock.now() - (this.#leaderlessSinceMs ?? clock.now());
-        // This node has been removed from the cluster.
+        // If this node sees no leader in the first group for so long, it has probably been removed from the cluster.
         if (leaderlessMs > LEADERLESS_TIMEOUTS * retryMs) await group.handOver();
         return 'later';
       }

@@ -1,7 +1,8 @@
 // One Raft group on one node. It executes the core's output (core/ready.ts) and serves proposals and reads.
 //
-// A call never enters the core directly. It is queued, and the next turn submits everything in the queue. Apart from
-// turns, only completed work enters the core. Proposals, ReadBarriers and LeadershipTransfer settle the calls.
+// A call never enters the core directly. It is queued, and the next turn (multi-raft.ts) submits everything in the
+// queue. Between turns, the core is only notified of events such as a completed write or a broken connection. The
+// classes Proposals, ReadBarriers and LeadershipTransfer settle the calls.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';

@@ -1,7 +1,10 @@
 // Linearizable reads: confirm the leadership, get the leader's commit index, and wait until that index is applied.
 //
 // One request is in flight at a time, and later reads wait for the next request. A request that times out is resent
-// with a new id. Deferred reads use separate requests and do not delay other reads.
+// with a new id.
+//
+// A *deferred* read has the pace `with heartbeats`: it waits for the next scheduled heartbeats to confirm it. Deferred
+// reads use separate requests and do not delay other reads.
 
 import type { ReadPace } from '../core/read-index-queue.js';
 import type { ReadState } from '../core/ready.js';

@@ -166,7 +166,8 @@ export class ReadyExecutor<Result> {
   #compact(point: LogIndex): void {
     const { raft, stateMachine, compact, failed } = this.#options;
     this.#apply.add(async () => {
-      // A full disk must not block this queue, because reads depend on it too.
+      // If the disk is full, skip the compaction instead of waiting for space. Waiting would block the apply queue, and
+      // with it all reads that wait for an entry to be applied.
       const durable = await stateMachine.flush().catch((error: unknown) => {
         if (!waitsForSpace(error)) throw error;
         return undefined;

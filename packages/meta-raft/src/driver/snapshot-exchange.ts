@@ -63,8 +63,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Sends the current state to a peer. The index in the core's message is a lower bound. The outcome is always reported
-   * to the core, which would otherwise never resume replication to that peer.
+   * Sends the current state to a peer. That state may be newer than the index in the core's message. The outcome is
+   * always reported to the core, which would otherwise never resume replication to that peer.
    */
   async send(message: InstallSnapshot): Promise<void> {
     const { logger, ended } = this.#deps;

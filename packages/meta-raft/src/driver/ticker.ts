@@ -1,8 +1,10 @@
 // One ticker for all groups of a node.
 //
-// Ticks follow a fixed schedule, so a late tick does not shift the next one. This keeps nodes from drifting into
-// lockstep, and ticks from bunching up. A resting ticker has no timer. It keeps its schedule, and the idle time does
-// not count as a stall.
+// Ticks follow a fixed schedule, so a late tick does not shift the next one. Ticks therefore do not bunch up, and the
+// tickers of different nodes do not become synchronized.
+//
+// After rest(), the ticker has no timer until wake(). It keeps its schedule, and the idle time does not count as a
+// stall.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 

@@ -106,7 +106,8 @@ class MetadataRepair {
     const states = await this.#readStates();
     const logs = await this.#readLog();
     const salvaged = logs ? undefined : await this.#salvageLog();
-    // The new log is built from the states. If a group had no state, its log entries would be dropped silently.
+    // Rebuilding the log needs an intact state for every group. Refuse the repair if one is missing, because that
+    // group's log entries would be dropped silently.
     const hasState = (group: GroupId) => states.some(({ name }) => GROUP_IDS[name] === group);
     const lacksState = salvaged && ![GROUP_IDS.metadata, ...salvaged.groups].every(hasState);
     if (lacksState || (!logs && states.some(({ applied }) => !applied)))

@@ -86,7 +86,8 @@ async function proposeTransaction(
 /** Returns whether a transaction only reads. Such a transaction is idempotent, so it needs no deduplication. */
 function isReadOnly(transaction: StateTransaction): boolean {
   const operations = [...everyOperation(transaction)];
-  // An empty transaction registers a client, which must be recorded.
+  // An empty transaction does not count as read-only. Clients send it to register for deduplication, so it must go
+  // through the log.
   return operations.length > 0 && operations.every((operation) => operation.op === 'range');
 }
 

@@ -117,7 +117,10 @@ async function addMember(
   return { ...all, member: all.members.find(({ ID }) => ID === String(node)) };
 }
 
-/** Throws if the new node is configured for another cluster, because adding it would use up its id. */
+/**
+ * Throws if the new node is configured for another cluster. Adding such a node would waste its node id, because ids are
+ * never reused.
+ */
 function checkSameCluster({ clusterName, secret }: ServiceContext, { metadata }: ClusterCall<unknown, unknown>): void {
   const wanted = metadata.get(CLUSTER_KEY)[0]?.toString();
   if (wanted === undefined) return;

@@ -54,8 +54,9 @@ const CHECK_INTERVAL_MS = 500;
  */
 const STALLS_PER_TTL = 3;
 /**
- * The maximum number of times in a row that stalls can extend a lease that is not renewed. The limit is needed because
- * every check may be late even though live holders can renew. A slow disk under steady writes has this effect.
+ * The maximum number of times in a row that stalls can extend a lease that is not renewed. On a slow disk under steady
+ * writes, every leadership check may be late and look like a stall. Without this limit, the lease of a dead holder
+ * would then never expire.
  */
 const EXTENSIONS_MAX = 2;
 

@@ -85,7 +85,8 @@ export class ReplicatedStateAccess implements StateAccess {
       expire: (lease, term) => this.#expire(lease, term),
       confirm: async () => {
         await replication.readBarrier();
-        // The response that confirmed the leadership may also have confirmed keep-alives. Let those run first.
+        // Keep-alives may have been waiting for the same heartbeat response. Let them renew their leases before any
+        // lease is expired.
         await new Promise<void>((resolve) => clock.setImmediate(resolve));
       },
       onStall: (standstillMs, leases) =>

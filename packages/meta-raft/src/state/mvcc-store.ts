@@ -209,7 +209,7 @@ export class MvccStore {
       change.push(version);
       return;
     }
-    // After loading, fully compacted revisions have no record, so fill the gap.
+    // Loading skips revisions whose versions were all compacted. Fill the gap with empty changes.
     while (this.#changes.length < at) this.#changes.push([]);
     this.#changes.push([version]);
   }

@@ -31,8 +31,9 @@ interface ClientEntry {
 
 /**
  * Deduplicates requests by storing each client's recent results. A request is applied at most once: if its record was
- * evicted, the retry is rejected. This check needs `settledBelow`. The value is stored in the client's latest record,
- * which is always retained and survives a restart.
+ * evicted, the retry is rejected. To recognize such a retry, the table compares its sequence with the client's
+ * `settledBelow`. That value is stored in the client's latest record, so it survives a restart and the removal of older
+ * records.
  */
 export class RequestTable {
   readonly #recordWriter: RecordWriter;

@@ -93,7 +93,7 @@ export class SpaceGuard {
       logger.info({ directory, freeBytes }, 'the disk has space again');
       this.#space = 'enough';
     }
-    // Release the ballast after the evaluation, so that it does not count as recovered space.
+    // Release the ballast only after the checks above, so that the freed bytes do not count as recovered space.
     if (freeBytes < NEEDED_BYTES && (await this.#ballast.isHeld())) await this.#releaseBallast();
     return this.#space;
   }

@@ -144,8 +144,8 @@ export class LevelStateStore implements RecordSink {
   }
 
   delete(recordKey: string): void {
-    // Most keys are written only once, so a pending put and its deletion cancel out. Leases are the exception, because
-    // an id can be granted again while the earlier record is on disk.
+    // Most record keys are written only once. If the put is still pending, the record is not on disk, and dropping the
+    // put is enough. Leases are the exception, because an id can be granted again while the earlier record is on disk.
     const pending = this.#pending.get(recordKey);
     if (pending && !recordKey.startsWith(LEASE_PREFIX)) {
       this.#pending.delete(recordKey);
@@ -176,7 +176,7 @@ export class LevelStateStore implements RecordSink {
   async view(): Promise<StoredView> {
     const wanted = this.#pendingHeader?.applied.index ?? 0;
     do {
-      await this.#db.unlessFull(this.#write()); // a full drain would never finish under load
+      await this.#db.unlessFull(this.#write()); // not drain(), which may never finish under load
       this.#throwIfFailed();
     } while (this.#writing || (this.#written?.applied.index ?? 0) < wanted);
     assert(this.#written !== undefined, 'a view is taken of a state that was written');

@@ -31,7 +31,8 @@ export interface RaftLogStoreDeps {
 
 /**
  * The group-commit size of the WAL. After a full disk, the WAL resumes only when there is space for twice this size.
- * With the WAL's default size, that would be more than the ballast file frees. One turn writes far less than this.
+ * The WAL's default is too large, because deleting the ballast file would not free enough space to resume. One turn
+ * writes far less than this.
  */
 const LOG_GROUP_BYTES = MiB;
 /**
@@ -169,7 +170,8 @@ export class RaftLogStore implements LogStore {
       const parts = [...this.#mirrors.values()].map((mirror) => basePart(mirror, { compacted, through }));
       const at = this.#append(BASE_FRAME, parts, (error) => (error ? reject(error) : resolve(at)));
     });
-    // A replay from this sequence rebuilds every mirror, because it includes this base frame and all live entries.
+    // Find the oldest frame that a replay needs. The replay must include this base frame and the live entries of every
+    // group.
     let firstNeeded = sequence;
     for (const mirror of this.#mirrors.values()) {
       firstNeeded = Math.min(firstNeeded, mirror.firstSequence ?? sequence);
@@ -186,7 +188,8 @@ export class RaftLogStore implements LogStore {
   #append(kind: number, parts: readonly LogPart[], onDurable: (error?: Error) => void): number {
     if (this.#failure) throw this.#failure; // the mirrors may be ahead of the disk
     const payload = encodeLogParts(parts);
-    // `next` is used only while the disk is full. There is always a queued frame then.
+    // While the disk is full, the frame is only queued, so the WAL assigns no sequence. The frame then gets the
+    // sequence after the last queued frame. The queue is never empty in that state.
     const next = (this.#waiting.at(-1)?.sequence ?? -1) + 1;
     let sequence = next;
     try {

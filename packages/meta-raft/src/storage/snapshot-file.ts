@@ -6,7 +6,7 @@
 //   u64        the length of the streams and the table, big-endian
 //   32 bytes   SHA-256 of the preceding bytes
 //
-// A stream ends with a zero byte, and a table does not.
+// The last byte before the padding shows whether the table is present: a stream ends with 0, and a table does not.
 //
 // etcdctl accepts a file as complete if its length is a multiple of 512 plus 32, like a bolt database with its
 // checksum. The format is otherwise not etcd's: restoreSnapshot() can read it, but `etcdctl snapshot status` and

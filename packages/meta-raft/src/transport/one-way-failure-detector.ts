@@ -12,11 +12,14 @@ const CHECK_INTERVAL_MS = 250;
 /** The number of consecutive checks without an acknowledgement after which the connection is dropped. */
 const MISSED_ACKS_MAX = 6;
 /**
- * If reconnecting succeeds immediately, the network is merely slow, and the allowed number of missed acknowledgements
- * doubles. This is its upper bound.
+ * The upper bound for the allowed number of missed acknowledgements. That number doubles whenever a dropped connection
+ * is reopened at the first attempt, because the network was then merely slow.
  */
 const MISSED_ACKS_MAX_SLOW = 4 * MISSED_ACKS_MAX;
-/** Versions without this feature acknowledge only once, on connecting. */
+/**
+ * Detection starts after this many acknowledgements on a connection. Older versions acknowledge only once, on
+ * connecting, and must not be mistaken for a one-way failure.
+ */
 const ACKS_MIN = 2;
 
 assert(MISSED_ACKS_MAX * CHECK_INTERVAL_MS > 2 * ACK_INTERVAL_MS, 'one late acknowledgement is tolerated');

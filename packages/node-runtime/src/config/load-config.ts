@@ -55,8 +55,8 @@ export interface LoadedConfig {
   /** The reason why mqtt.cluster.brokers defaults to a single active broker; undefined if it defaults to several. */
   readonly oneBrokerBecause?: string | undefined;
   /**
-   * The host name of this machine. Set only if no setting provides an address, so that the host name is advertised to
-   * other machines instead.
+   * The host name of this machine, if it is advertised to other machines because no setting provides an address.
+   * Otherwise undefined.
    */
   readonly assumedHost?: string | undefined;
   /** Warnings about values that are probably mistakes but do not prevent startup. */

@@ -105,7 +105,7 @@ export function singleWriterReason(settings: StoragePlaces): string | undefined 
   const single = others.filter((one) => !MANY_WRITERS.includes(one));
   if (single.length > 0)
     return `the storage ${single.join(', ')} supports only one writer, and some topics are stored there`;
-  const abandoned = others.filter((one) => rules.includes(`-${one}`)); // each node substitutes an empty one
+  const abandoned = others.filter((one) => rules.includes(`-${one}`)); // nodes use empty stand-ins
   if (abandoned.length > 0) return `the data in the storage ${abandoned.join(', ')} is being discarded (storage.rules)`;
   const hasMemoryStream = settings.mqtt.topics.streams.some((line) => / store=memory /.test(line));
   return hasMemoryStream
