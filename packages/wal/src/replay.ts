@@ -73,7 +73,8 @@ export async function recover(context: ReplayContext): Promise<Recovered> {
   const lastNumber = tail?.number ?? checkpoint.firstFile - 1;
   const { growBytes, fileBytes } = options;
   const newest = tail && { number: tail.number, growBytes, fileBytes };
-  // Update the checkpoint before deleting a newer, unused file.
+  // Update the checkpoint first. It may name one of the unused files deleted below, and the next replay would then
+  // report that file as missing.
   if (!isDeepStrictEqual(newest, checkpoint.newest))
     await storeCheckpoint(disk, options.directory, { ...checkpoint, newest });
   for (const number of filesAfterTail) await disk.remove(pathOf(options, number));
@@ -205,7 +206,8 @@ async function settleTail(context: ReplayContext, tail: Tail, checkpoint: Checkp
         { path, position: tail.end, sequence: tail.nextSequence },
         'wal: discarded a torn write that was never acknowledged',
       );
-      // Erase them before appending. Otherwise a later, shorter write would make these frames valid again.
+      // Erase the intact frames of the torn write before appending. Otherwise a later write could end exactly where one
+      // of them starts, and replay would accept that frame.
       await overwriteWithZeros(file, tail.end, remains.end);
     }
     const lastGroup = Buffer.allocUnsafe(tail.end - tail.lastGroupAt);

@@ -285,7 +285,7 @@ export class Wal {
     const { directory, growBytes, groupBytesMax } = this.#options;
     const error = new WalError('DISK_FULL', `the log in ${directory} rejects appends. ${shortageOf(cause)}`, { cause });
     this.#logger.error({ directory }, `wal: appends are rejected. ${shortageOf(cause)}`);
-    // Twice the space for one growth step and one group.
+    // Accept appends again once the free space is twice the size of one growth step plus one group.
     const want = { directory, bytes: 2 * (growBytes + groupBytesMax) };
     this.#state = { kind: 'full', error, space: new DiskSpaceMonitor(this.#disk, this.#clock, want) };
     return error;

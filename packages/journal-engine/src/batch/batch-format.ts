@@ -114,7 +114,7 @@ export function readHeader(bytes: Buffer, at = 0): BatchHeader | undefined {
   if (crc32(bytes.subarray(at + CRC_START, at + BATCH_HEADER_BYTES)) !== headerCrc) return undefined;
   if (bytes[at + 56] !== BATCH_VERSION) return undefined;
   const kind = bytes.readUInt8(at + 57);
-  // Written by a later version, so this version would misread it.
+  // An unknown kind or flag means that a later version wrote the batch. This version would misread it.
   if (kind > OPENING || bytes.readUInt16BE(at + 58) > HAS_PRODUCER) return undefined;
   return {
     bodyBytes: bytes.readUInt32BE(at + 12),

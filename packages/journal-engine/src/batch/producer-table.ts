@@ -29,8 +29,8 @@ export class StoredProducers extends ProducerTable {
     try {
       this.admit(producer, recordCount, baseOffset);
     } catch {
-      // This happens only after a corrupt range of the log. The producer updates in that range are unknown, so the
-      // newest epoch wins.
+      // admit() rejects a stored batch only if an earlier range of the log is corrupt, so that the table has missed
+      // some batches. Ignore the error and keep the producer's current state.
     }
   }
 

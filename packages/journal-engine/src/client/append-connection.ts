@@ -167,7 +167,10 @@ export class AppendConnection {
     return call;
   }
 
-  /** Writes messages until the window is full. A small message lingers while others are in flight. */
+  /**
+   * Writes messages until the window is full. While other appends are in flight, a small message first waits for up to
+   * lingerMs, so that more appends can join it.
+   */
   #write(why: 'gathered' | 'lingered'): void {
     while (this.isUp) {
       const [next] = this.#outgoing.values();

@@ -157,7 +157,8 @@ export class AppendQueue {
       return;
     }
     if (outcome.kind === 'refused' && outcome.error.code === 'SEQUENCE_GAP' && group.origin === 'gathered' && at > 0) {
-      group.gap = outcome.error; // the cause is known once the previous group settles
+      // Hold the error until the previous group settles, because that group's outcome explains the gap.
+      group.gap = outcome.error;
       return;
     }
     this.#sent.splice(at, 1);

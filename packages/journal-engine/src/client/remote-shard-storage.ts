@@ -59,7 +59,10 @@ import { TailFollower } from './tail-follower.js';
 import { UnreachableNodeReporter } from './unreachable-node-reporter.js';
 import { WriterLookup } from './writer-lookup.js';
 
-/** A claim updates every shard record. Concurrent updates share the syncs of the metadata service. */
+/**
+ * The number of shards that are claimed concurrently. A claim updates every shard record, and concurrent updates share
+ * the disk syncs of the metadata service.
+ */
 const CLAIM_CONCURRENCY = 128;
 /** Page limits for follow(). A single record may exceed them. */
 const FOLLOWED_PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
@@ -209,7 +212,8 @@ export class RemoteShardStorage extends ShardStorage {
 
   protected override async _claim(epoch: number): Promise<void> {
     this.#nodes.speakFor({ epoch });
-    // from now on a new shard either has this epoch or appears in the list below
+    // Claim the whole journal first, so that no shard is missed. Shards created after this call inherit the epoch, and
+    // older shards are claimed one by one below.
     await this.#callAny('claim', { shard: '' });
     await this.#forEachShard((shard) => this.#callWriter(shard, 'claim', { shard }));
     this.#offsets = this.#offsetsOf({ epoch });
@@ -378,8 +382,8 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /**
-   * Connects to the writer. If that fails, invalidates the cached writer, because the node has left and its shards
-   * move.
+   * Returns the connection to the shard's writer. A failure usually means that the node has left and the shard is
+   * moving, so the cached writer is invalidated.
    */
   async #writerAt(shard: ShardId, node: number): Promise<NodeConnection> {
     try {

@@ -290,7 +290,8 @@ export class NodeHeartbeat {
     this.#published = undefined; // unknown until the write is confirmed
     if (self) await meta.put(key, encodeRecord(self), { lease });
     else await meta.delete({ key });
-    if (this.#lease.id === lease) this.#published = fingerprint; // otherwise the key expired with its lease
+    // If the lease expired during the write, the key expired too and must be published again.
+    if (this.#lease.id === lease) this.#published = fingerprint;
   }
 
   async #pollTakeovers(): Promise<void> {
@@ -314,7 +315,8 @@ export class NodeHeartbeat {
     const { meta } = this.#deps;
     const key = JOURNAL_KEYS.auditor;
     const mine = String(this.#options.nodeId);
-    // read once: the lease may expire meanwhile, and a key without a lease would never expire
+    // Read the lease id only once. If the lease expired during this call, a second read would return undefined. The key
+    // would then be written without a lease and would never expire.
     const lease = this.#lease.id;
     if (lease === undefined) return false;
     const found = await meta.get(key, LOCAL_READ);

@@ -105,7 +105,8 @@ export class NodeReplicaServer implements ReplicaService {
       if (generation === name.generation && others.some(counts)) return false;
       for (const { copier, store, files } of others) {
         const copy = store.find(name);
-        if (copy?.isClosed && !copy.isCorrupt) continue; // complete; deleted at the next startup
+        // A complete replica is safe to read, so it can stay until the next startup.
+        if (copy?.isClosed && !copy.isCorrupt) continue;
         const isGone = await copier.remove(name, async () => {
           copy?.segment.discard();
           store.forget(name);

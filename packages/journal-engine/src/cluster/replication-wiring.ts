@@ -267,11 +267,11 @@ export class NodeReplication {
     const { registry, disks } = this.#deps;
     const { shardUid, epoch, generation } = segment;
     const found = (await registry.segmentsOf(shardUid)).find(({ record }) => record.epoch === epoch);
-    // An open segment will be closed without this disk.
+    // An open segment needs no repair, because its writer will close it without this disk.
     if (found?.record.state !== 'closed' || found.record.generation !== generation) return 'spared';
     const { record } = found;
     const here = disks.listed(record) ?? disks.holding(segment.fileName);
-    // still being written here; the metadata is slightly ahead
+    // This node may still be the segment's writer for a moment after the metadata has closed the segment.
     if (!here || here.store.find(segment)?.writer) return 'spared';
     if (await this.#isIntactElsewhere(segment)) {
       const others = record.replicas.filter((replica) => !isSameDisk(replica, here.replica));

@@ -72,7 +72,8 @@ export class SegmentFileCleanup {
     const copies = this.#working.map((disk) => {
       return { disk, names: [...disk.store.all()].map(({ segment }) => segment.fileName) };
     });
-    const loaded = await this.#deps.registry.load(); // loaded after the listing, so newer files are not touched
+    // Load the metadata after listing the files, so that no listed file is newer than the metadata.
+    const loaded = await this.#deps.registry.load();
     const surplus = new Set<string>(); // one tombstone covers all disks of this node
     for (const [disk, names] of found) {
       for (const key of obsoleteFiles(names, loaded)) await this.#removeObsolete(key, disk);
@@ -130,7 +131,9 @@ export class SegmentFileCleanup {
         await this.#remove(key, disk);
       });
     }
-    return 'settled'; // a remaining tombstone would keep a confirmed replica from becoming valid
+    // Let the caller clear the tombstone even if a confirmed replica was kept. That replica cannot become valid while
+    // the tombstone exists.
+    return 'settled';
   }
 
   async #removeObsolete(key: SegmentName, disk: JournalDisk): Promise<'settled' | 'later'> {

@@ -106,7 +106,9 @@ export class TakeoverQueue {
     const { name, from, backoff } = wanted;
     const { clock, logger, takeOver, taken } = this.#deps;
     const attempt = new Takeover(name, { ...takeOver, isBlockingOthers: () => this.#waiting.length > 0 });
-    from?.add(attempt.token); // the epoch bump may succeed even if its response is lost
+    // Also accept this attempt's token on a retry, because the metadata may store the token even if its response is
+    // lost.
+    from?.add(attempt.token);
     try {
       const outcome = await attempt.run(from);
       if (outcome.kind === 'taken') await taken(outcome.shard);

@@ -18,7 +18,7 @@ export function selectWriter(
   const withSpace = countNodes(nodes.filter(hasSpace).map(({ replica }) => replica));
   const canWrite = peersWithSpace.length > 0 && withSpace >= ackQuorum(record.replication ?? 1);
   const isLive = writer?.standing === 'live';
-  // The first replica of a segment is on its writer.
+  // Find the disk that the writer uses. It is the first replica of the newest segment.
   const home = nodes.find(({ replica }) => replica.node === record.writer?.node && isFirst(newest, replica));
   // A shard stays on a disk that has recovered from a hang. Otherwise, once every disk had hung, shards would keep
   // moving back and forth.

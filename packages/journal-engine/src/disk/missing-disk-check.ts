@@ -43,7 +43,8 @@ export function disksToRegister(found: DisksFound, loaded: LoadedRegistry): read
   if (broken && (present.length === 0 || failed.length > away.length)) throw broken.cause;
   const needed = soleReplicas(found.nodeId, loaded).find(isAway);
   if (needed) throw missing(needed, { away, broken });
-  return broken ? [...present, ...away] : present; // a missing disk may be the failed directory
+  // If a directory failed to open, keep the missing disks registered, because one of them may be in that directory.
+  return broken ? [...present, ...away] : present;
 }
 
 /**

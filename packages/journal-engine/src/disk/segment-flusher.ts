@@ -194,7 +194,8 @@ export class Flusher {
     const firstNeeded = wal.durableSequence;
     const durable = this.#durableSegments();
     this.#checkpointedAtMs = clock.now();
-    // A relaxed shard can have batches that are not in the WAL.
+    // Skip the checkpoint if nothing is new. An unchanged WAL does not prove that, because a relaxed shard can have
+    // batches that are not in the WAL yet.
     if (firstNeeded === wal.firstSequence && this.#dirty.size === 0) return;
     const unwritten = [...this.#dirty].map((segment) => ({ segment, bytes: segment.bytes }));
     await this.#flush();
@@ -202,7 +203,8 @@ export class Flusher {
     await this.#writeSidecars();
     await files.syncAll();
     await wal.appendDurably(WAL_KIND.checkpoint, [encodeCheckpointState(durable)]);
-    const fences = this.#deps.replicas.fences(); // later fences are in the WAL anyway
+    // Write the current fences to the WAL again, because the checkpoint releases their original frames.
+    const fences = this.#deps.replicas.fences();
     if (fences.length > 0) await wal.appendDurably(WAL_KIND.fence, [encodeFences(fences)]);
     await wal.checkpoint(firstNeeded); // all earlier batches are in synced files
     this.checkpoints++;

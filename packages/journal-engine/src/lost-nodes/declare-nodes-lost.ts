@@ -223,7 +223,8 @@ async function changeOpen(
     { put: { key: JOURNAL_KEYS.shard(name), value: encodeRecord(change.shard) } },
     ...open.map((record) => putSegment(uid, record)),
   ];
-  // A running node sees the takeover request. A starting node reads the shard record.
+  // Send the new writer a takeover request, in case it is running. If it is down, it finds the assignment in the shard
+  // record at startup.
   if (writer?.token === token)
     then.push({ put: { key: JOURNAL_KEYS.takeOvers(writer.node) + name, value: Buffer.from(token) } });
   return await transact(meta, { shard, touched: among(segments, open), then });

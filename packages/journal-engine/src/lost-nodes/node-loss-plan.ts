@@ -71,7 +71,8 @@ export function planNodeLoss(
       surviving.length < (votes === 'all' ? replicas.length : fenceQuorum(replicas.length))
     ) {
       put.push({ ...segment, replicas: surviving, votes: 'all' });
-      isWriterGone = true; // the writer would wait forever for the lost disks
+      // Replace the writer, because it would wait forever for acknowledgements from the lost disks.
+      isWriterGone = true;
       isEndKnown = false;
     }
   }

@@ -170,7 +170,8 @@ function withoutHoles({ from, to }: OffsetRange, known: readonly SegmentRecord[]
     next = end;
   }
   if (next < to) parts.push({ from: next, to });
-  // No real segment is this long, so this is a hole created after the metadata snapshot.
+  // Drop ranges of exactly OFFSETS_OF_SEGMENT_MAX offsets. No real segment is that long, so such a range is a hole that
+  // was created after the metadata snapshot.
   return parts.filter((part) => part.to - part.from !== OFFSETS_OF_SEGMENT_MAX);
 }
 
@@ -291,7 +292,7 @@ class ShardRestorer {
     for await (const { header, batch } of batchesOfAny(copies)) {
       // Batches beyond the start of the next segment belong to no segment.
       if (header.baseOffset >= limit && header.recordCount > 0) break;
-      // Compaction skips offsets but never byte positions.
+      // A jump in the byte position means that batches are missing. A jump in offsets alone can result from compaction.
       if (header.position !== position && header.baseOffset > end) gaps.push({ from: end, to: header.baseOffset });
       if (header.position !== position || position - written >= WRITE_BYTES) {
         await flush();

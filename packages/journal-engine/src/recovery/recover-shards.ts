@@ -197,7 +197,7 @@ async function recoverClosed(
   const { record, home, present } = input;
   const closed = Segment.closed(written.shardUid, record);
   const isGone = record.tier !== undefined && (record.replicas.length === 0 || !present.has(closed.fileName));
-  // A failed disk may have stored more than it acknowledged.
+  // Ignore WAL batches beyond the segment's end. A disk that failed may have stored batches that it never acknowledged.
   const batches = record.generation === 0 ? batchesBelow(home?.replayed.of(closed) ?? [], record.bytes ?? 0) : [];
   if (isGone || !home) {
     closed.noteElsewhere(); // the object store has the complete segment, so ignore the WAL
@@ -313,7 +313,8 @@ async function removeTombstoned(context: RecoveryContext, loaded: LoadedRegistry
     const gone = candidates.filter((name) => !isListed(replica, loaded, name));
     // Left over from an interrupted compaction, or from a segment removed without a tombstone.
     const passed = obsoleteFiles(present, loaded).map(segmentFileName);
-    const drafts = present.filter((name) => name.endsWith('.tmp')); // nothing writes them at startup
+    // No temporary file is being written at startup, so all of them are leftovers.
+    const drafts = present.filter((name) => name.endsWith('.tmp'));
     await files.remove([...passed.flatMap(filesOfSegment), ...gone, ...drafts]);
   }
   if (tombstones.length > 0 && isComplete) await registry.clearTombstones(tombstones);

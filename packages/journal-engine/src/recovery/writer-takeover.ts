@@ -248,7 +248,7 @@ export class Takeover {
     const complete: Replica[] = [source];
     for (const voter of decision.targets) {
       const target = at(last.replicas, voter);
-      // a failed disk and its replacement on the same node
+      // Count each node only once. The replica set may contain both a failed disk and its replacement on the same node.
       if (complete.some(({ node }) => node === target.node)) continue;
       const from = votes[voter]?.bytes ?? 0;
       const range = {
@@ -273,7 +273,8 @@ export class Takeover {
     for (let position = range.from; position < to; ) {
       const from = { position };
       const read = { kind: 'read', shardUid, epoch, generation: 0, from, maxBytes: COPY_BYTES } as const;
-      const answer = await access.request(source, read, to - position); // the range may be a single batch
+      // Size the timeout for the whole remaining range, because it may be a single large batch.
+      const answer = await access.request(source, read, to - position);
       const batches = answer?.kind === 'batches' ? splitBatches(answer.batches) : undefined;
       if (!batches || answer?.kind !== 'batches' || answer.position !== position) return false;
       const copied = await access.request(
@@ -296,7 +297,9 @@ export class Takeover {
     const isEmpty = end === closed.base;
     const ended = isEmpty ? [] : [closed];
     const holeEpoch = closed.epoch + 1;
-    // planNodeLoss() reserves an epoch for the hole. Earlier versions did not.
+    // If replicas were declared lost, add a hole for the offsets that only they may have held. The hole needs an unused
+    // epoch, which planNodeLoss() reserves. If an earlier version planned the loss, there is no such epoch and no hole
+    // is added.
     if (last.votes === 'all' && holeEpoch < record.epoch)
       ended.push(holeOf({ epoch: holeEpoch, generation: 0 }, { base: end, end: end + OFFSETS_OF_SEGMENT_MAX }));
     const base = ended.at(-1)?.end ?? end;

@@ -71,7 +71,9 @@ export class ReplicaSets {
       set.filter((replica) => !others.some((other) => isSameDisk(replica, other)));
     const nodesOf = (set: readonly Replica[]) => [...new Set(set.map(({ node }) => node))];
     const added = nodesOf(without(replicas, record.replicas));
-    const gone = nodesOf(without(record.replicas, replicas)); // a tombstone covers all unlisted disks of its node
+    // One tombstone per node is enough. The node deletes the file from all its disks that the segment record does not
+    // list.
+    const gone = nodesOf(without(record.replicas, replicas));
     const when: Compare[] = [
       { key, target: 'modRevision', is: 'equal', than: revision },
       ...(life ? [isAlive(life)] : []),

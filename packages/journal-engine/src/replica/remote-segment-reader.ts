@@ -133,6 +133,7 @@ function unavailable({ fileName }: Segment): StorageError {
 function lost({ fileName }: Segment, from: ReadStart): StorageError {
   const place = 'offset' in from ? `offset ${from.offset} in ${fileName}` : fileName;
   const message = `${place} is corrupt on every replica; restore the file on one of them`;
-  const goOnAt = 'offset' in from ? from.offset + 1 : undefined; // later records may be intact on some replica
+  // Let the reader resume at the next offset, because later records may be intact on some replica.
+  const goOnAt = 'offset' in from ? from.offset + 1 : undefined;
   return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), goOnAt });
 }

@@ -145,7 +145,8 @@ export class SegmentCopier {
       try {
         await this.#copy(copy, record, sources);
       } catch (error) {
-        await files.remove([tempFileName(copy.segment.fileName)]).catch(() => {}); // otherwise deleted at the next startup
+        // If this removal fails, the next startup deletes the temporary file.
+        await files.remove([tempFileName(copy.segment.fileName)]).catch(() => {});
         if (error instanceof JournalError && error.code === 'CORRUPT') return { kind: 'corrupt' };
         return { kind: 'failed', reason: errorMessage(error) };
       }
@@ -227,7 +228,8 @@ export class SegmentCopier {
     missingBytes: number,
   ): Promise<ReplicaAnswer> {
     const { replica, reader, transport, requestTimeoutMs } = this.#deps;
-    const timeoutMs = timeoutFor(requestTimeoutMs, missingBytes); // the rest may be a single batch
+    // Size the timeout for all missing bytes, because they may be a single large batch.
+    const timeoutMs = timeoutFor(requestTimeoutMs, missingBytes);
     return isSameDisk(source, replica) ? reader.read(request) : transport.call(source, request, { timeoutMs });
   }
 }

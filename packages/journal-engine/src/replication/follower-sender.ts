@@ -194,7 +194,8 @@ export class Follower implements PushedSegment {
 
   #sendFrame(batches: readonly Buffer[]): void {
     const { key, committedBytes } = this.#owner;
-    const { shardUid, epoch } = key; // the key is a Segment, so copy only these fields
+    // `key` is a whole Segment object at runtime, so copy only the fields that the frame needs.
+    const { shardUid, epoch } = key;
     this.#push.send({ shardUid, epoch, writerEpoch: epoch, committedBytes, batches });
   }
 }

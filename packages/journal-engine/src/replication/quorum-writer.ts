@@ -284,7 +284,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   #settledHere(batch: StoredBatch, error: StorageError | undefined): void {
-    if (error) batch.written = true; // never written, so let the cache evict it
+    // A rejected batch is never written to the file. Mark it as written anyway, so that the cache can evict it.
+    if (error) batch.written = true;
     // The segment was closed before this batch became durable here, so the batch is beyond its end.
     if (batch.segment.state === 'closed') return;
     if (error) {
@@ -296,7 +297,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   #advance(): void {
-    if (this.#state !== 'open') return; // the end may be in flight to the metadata service
+    // A frozen writer must not commit more, because it may already have sent the segment's end to the metadata service.
+    if (this.#state !== 'open') return;
     const committed = committedOf(
       [this.#segment.bytes, ...this.#followers.map(({ ackedBytes }) => ackedBytes)],
       this.needed,
@@ -315,7 +317,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
         digest: extendDigest(this.#end.digest, batch.buffer),
         lastTimestampMs: batch.timestampMs,
       };
-      this.#local.committedBytes = this.#end.bytes; // before any append is acknowledged
+      // Update the local replica before acknowledging the appends, so that its vote in a takeover covers them.
+      this.#local.committedBytes = this.#end.bytes;
       this.#log.commits.committed(batch, next);
     }
     this.#trimRetained();

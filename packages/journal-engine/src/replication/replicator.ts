@@ -314,7 +314,8 @@ export class Replicator {
   /** Returns whether `replicas` has more writable disks on live, non-draining nodes than the current set. */
   #isBetter(quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
     const nodes = this.#deps.directory.known;
-    if (countLive(quorum.replicas, nodes) < quorum.needed) return true; // a new set always has a quorum
+    // If the current set has lost its quorum, any new set is better, because placement always provides a quorum.
+    if (countLive(quorum.replicas, nodes) < quorum.needed) return true;
     const writable = nodes.filter(isWritable);
     const isBetter =
       countReliable(replicas, writable) > countReliable(quorum.replicas, writable) ||

@@ -35,7 +35,8 @@ export interface RollLimits {
 }
 
 /**
- * Returns whether the follower lags too far. Uncommitted bytes count against the producers' budget, not the follower's.
+ * Returns whether the follower lags too far, in bytes or in time. Bytes that no quorum has stored yet do not count as
+ * lag, because the write budget already limits them.
  */
 export function isOverdue(follower: FollowerState, limits: RollLimits, now: Moment): boolean {
   if (follower.droppedSinceMs !== undefined) return false;

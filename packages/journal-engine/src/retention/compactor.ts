@@ -121,7 +121,9 @@ export class Compactor {
     const made = await this.#writeMerged(handle, { name, disk }, run);
     const outcome = await this.#replace(handle, run.segments, made);
     if (outcome === 'changed') return await discard(made);
-    if (outcome === 'unknown') return; // the metadata may list the file; the next startup or writer resolves this
+    // The swap may have succeeded, so keep both the old and the new files. The next startup or the next writer learns
+    // the outcome from the metadata.
+    if (outcome === 'unknown') return;
     this.compactions++;
     await this.#deps.trimmer.removeFiles(run.segments);
   }
@@ -153,7 +155,8 @@ export class Compactor {
     const { replication = 1 } = registration.current.record;
     try {
       const merged = await this.#merger.merge({ name, files }, run);
-      if (replication > 1) store.add(new LocalReplica(merged, new StoredProducers(1))); // lets peers read it
+      // Register the merged segment as a local replica, so that peers can copy it.
+      if (replication > 1) store.add(new LocalReplica(merged, new StoredProducers(1)));
       const holders = await this.#deps.spreader.spread(
         source,
         { shardUid: log.uid, record: closedRecord(merged, source) },

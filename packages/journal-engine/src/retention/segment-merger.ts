@@ -66,7 +66,8 @@ export class SegmentMerger {
     const merged = new Segment(name, first.baseOffset);
     merged.startIndex(indexIntervalBytes);
     const output = new SegmentOutput(files, merged);
-    await output.begin(producers); // the old producer batches may be dropped
+    // Save the producer table in the opening batch, because the merge may drop the batches from which it was built.
+    await output.begin(producers);
     for (const segment of segments)
       for await (const { header, batch } of this.#batchesOf(segment))
         if (header.kind === 'records')

@@ -250,7 +250,9 @@ export class DirectoryFiles implements SegmentFiles {
     const file = await this.#disk.open(this.#path(name), 'read-write');
     if (exists) return file;
     this.#addName(name);
-    this.#namesChanged = true; // set after the creation, which a concurrent directory sync might not cover
+    // Set the flag only after the file exists. A directory sync that runs during the creation clears the flag, but may
+    // not cover the new file.
+    this.#namesChanged = true;
     return file;
   }
 

@@ -265,9 +265,11 @@ export class Segment {
   /** Frees the state of a closed segment that readers can reload from its sidecar or rebuild by a scan. */
   #freeIfInSidecar(): void {
     if (this.#state !== 'closed' || this.#sidecarBytes !== this.#bytes) return;
-    if (this.#writtenBytes < this.#bytes) return; // the rest is read from memory, and the file may not exist yet
+    // Free nothing until the file is complete, because a rebuild scans the file.
+    if (this.#writtenBytes < this.#bytes) return;
     this.#producersAtEnd = undefined;
-    if (this.#corrupt.length === 0) this.#index = undefined; // otherwise a rebuild would scan the corrupt range
+    // Keep the index of a corrupt segment, because rebuilding it would have to scan the corrupt range.
+    if (this.#corrupt.length === 0) this.#index = undefined;
   }
 
   /** Copies the tier location and the tombstone time from the metadata record. */
@@ -323,7 +325,8 @@ export class Segment {
     assert(bytes <= this.#bytes, 'a segment is truncated within its size');
     assert(end >= this.baseOffset, 'a segment does not end before it starts');
     if (bytes < this.#bytes) {
-      this.#index = undefined; // it covers truncated batches; a reader rebuilds it
+      // The index includes batches beyond the new end. Drop it, so that the next reader rebuilds it.
+      this.#index = undefined;
       this.#sidecarBytes = bytes;
       this.#bytes = bytes;
       this.#writtenBytes = Math.min(this.#writtenBytes, bytes);
@@ -352,7 +355,8 @@ export class Segment {
   mend(): void {
     this.#corrupt = [];
     this.#index = undefined;
-    this.#producersAtEnd = undefined; // no sidecar is written without an index
+    // The producer table is needed only for the sidecar, which cannot be written without an index.
+    this.#producersAtEnd = undefined;
   }
 
   /** Adds a corrupt range, unless it is already known. */

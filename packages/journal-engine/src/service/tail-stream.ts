@@ -217,7 +217,8 @@ export class TailStream {
     }
     this.#moved.clear();
     if (!this.#call.write(response)) {
-      this.#flush = 'blocked'; // end updates are coalesced until the drain
+      // Send nothing until the stream has drained. Only the latest log end of each subscription is sent then.
+      this.#flush = 'blocked';
       this.#call.once('drain', () => this.#resume());
       return;
     }

@@ -88,7 +88,8 @@ export class BatchCommits<Log extends CommittingLog> {
     }
     const unsynced = this.#queueFor(batch);
     if (unsynced) {
-      batch.slab?.hold(); // the batch may be flushed and evicted before it reaches the WAL
+      // Hold the batch's memory until the WAL has stored the batch, because the cache may evict the batch before then.
+      batch.slab?.hold();
       this.#commit(batch, waiting.appends, this.#rollbacks);
       unsynced.add(batch, waiting.bytes);
       return;

@@ -183,7 +183,8 @@ export class ShardLog implements BatchSource {
     try {
       return encodeBody(appends, bytes + producerBytes(producer), producer, into);
     } catch (error) {
-      this.#nextOffset -= records; // no later append has been accepted yet
+      // Take back the offsets of these appends. This is safe, because no later append has been accepted yet.
+      this.#nextOffset -= records;
       assert(this.#nextOffset >= this.committedEnd, 'the committed end does not exceed the accepted end');
       this.producers.forgetFrom(this.#nextOffset);
       this.#writer.budget.release(bytes);
@@ -249,7 +250,10 @@ export class ShardLog implements BatchSource {
     this.commits.abandon(error);
   }
 
-  /** Switches to the next segment, which starts at committedEnd, and resends the uncommitted batches in it. */
+  /**
+   * Switches to the segment `next`, which starts at committedEnd. The uncommitted batches of the old segment move into
+   * `next` with the same offsets, and are sent to its replicas.
+   */
   moveTo(next: Segment, uncommitted: readonly (WaitingAppends & { readonly batch: StoredBatch })[]): void {
     assert(next.baseOffset === this.committedEnd, 'segments tile');
     const old = this.active;
@@ -279,7 +283,7 @@ export class ShardLog implements BatchSource {
     assert(gone[0]?.baseOffset === merged.baseOffset, 'a merged segment starts where its first source did');
     assert(gone.at(-1)?.endOffset === merged.endOffset, 'a merged segment ends where its last source did');
     const others = this.segments.filter((segment) => !gone.includes(segment));
-    // the open segment always matches
+    // Find the segment that follows the merged one. There always is one, because the open segment is never merged.
     const next = others.findIndex(({ baseOffset }) => baseOffset >= merged.endOffset);
     assert(
       next >= 0 && others.length + gone.length === this.segments.length,
@@ -334,7 +338,8 @@ export class ShardLog implements BatchSource {
   ): Promise<AppendResult> {
     if (producer) assertProducer(producer);
     this.makeBatch();
-    this.#beginBatch(); // before admit(), because an opening batch must not include this append's producer
+    // Call this before admit(). It may write an opening batch, whose producer table must not include this append yet.
+    this.#beginBatch();
     if (!producer || !this.producers.isRepeated(producer, records.length)) assertEnd(this.id, this.#nextOffset, ifEnd);
     const admission = producer && this.producers.admit(producer, records.length, this.#nextOffset);
     if (admission?.kind === 'repeated') return this.commits.repeat(resultOf(admission.firstOffset, records.length));

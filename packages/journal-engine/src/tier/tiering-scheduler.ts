@@ -109,7 +109,7 @@ export class TieringScheduler {
   }
 
   #isDue({ log }: ShardHandle, segment: Segment): boolean {
-    // Every compaction would have to be uploaded again.
+    // Compacted shards are not tiered, because their segments would have to be uploaded again after every compaction.
     if (log.config.cleanup === 'compact' || log.isDeleted) return false;
     const { state, isLocal, tier, corrupt, isEmpty } = segment;
     const isSettled = state === 'closed' && this.#deps.store.isDoneWith(segment);

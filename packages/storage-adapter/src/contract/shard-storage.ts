@@ -200,7 +200,8 @@ export abstract class ShardStorage implements AsyncDisposable {
       this.#findEndProblem(options.ifEnd);
     if (problem) return Promise.reject(problem);
     const appended = this._append(shard, records, options);
-    if (claim) appended.catch((error: unknown) => noticeFence(claim, error)); // runs before the caller's handler
+    // This handler is attached first, so `onFenced` is called before the caller sees the rejection.
+    if (claim) appended.catch((error: unknown) => noticeFence(claim, error));
     this.#appendObserver?.(shard, appended);
     return appended;
   }

@@ -191,7 +191,8 @@ export class ExternalShardStorage extends ShardStorage {
    */
   async #onRollback(rollbacks: readonly Rollback[], missing: ReadonlySet<ShardId>): Promise<void> {
     if (this.#claimAgain) {
-      // Missing shards may have been deleted by a process that replaced this one.
+      // Missing shards do not prove data loss, because a process that replaced this one may have deleted them. Repeat
+      // the claim to find out whether this process was replaced.
       const refusal: unknown = missing.size > 0 && (await this.#claimAgain().catch((error: unknown) => error));
       if (refusal instanceof StorageError && refusal.code === 'CLAIM_FENCED') this.fenced(refusal);
       else {

@@ -33,7 +33,8 @@ export class RollbackError extends StorageError {
   readonly rollbacks: readonly Rollback[];
 
   constructor(engine: string, rollbacks: readonly Rollback[]) {
-    const first = rollbacks.find(({ from, to }) => from < to); // empty shards may be missing too
+    // Name the first shard that lost records. The list can also contain missing shards that were empty.
+    const first = rollbacks.find(({ from, to }) => from < to);
     const where = first && ` of shard ${first.shard}, which ended at ${first.to} and then at ${first.from}`;
     super('CLAIM_FENCED', `${engine} has lost the newest records${where ?? ''}`);
     this.rollbacks = rollbacks;
@@ -103,7 +104,7 @@ export class RollbackDetector {
     const { probe, onRollback, logger } = this.#deps;
     try {
       if ((await this.#compare()).rollbacks.length === 0) return;
-      await probe(); // a lagging replica does not imply data loss
+      await probe(); // Confirm that this server is the primary, and compare again. A replica may only be lagging.
       const { rollbacks, missing } = await this.#compare();
       if (rollbacks.length > 0) await onRollback(rollbacks, missing);
     } catch (error) {

@@ -124,7 +124,8 @@ class Planner {
   #dropOlder(shard: LevelShard, { key }: RecordToAppend, logStart: number): number {
     if (key === undefined || shard.config.cleanup !== 'compact') return 0;
     const older = this.#newest.get(newestKey(shard.number, key).toString('latin1'));
-    if (!older || older.offset < logStart) return 0; // trimming deletes and accounts for these
+    // A record below logStart is left to trimming, which deletes it and subtracts its bytes.
+    if (!older || older.offset < logStart) return 0;
     this.#operations.push({ type: 'del', key: recordKey(shard.number, older.offset) });
     for (const tag of older.tags) this.#operations.push({ type: 'del', key: tagKey(shard.number, tag, older.offset) });
     return older.payloadBytes;

@@ -52,7 +52,9 @@ export class LevelGroups {
 
   async delete(group: string): Promise<void> {
     const generation = this.#generations.get(group);
-    this.#generations.delete(group); // immediately, because later commits are queued after the deletion
+    // Forget the generation now, before the deletion runs. Commits that arrive from now on are queued behind the
+    // deletion and must not see the old generation.
+    this.#generations.delete(group);
     try {
       await this.#queue.runExclusive(async () => {
         const keys = [generationKey(group), ...(await this.#database.keys(groupRange(group), -1))];

@@ -21,7 +21,8 @@ export async function readRecords(
   const records: StoredRecord[] = [];
   let bytes = 0;
   let next: number = from;
-  // Values are larger than their payloads, so one round may not reach maxBytes.
+  // One database read may return less than maxBytes of payload, because its limit also counts keys, tags and headers.
+  // So read in a loop.
   while (next < end && records.length < maxRecords && bytes < maxBytes) {
     const limits = { limit: Math.min(maxRecords - records.length, 1024), bytesMax: maxBytes - bytes };
     const entries = await database.entries(recordRange(shard.number, next, end), limits);

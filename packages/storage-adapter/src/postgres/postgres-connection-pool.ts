@@ -41,11 +41,12 @@ export class PostgresConnectionPool {
     this.#pool = pool;
     this.#timeoutMs = connectTimeoutMs;
     pool.on('connect', (client) => this.#trusted.add(client));
-    // Settings are applied per transaction, because a connection pooler rejects them as startup parameters and may
-    // switch connections.
+    // Each transaction applies these settings itself. A connection pooler would reject them as startup parameters, and
+    // may run each transaction on a different server connection.
     //   - READ COMMITTED lets a transaction see what was committed while it waited for a row lock.
-    //   - lock_timeout ends a lock wait before query_timeout expires. The server would not notice the client's timeout.
-    //   - Warnings must reach the client, because commit() checks for them.
+    //   - lock_timeout makes the server stop waiting for a lock before the client's query_timeout expires. Without it,
+    //     the server would keep waiting after the client has given up.
+    //   - client_min_messages makes the server send warnings, because commit() checks for them.
     this.#begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = "${schema}"; SET LOCAL synchronous_commit = on;
       SET LOCAL client_min_messages = warning; SET LOCAL lock_timeout = ${Math.ceil(connectTimeoutMs / 2)};
       SET LOCAL idle_in_transaction_session_timeout = ${IDLE_MS_MAX}`;

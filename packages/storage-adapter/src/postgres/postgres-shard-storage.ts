@@ -89,7 +89,8 @@ class PostgresEngine implements ExternalEngine {
           if (isMissingTable(error)) return []; // the server restarted without its data
           throw error;
         });
-      // Checked in the same statement, because with a pooler or proxy a probe may reach another server.
+      // The query itself reports whether the server is a standby. Behind a pooler or proxy, a separate probe could
+      // reach a different server.
       if (rows[0]?.['standby'] === 'true')
         throw new StorageError('UNAVAILABLE', 'postgres is a standby, which may lag');
       const byName = new Map(rows.map((row) => [row['name'], row]));
@@ -190,7 +191,8 @@ class PostgresEngine implements ExternalEngine {
     const work = { group, attempt, expected, wallTimeMs: this.#clock.wallTime(), claim: this.#claim };
     try {
       const outcomes = await this.#connections.transact((query) => appendInTransaction(query, shard, work));
-      this.#unconfirmed.delete(shard); // a standby that has this commit has all earlier ones
+      // This commit confirms the earlier records too, because a standby receives commits in order.
+      this.#unconfirmed.delete(shard);
       return outcomes;
     } catch (error) {
       if (error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME')

@@ -2,7 +2,7 @@
 
 export function diagnoseRedis(info: string): string | undefined {
   const field = (name: string) => new RegExp(`^${name}:(.*?)\\r?$`, 'm').exec(info)?.[1];
-  if (field('role') !== 'master') return undefined; // the probe reports a replica
+  if (field('role') !== 'master') return undefined; // If the server is a replica, probe() already reports that.
   const limit = Number(field('maxmemory') ?? 0);
   // Redis does not count the buffers of replicas and of the append-only file against the limit.
   const used = Number(field('used_memory')) - Number(field('mem_not_counted_for_evict') ?? 0);

@@ -269,7 +269,10 @@ function withoutTimeoutRetries(retries: RetryStrategy): RetryStrategy {
 /** The expected statuses: object not found, object exists, and range beyond the end. */
 const EXPECTED_STATUSES: readonly number[] = [404, 412, 416];
 
-/** A reset connection has the same error name, but a different code. */
+/**
+ * Returns whether a request timed out. The SDK also reports a reset connection as `TimeoutError`, so the code is
+ * checked too.
+ */
 function isTimeout(error: { readonly name?: string; readonly code?: string } | undefined): boolean {
   return error?.name === 'TimeoutError' && (error.code === undefined || error.code === 'ETIMEDOUT');
 }
@@ -291,7 +294,10 @@ async function defaultRegion(sdk: Sdk): Promise<string> {
   return found;
 }
 
-/** Status 400 occurs if the bucket's region is newer than the requested one. */
+/**
+ * Returns the bucket's region from the error for a request to the wrong region. Amazon usually responds with a
+ * redirect, but with status 400 if the bucket's region was launched later than the requested one.
+ */
 function regionNamedBy(error: unknown): string | undefined {
   if (![301, 307, 400].includes(statusOf(error) ?? 0)) return undefined;
   const { $response } = error as { $response?: { headers?: Record<string, string> } }; // set on SDK errors

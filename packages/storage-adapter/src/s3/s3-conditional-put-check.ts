@@ -10,7 +10,8 @@ import type { S3Bucket } from './s3-bucket-client.js';
  */
 export async function probeConditionalPut(bucket: S3Bucket, prefix: string): Promise<void> {
   const key = `${prefix}probe/${randomUUID()}`;
-  await bucket.putIfAbsent(key, Buffer.from('first')); // may be `taken` if the SDK retried
+  // Ignore the outcome of the first write. It can be `taken` if the SDK retried the request.
+  await bucket.putIfAbsent(key, Buffer.from('first'));
   const outcome = await bucket.putIfAbsent(key, Buffer.from('second'));
   const kept = (await bucket.get(key))?.toString();
   await bucket.delete([key]);

@@ -78,12 +78,13 @@ async function compact(log: S3ShardLog, { chain, config, wallTimeMs }: Compactio
   let nextTombstoneAtMs = Number.POSITIVE_INFINITY;
   for (const { base, listed } of chain) {
     const object = await log.objectAt(base);
-    if (object === undefined) break; // another process is ahead
+    if (object === undefined) break; // Another process has already deleted the object.
     const records = object.records.filter((one) => newest.keeps(one, rule));
     for (const { key, payload, timestampMs } of records)
       if (key !== undefined && payload.length === 0)
         nextTombstoneAtMs = Math.min(nextTombstoneAtMs, timestampMs + rule.tombstoneMs);
-    const isOld = wallTimeMs - listed.modifiedMs > REMOVABLE_AFTER_MS; // older than any cached log end
+    // Merge only objects that are older than any log end that a process may have cached.
+    const isOld = wallTimeMs - listed.modifiedMs > REMOVABLE_AFTER_MS;
     if (isOld) await writer.merge({ ...object, records });
     else await writer.shrink(object, records);
   }

@@ -220,7 +220,10 @@ export class S3ShardLog {
     return isOver(later(this.#seenAt, TRUST_MS), this.#deps.clock);
   }
 
-  /** Follows the chain object by object, because one may contain our own attempt whose response was lost. */
+  /**
+   * Advances to the log end by reading each new object. None can be skipped, because it may hold an attempt of this
+   * writer whose response was lost.
+   */
   async #catchUp(): Promise<void> {
     const { cache, clock } = this.#deps;
     const asked = momentOf(clock);

@@ -99,7 +99,9 @@ class S3Engine implements ExternalEngine {
       return configChange(shard, newest.meta.config, config) === 'none' ? undefined : { ...newest.meta, config };
     });
     await this.#bucket.put(this.#keys.name(shard), Buffer.alloc(0));
-    await this.#claim.check(); // a concurrent claim may have listed the shards before this one existed
+    // Check the claim again. A new claim made during the creation may have listed the shards too early to fence this
+    // one.
+    await this.#claim.check();
   }
 
   /** Deletes a shard. It also completes an interrupted or unacknowledged deletion, because the name is removed last. */

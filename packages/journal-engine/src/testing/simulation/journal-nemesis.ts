@@ -218,7 +218,8 @@ export class JournalNemesis {
 
   async #swap(node: SimJournalNode, downMs: number): Promise<void> {
     const { oracle, meta, crash, prng } = this.#deps;
-    await oracle.refresh(meta.memory); // no simulated event runs in between
+    // This does not advance the simulation, so the metadata is still current for the checks below.
+    await oracle.refresh(meta.memory);
     const { nowMs } = this.#deps.world;
     const mount = prng.pick(node.disks);
     if (this.#stopped || nowMs < this.#nextSwapMs || !this.#maySwap(mount)) return;
@@ -238,7 +239,8 @@ export class JournalNemesis {
   #maySwap({ incarnation }: SimMount): boolean {
     const { nodes, oracle } = this.#deps;
     const present = new Set(nodes.flatMap(({ disks }) => disks.map((disk) => disk.incarnation)));
-    // A segment could be placed on a replaced disk that the metadata still lists.
+    // Wait until every new disk has an incarnation. Until then, the metadata still lists the disk that it replaced, and
+    // a segment could be placed on that old disk.
     if (incarnation === undefined || present.has(undefined)) return false;
     for (const { segments } of oracle.chains.values()) {
       for (const { state, replicas, tier } of segments) {

@@ -105,7 +105,8 @@ export class JournalOracle {
   /** Checks that an append just acknowledged to a client is durable on a quorum of disks. */
   checkAcknowledged(nodes: readonly SimJournalNode[], shard: string, lastOffset: number): void {
     const chain = this.chains.get(shard);
-    // The original of a duplicate append may be in a segment that has since lost a replica.
+    // Check only offsets in the newest segment. A duplicate append returns the offset of its original, which may be in
+    // an older segment that has since lost a replica.
     if (!chain || lastOffset < (chain.segments.at(-1)?.base ?? 0)) return;
     for (const { running } of nodes) if (running) this.#observe(running);
     const uid = `${chain.record.uid}/`;

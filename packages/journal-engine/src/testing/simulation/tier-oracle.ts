@@ -15,7 +15,7 @@ import type { SimObjects } from './sim-object-store.js';
 
 export class TierOracle {
   readonly #objects: SimObjects;
-  /** The locations whose objects have been verified. They never change afterwards. */
+  /** The locations whose content has been verified. Objects are immutable, so each location is verified only once. */
   readonly #compared = new Set<string>();
 
   constructor(objects: SimObjects) {
@@ -27,7 +27,10 @@ export class TierOracle {
     return this.#compared.size;
   }
 
-  /** Checks that every listed location has all its objects. No simulated event runs in between. */
+  /**
+   * Checks that the store has all objects of every tiered segment. The check does not advance the simulation, so the
+   * store cannot change while the check runs.
+   */
   async check(chains: Iterable<Chain>): Promise<void> {
     for (const { record, segments } of chains)
       for (const segment of segments) if (segment.tier) await this.#checkLocation(record.uid, segment);
