@@ -312,7 +312,8 @@ export class BrokerMembership {
 
   #changed(): void {
     if (this.#closed === 'yes') return;
-    // The deletion of the list entry and the end of this instance may be observed in either order.
+    // This broker may have been evicted. Either watch can report that first: the watch on the broker list, or the watch
+    // on the instances. isListed() checks both.
     if (this.#watches.length === 2 && !this.isListed(this.epoch)) {
       this.removed();
       return;
@@ -471,7 +472,8 @@ async function allocateEpoch(
   for (;;) {
     const [{ id: lease, ttlMs }, newest, fence] = await Promise.all([granting, ...keys.map((key) => meta.get(key))]);
     const last = Math.max(...[newest, fence].map((found) => Number(found?.value.toString() ?? 0)));
-    // Storage may hold epochs from before a loss of the metadata. Using the wall time keeps the new epoch above them.
+    // If the metadata was lost, storage may still be fenced with an epoch that the metadata no longer records. Using
+    // the wall time keeps the new epoch above such epochs.
     const epoch = Math.max(last + 1, Math.floor(clock.wallTime()));
     const own = { node, epoch, address, state: 'joining', unheard: new Map() } as const;
     const { succeeded } = await meta.transact({

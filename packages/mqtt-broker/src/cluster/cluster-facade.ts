@@ -108,9 +108,9 @@ const GROUP_FRAMES: readonly number[] = [
  */
 const ISOLATED_MS = 5_000;
 /**
- * This process must have been running for at least this much of ISOLATED_MS. After the process has stalled, its view of
- * the peers is stale and their frames are still unread. If all brokers stalled together, some of them resume slightly
- * later than others.
+ * How long this broker must itself observe that no peer is reachable before it abandons its membership. A process that
+ * resumes after a stall needs this time to read the frames that its peers sent meanwhile. If all brokers stalled
+ * together, the peers may also need a moment to resume.
  */
 const LISTENS_MS = 4_000;
 assert(LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS, 'a partitioned broker must stop before its wills are published');
@@ -487,9 +487,9 @@ export class ClusterFacade {
   }
 
   /**
-   * Removes the filters of stopped brokers whose sessions were adopted. First waits for a new heartbeat from every
-   * peer. The reason is that a session may have migrated to an unreachable peer just before the session's old broker
-   * stopped.
+   * Removes the filters of stopped brokers whose sessions were adopted. A session may have migrated just before its old
+   * broker stopped, to a peer that this broker cannot reach. The old broker's filters are then the only ones known for
+   * that session. They are therefore removed only after every peer has answered a new heartbeat.
    */
   #dismissDeparted(): void {
     const left = new Set(this.#joined.instances);

@@ -155,7 +155,8 @@ export class ExclusiveSubscriptionLocks {
       const holder = found && decodeHolder(found.value);
       const isOwn = holder?.clientId === clientId && holder.epoch <= epoch;
       if (!isOwn && !this.#unsure.has(key)) return;
-      // An earlier write with an unknown outcome may still be applied unless the key is rewritten.
+      // An earlier write with an unknown outcome may still be applied while the key keeps its revision. So if the key
+      // belongs to another connection, write the same value again to change the revision.
       const isOwnedByAnother = found !== undefined && !isOwn;
       if (await this.#change(key, found, isOwnedByAnother ? { put: { key, value: found.value } } : { delete: { key } }))
         return;

@@ -125,8 +125,8 @@ export class PeerConnection {
   /** The bytes received on this connection, and the time at which that count last increased. */
   #read = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   /**
-   * QoS 0 bytes sent since the last large QoS 0 message or since the connection opened. The separate count keeps large
-   * messages, including resent ones, from using up the buffer that other messages need.
+   * QoS 0 bytes sent since the last large QoS 0 message or since the connection opened. One large message can fill the
+   * buffer on its own. Smaller messages are still accepted while this count is within the buffer limit.
    */
   #bytesSinceLarge = 0;
   /** QoS 0 messages are accepted only once the peer has answered a heartbeat that was sent at or after this time. */
@@ -386,8 +386,9 @@ export class PeerConnection {
   }
 
   /**
-   * Returns whether incoming frames may have been delayed by an outage. Heartbeat responses that arrive with those
-   * frames were delayed too. The result therefore stays true until the peer answers a later heartbeat.
+   * Returns whether incoming frames may have been delayed by an outage. Once an outage is detected, the result stays
+   * true until the peer answers a heartbeat sent after the detection. Responses to earlier heartbeats do not count,
+   * because they may have been delayed together with the frames.
    */
   isHeldUp(): boolean {
     const nowMs = this.#deps.clock.now();

@@ -69,7 +69,7 @@ export class ChangedSubscriptions {
   sinceRaised(session: Session, { topicFilter, since }: SubscriptionRecord, filter = topicFilter): Offsets {
     const { dispatched } = this.#deps;
     if (!this.isLowered(session, filter)) return new Map(dispatched.knownEnds().entries());
-    // The session has been reading from the log.
+    // The subscription kept reading from the log after it was lowered, so it continues at the dispatched offsets.
     const ends = new Map(dispatched.ends().entries());
     for (const [shard, end] of since) ends.set(shard, Math.max(end, ends.get(shard) ?? 0));
     return ends;

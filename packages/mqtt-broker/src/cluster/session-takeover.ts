@@ -280,8 +280,8 @@ export class SessionTakeover {
         if (newest === undefined) return;
         if (outcome === 'taken') this.taken++;
         sendJson(newest.from, FrameType.outcome, { id: newest.id, taken: outcome === 'taken', epoch });
-        // The other brokers are told only now. If the record could not be written, it may still name one of them, and
-        // that broker must keep the session.
+        // Other brokers that offered a copy of the session wait until now for the outcome. If this broker could not
+        // write the record, the record may still name one of them as the owner. That broker must then keep its copy.
         for (const { from, id } of others)
           sendJson(from, FrameType.outcome, { id, taken: outcome === 'taken', epoch: UNWRITTEN });
       },

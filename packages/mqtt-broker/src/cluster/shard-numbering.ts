@@ -26,7 +26,10 @@ import { list, object, text, wholeNumber } from '../session/json-field-validator
 import { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
 import { LEASE_MS } from './broker-membership.js';
 
-/** Exceeds the lease of a stopped broker. The lease TTL restarts when the metadata service restarts. */
+/**
+ * How long to wait for stopped brokers to leave the list. It must exceed the full lease TTL, because the TTL starts
+ * again when the metadata service restarts.
+ */
 const ENDED_MS_MAX = 15_000;
 assert(ENDED_MS_MAX > LEASE_MS, 'the wait must outlast the broker lease');
 const CHECK_MS = 250;

@@ -288,8 +288,9 @@ export class DurableInflight {
   }
 
   /**
-   * Returns the positions of the session's own unacknowledged messages. Released messages are left out. The client has
-   * acknowledged them, and they may be below the cursor, where later deliveries are no longer tracked.
+   * Returns the positions of the session's own unacknowledged messages. Messages in the `released` stage are left out,
+   * because the client has already sent PUBREC for them. The cursor may also have passed them, and below the cursor the
+   * session no longer tracks which messages were delivered.
    */
   ownRanges(): UnreadRange[] {
     return [...this.#entries.values()].flatMap(({ source, at, stage }) =>
@@ -298,8 +299,9 @@ export class DurableInflight {
   }
 
   /**
-   * Prunes the deduplication state below the committed cursors. A restored in-flight message can be below those cursors
-   * and moves the next cursor back. The state from that message onward is therefore kept.
+   * Prunes the deduplication state below the committed cursors. A message that was restored as in flight can be below
+   * the committed cursor of its shard, and the next commit then moves the cursor back to it. In that case, only the
+   * state below that message is pruned.
    */
   committed(cursors: readonly number[]): void {
     if (this.#done.isEmpty) return;

@@ -29,8 +29,8 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 const SLOWEST_BYTES_PER_MS = 1.25;
 const SLOWEST_ROUND_TRIP_MS = 1500;
 /**
- * A full queue pauses publishers for one second (limits/publisher-backpressure.ts). This timeout is shorter than that
- * pause.
+ * The silence timeout after expedite(). It is shorter than the one second for which a full queue pauses publishers
+ * (limits/publisher-backpressure.ts), so the limit can be lifted before the publishers resume.
  */
 const EXPEDITED_MS = 600;
 const INITIAL_BYTES_MAX = 32 * KiB;
@@ -50,7 +50,10 @@ const BATCHED_SHARE = 0.1;
 const PROBE_FACTOR_MAX = 4;
 /** If the link turns out to be slow, a probe lasts this fraction of the keep alive. */
 const PROBE_SHARE = 0.4;
-/** The messages of one TLS record are acknowledged together on any link. */
+/**
+ * The maximum size of a TLS record. A client reads a record as a whole, so acks for this many bytes can arrive together
+ * even on a slow link.
+ */
 const RECORD_BYTES = 16 * KiB;
 
 export interface SendPaceOptions {
@@ -243,7 +246,8 @@ export class InflightByteLimiter {
    */
   #silenceTimeoutMs(): number {
     const { keepAliveMs, earlier } = this.#options;
-    // Clients wait one keep alive before they ping, and one for the response.
+    // Cap the transfer time at two keep alives. A client gives up by then: it waits one keep alive before it pings, and
+    // another for the response.
     const transferMs = (bytes: number) => Math.min(2 * keepAliveMs, bytes / SLOWEST_BYTES_PER_MS);
     if (this.#isExpedited) return EXPEDITED_MS;
     if (this.#acknowledged > 0 || this.#isMeasured) {
@@ -258,7 +262,8 @@ export class InflightByteLimiter {
     const { clock } = this.#options;
     const acknowledged = this.#acknowledged;
     const timer = clock.setTimer(this.#silenceTimeoutMs(), () =>
-      // After a stall of the event loop, timers fire before the sockets are read.
+      // After a stall of the event loop, timers fire before the sockets are read. Defer the check, so that acks that
+      // have already arrived are counted.
       clock.setImmediate(() => {
         if (this.#silence !== timer) return;
         this.#silence = undefined;

@@ -23,8 +23,9 @@ const RANGES_MAX = 4_194_304;
 /** If a reader has at most this many unscanned records (one page), it never waits for the scan. */
 const SELF_READ_RECORDS_MAX = 256;
 /**
- * A reader also skips the wait if its records fit in this fraction of the remaining `selfReadBudget`. The budget
- * ensures that all readers together never read more than the scan does.
+ * A reader also skips the wait if its unscanned records fit in this fraction of the remaining `selfReadBudget`. The
+ * budget starts at the number of records that the scan must read, so these readers together never read more than the
+ * scan does.
  */
 const SELF_READ_FRACTION = 1 / 8;
 

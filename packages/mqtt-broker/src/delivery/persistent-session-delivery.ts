@@ -203,7 +203,10 @@ export class PersistentSessionDelivery
     return new Map(Array.from(positionsByShard).filter(([shard, offset]) => (cursors[shard] ?? 0) < offset));
   }
 
-  /** Reads every record below these offsets. The offline index covers only current QoS 1 and 2 subscriptions. */
+  /**
+   * Makes the session read every record below these offsets. This is needed after a subscription is downgraded to QoS
+   * 0, because the offline index covers only current QoS 1 and 2 subscriptions.
+   */
   readBelow(offsets: ReadonlyMap<number, number>): void {
     this.#positions.readBelow(offsets);
   }
@@ -445,7 +448,10 @@ export class PersistentSessionDelivery
     return 0;
   }
 
-  /** Returns whether a crashed broker may have sent the message. For non-shared QoS 2, the session log knows. */
+  /**
+   * Returns whether a crashed broker may already have sent the message. A non-shared QoS 2 message always counts as a
+   * first attempt, because an earlier send would be recorded in the session log.
+   */
   #attemptOf({ at, assignment }: Pick<DurableSending, 'at' | 'assignment'>, qos: 1 | 2): Inflight['attempt'] {
     const isKnown = assignment === undefined ? qos === 2 : assignment.onDetach === 'return';
     return at === undefined || isKnown || !this.#deps.mayHaveBeenSent(at) ? 'first' : 'perhaps-again';
@@ -474,7 +480,7 @@ export class PersistentSessionDelivery
   #canRead(): boolean {
     if (this.#link === undefined || this.#window.quota === 0 || this.#link.port.congested) return false;
     const [first] = this.#resend;
-    // An unsent entry is waiting for the session log.
+    // An `unsent` message cannot be sent until its packet id is stored in the session log.
     return first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
   }
 
@@ -494,7 +500,7 @@ export class PersistentSessionDelivery
 
   moveTo(at: StoredAt): void {
     this.#positions.moveTo(at);
-    // An imported QoS 0 message has no acknowledgement that would report its progress.
+    // Progress is normally reported on an ack. Imported messages may have QoS 0 and get no ack, so report it here.
     if (this.#positions.isLive(at.shard) || (this.#deps.log.importedEnd ?? 0) > 0) this.#deps.onProgress(at.shard);
   }
 
@@ -576,7 +582,10 @@ export class PersistentSessionDelivery
     }
   }
 
-  /** Handles a message read from the log. An imported one needs a permission check, since it had no SUBSCRIBE. */
+  /**
+   * Handles a message read from the log. For an imported message, the read permission is checked here, because this
+   * broker never authorized a SUBSCRIBE for it.
+   */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
     const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
     const isImported = at.shard === 0 && at.offset < (this.#deps.log.importedEnd ?? 0);

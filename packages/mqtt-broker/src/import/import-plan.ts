@@ -19,7 +19,10 @@ import { SourceMessages } from './source-messages.js';
 
 /** Bounds a session record. A more scattered queue is stored separately, as a single range. */
 export const RANGES_MAX = 1024;
-/** Each range costs a read. A queue of several ranges that are this small on average is stored separately too. */
+/**
+ * Each range costs a read. A queue is therefore also stored separately if it has at least `ranges` ranges, and their
+ * average size is at most `rangeBytes`.
+ */
 const SCATTERED = { ranges: 8, rangeBytes: 256 } as const;
 
 export interface ImportReport {
@@ -81,7 +84,8 @@ export function createPlan(source: ImportSource, { packetBytesMax, ...options }:
     separateRecords += entries.length;
     bytes += queueBytes;
   }
-  // Removing queues from the layout only closes gaps in the others.
+  // Rebuild the layout without the separate queues. This cannot add ranges to the remaining queues, so they need no
+  // second check.
   if (separate.size > 0) layout = new QueueLayout(source.messageCount, sharedQueues());
   for (const [clientId, offset] of separate) separate.set(clientId, layout.size + offset);
   for (const { message } of layout.records()) bytes += messages.bytes(message);

@@ -46,7 +46,7 @@ export function* selectSessions(deps: SelectionDeps, skipped?: Findings): Genera
     const onSkipped = (why: string) => skipped?.add('queued message', why, clientId);
     const bridge = bridges.get(clientId);
     if (bridge !== undefined) {
-      // The bridge subscribes by itself.
+      // No subscriptions are imported, because the bridge creates its own.
       const queue = queueOf([...deliveries.flatMap(forBridge), ...unreleasedFor(session, deps)], {
         messages,
         onSkipped,
@@ -74,15 +74,18 @@ function findProblem({ clientId, expiresAtMs }: SourceSession, deps: SelectionDe
   return Buffer.byteLength(clientId) > bytesMax ? `the client id is longer than ${bytesMax} bytes` : undefined;
 }
 
-/** A bridge forwards at QoS 1 and has its own packet ids. The remote broker already has a released message. */
+/**
+ * Converts a delivery for a bridge, which forwards at QoS 1 and allocates its own packet ids. A `released` message is
+ * omitted, because the remote broker has already received it.
+ */
 function forBridge(delivery: SourceDelivery): SourceDelivery[] {
   if (delivery.stage === 'inbound') return [delivery];
   return delivery.stage === 'released' ? [] : [{ ...delivery, stage: 'queued', qos: 1, identifier: undefined }];
 }
 
 /**
- * Returns the unreleased QoS 2 messages of other clients that a bridge would forward. The import publishes them before
- * the bridge has subscribed.
+ * Returns the unreleased QoS 2 messages of other clients that a bridge would forward. They must be added to the
+ * bridge's queue, because the import publishes them before the bridge has subscribed.
  */
 function unreleasedFor(bridge: SourceSession, deps: SelectionDeps): SourceDelivery[] {
   const found: (SourceDelivery & { readonly message: number })[] = [];

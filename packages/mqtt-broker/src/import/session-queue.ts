@@ -58,7 +58,7 @@ export function queueOf(deliveries: readonly SourceDelivery[], { messages, onSki
   return queue;
 }
 
-/** Above the number of filters that can overlap in practice. */
+/** Maximum copies of a message in one group. In practice, far fewer filters overlap. */
 const COPIES_MAX = 1024;
 
 /** A broker may queue a message once for each overlapping subscription. These copies are adjacent. */

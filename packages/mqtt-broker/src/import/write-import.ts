@@ -130,13 +130,17 @@ function locate({ clientId, entries, released, inbound }: SelectedSession, { lay
   for (const [packetId, message] of inbound)
     if (message === undefined && !isBridge(clientId)) handshakes.push({ kind: 'inbound', packetId, at: NO_POSITION });
   let ranges = rangesOf(entries, offsets);
-  // Alternating subscription identifiers split even a separate queue. They are then looked up at delivery.
+  // A separate queue has consecutive offsets, but a new range starts whenever the subscription identifiers change. If
+  // that gives too many ranges, store one range without identifiers. The identifiers are then looked up at delivery.
   if (start !== undefined && ranges.length > RANGES_MAX) ranges = [[start, start + entries.length]];
   const imported: ImportedQueue | undefined = ranges.length === 0 ? undefined : { end, ranges, inflight };
   return { imported, handshakes };
 }
 
-/** The session has no owner, so the first client with its id resumes it, as on the other broker. */
+/**
+ * Builds the records of an imported session. The session has no user name, so the first client that connects with its
+ * id resumes it, as on the source broker.
+ */
 function recordsOf(
   { expirySeconds, subscriptions }: SelectedSession,
   position: { readonly imported: ImportedQueue | undefined; readonly ends: readonly number[]; readonly epoch: number },

@@ -84,7 +84,8 @@ export class CheckpointStore {
     const known = this.#own;
     this.#own = undefined; // a failure may mean that the shard was deleted
     const id = known ?? (await storage.createShard(this.#idOf(epoch), { cleanup: 'keep' }));
-    // Only a prefix can be trimmed, so this discards the last complete checkpoint too.
+    // Remove the partial checkpoint that a failed write may have left. A trim always starts at the beginning of the
+    // shard, so the last complete checkpoint is removed too.
     if (this.#hasFailed) await storage.trim(id, (await storage.describeShard(id)).end);
     this.#hasFailed = true;
     const head = record(HEADER, Buffer.from(JSON.stringify(header)));

@@ -3,8 +3,8 @@ export interface StoredAt {
   readonly shard: number;
   readonly offset: number;
   /**
-   * Set for a retained message that its client may resend. The time shows whether the topic has a newer retained
-   * message, even after this record is deleted.
+   * The publish time of a retained message that its client may resend. On a resend, the broker uses this time to tell
+   * whether the topic has a newer retained message. That works even after the record at this position is deleted.
    */
   readonly publishedAtMs?: number | undefined;
 }

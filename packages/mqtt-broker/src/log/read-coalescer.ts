@@ -73,7 +73,7 @@ export class ReadCoalescer {
       }
     } catch (error) {
       first.reject(error);
-      for (const request of others) this.#enqueue(request); // the error may precede their offsets
+      for (const request of others) this.#enqueue(request); // the error may affect only earlier offsets
     }
   }
 }

@@ -327,7 +327,8 @@ export class ShardAppender<P> {
 
   #reportOverdue(batch: Batch<P>, afterMs: number): void {
     if (this.#handler.onOverdue === undefined) return;
-    // Give the search some time even after a slow append, because storage may just have recovered.
+    // A slow append may already have used up the timeout. Still wait at least SEARCH_RETRY_MS, because storage may just
+    // have recovered and the search may succeed.
     batch.overdue = this.#clock.setTimer(Math.max(afterMs, SEARCH_RETRY_MS), () => {
       this.#reportOverdue(batch, WAITING_MS_MAX);
       const followers = [...batch.orderedAfter.values()].flat().map(({ publication }) => publication);

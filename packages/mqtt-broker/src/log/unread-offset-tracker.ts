@@ -12,16 +12,18 @@ import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
 /** One reader's view of the offline index. */
 export interface OfflineIndexView {
   /**
-   * Backlog scans are numbered. For a reader that is created now, this is the number of the last scan that applies. The
-   * ranges of later scans do not apply to that reader.
+   * The sequence number of the next backlog scan (backlog-scan.ts). A reader saves this number when it is created, and
+   * passes it as `search` to the methods below. The methods then ignore the unscanned ranges of later scans, which were
+   * added for other readers.
    */
   readonly nextScan: number;
   firstFrom(at: StoredAt, search: number): number | undefined;
   /** Returns the recorded ranges from a position onward, in order. They may overlap. */
   valuesFrom(at: StoredAt, search: number): Iterable<OffsetRange>;
   /**
-   * Returns whether the reader should wait for a running scan, because too many records after these offsets are
-   * unscanned.
+   * Returns whether the reader should wait for the running backlog scan. `since` holds the offsets at which the reader
+   * went offline. The reader waits if the scan has so many records left after those offsets that reading them itself
+   * would cost too much.
    */
   awaitsScan(since: readonly number[], search: number): boolean;
 }

@@ -77,10 +77,12 @@ export class RepeatedPublish {
   }
 
   /**
-   * Retains a retransmitted message again if an older message has replaced it. This is the case if the topic's retained
-   * message comes from an earlier retransmission by the same client. Clients retransmit in the original order
-   * [MQTT-4.6.0-1], so the earlier retransmission is the older message. It was stored later only because its first
-   * attempt was not stored. Returns undefined if nothing needs to be done.
+   * Retains a retransmitted message again if an older message has replaced it. Returns undefined if nothing needs to be
+   * done.
+   *
+   * Example: a client publishes A and then B to one topic, and only B is stored. The client retransmits both in the
+   * original order [MQTT-4.6.0-1]. A is now stored and replaces B as the retained message. When the duplicate of B
+   * arrives, B must be retained again.
    */
   #putBack(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
     const { retained } = this.#deps;
@@ -105,8 +107,8 @@ export class RepeatedPublish {
 }
 
 /**
- * Returns whether the message is in a message shard. Other messages need no action: a delayed message is retained when
- * it is due, and a message that has long been deleted is complete.
+ * Returns whether the message is in a message shard. Other messages need no action. A delayed message is retained when
+ * it is due. A message without a position was fully processed and deleted long ago.
  */
 function isOfMessages({ shard }: StoredAt): boolean {
   return shard !== DELAYED_SHARD && shard !== NO_POSITION.shard;

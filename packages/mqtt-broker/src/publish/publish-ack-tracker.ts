@@ -62,7 +62,7 @@ export class Settlement {
     );
     const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
     const mayBeResent = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
-    // The message was already delivered on this broker.
+    // The message was already delivered on this broker. Record its id, so that a resend is not delivered here again.
     if (mayBeResent && publication.at !== undefined) this.#once.remember(idOfPosition(publication.at));
     if (failure !== undefined) waiter?.reject(failure);
     else waiter?.resolve();

@@ -551,8 +551,8 @@ function readAt({ message, at }: PendingPublish): StoredAt | undefined {
 }
 
 /**
- * Returns the deduplication id of a packet that the client may resend to another broker. That broker would then find
- * the message in the log.
+ * Returns the deduplication id of a packet that the client may resend to another broker. That broker would find the
+ * message in the log and forward it again. The id lets its peers drop the duplicate.
  */
 function repeatableAs({ at, qos, session }: PendingPublish): string | undefined {
   return at !== undefined && qos === 2 && session?.lifetime === 'durable' ? idOfPosition(at) : undefined;

@@ -71,7 +71,10 @@ const RECORD_OVERHEAD_BYTES = 256;
 const UNSEEN_RECORD_BYTES = 4096;
 /** A graceful shutdown waits this long for the last checkpoint. */
 const CLOSE_MS = 2000;
-/** With checkpoints disabled, the old ones are deleted after this time, so that a brief trial does not cost a scan. */
+/**
+ * If checkpoints are disabled, existing checkpoints are deleted only this long after startup. An operator who disables
+ * them briefly can then enable them again without causing a full backlog scan.
+ */
 const DISABLED_GRACE_MS = 3_600_000;
 
 export class IndexCheckpoints {
@@ -129,7 +132,8 @@ export class IndexCheckpoints {
     const running = String(others.listed.map(({ epoch }) => epoch));
     const isDisabled = options.indexCheckpointBytes === 0;
     if (running === this.#cleanedFor || (isDisabled && clock.now() < this.#startedAtMs + DISABLED_GRACE_MS)) return;
-    // A joining broker may adopt the sessions of a standalone broker.
+    // Wait while a broker is joining. It may adopt the sessions of a former standalone broker, and then needs that
+    // broker's checkpoint.
     if (!others.isSettled || others.listed.some(({ state }) => state === 'joining')) return;
     this.#cleanedFor = running;
     try {

@@ -20,9 +20,9 @@ export interface MetaTimeoutDeps {
 }
 
 /**
- * How long a client waits once the metadata service is known to be unresponsive. By the end of this wait, 3.5 s have
- * passed, which is longer than an election (1 to 3 s). This value also sets the rate at which refused clients
- * reconnect.
+ * How long a client waits once the metadata service is known to be unresponsive. Including the time to detect the
+ * failure, 3.5 s pass, which is longer than an election (1 to 3 s). This value also sets the rate at which refused
+ * clients reconnect.
  */
 const UNRESPONSIVE_MS_MAX = 1_000;
 const RETRY_MS = 250;

@@ -123,7 +123,7 @@ export class SessionServices {
       subscriptions: this.subscriptions,
       sessions: () => this.sessions.values(),
       onCapacity: (session) => {
-        this.groups.connected(session); // it may now be allowed to read what it declined
+        this.groups.connected(session); // a previously denied topic may now be allowed
         this.onCapacity(session);
       },
     });

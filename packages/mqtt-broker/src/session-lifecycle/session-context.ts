@@ -79,7 +79,8 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
 
   get options(): DurableDeliveryDeps['options'] {
     const { options } = this.#broker;
-    // A bridge manages its own window, because it leaves messages unacknowledged while later messages overtake them.
+    // A bridge limits its in-flight messages itself, so it gets the largest send window. It may leave some messages
+    // unacknowledged while it continues with later ones.
     return isBridge(this.clientId) ? { inflightMax: 65_535, queuedBytesMax: options.queuedBytesMax } : options;
   }
 

@@ -34,7 +34,10 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
   return link === undefined && (lifetime === 'transient' || expirySeconds === 0);
 }
 
-/** Returns whether the stored record is still sufficient for recovery. A new epoch matters only if there is a will. */
+/**
+ * Returns whether the stored record is still sufficient for recovery after a reconnect, so that no write is needed.
+ * Each connection has a new session epoch, but that epoch must be stored only if there is a will.
+ */
 export function isSame(
   before: SessionRecord | undefined,
   { username, expirySeconds, will, lateWills }: Session,

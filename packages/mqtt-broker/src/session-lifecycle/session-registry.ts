@@ -189,8 +189,9 @@ export class SessionRegistry implements LinkOwner {
   /** Registers a session from another broker. Requires the client lock, and that the client has no local session. */
   receive(session: Session, record: SessionRecord): void {
     assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
-    // The stored record may lack the last epochs of a stopped broker (see isSame()). This broker's session log may also
-    // contain higher epochs, if this broker once tried to adopt the session and lost to a peer.
+    // Choose an epoch above all that the session has used. The record's epoch may be too low, because not every
+    // reconnect is written (see isSame()). This broker's session log may also contain higher epochs from an earlier
+    // attempt to adopt the session.
     const epoch = Math.max(record.epoch + 1, this.#epochs.next());
     session.restoreFrom({ ...record, epoch, holder: { broker: this.#others.epoch, since: epoch } });
     this.#add(session);
@@ -223,7 +224,7 @@ export class SessionRegistry implements LinkOwner {
 
   async #handOver(request: PeerSessionRequest, hand: Parameters<HandOverSession>[1]): Promise<void> {
     const { clientId, cleanStart, username, asker } = request;
-    if (this.#state === 'closed') return; // the session will be adopted with all others
+    if (this.#state === 'closed') return; // a peer adopts the session after this broker stops
     const next = resumeOrDiscard(this.get(clientId), { cleanStart, username }, this.#wills, this.#refusals);
     await this.#takeOver({ clientId, username, address: 'another node' });
     const session = await this.#findSession(clientId, next);
@@ -480,7 +481,8 @@ export class SessionRegistry implements LinkOwner {
   async #leave(link: LinkToClient, reason: DetachReason): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'a connection must be retired only once');
-    // If the client never learned of this session, it would take a later Session Present to mean its previous session.
+    // A new session ends if its client never received CONNACK. Otherwise the client's next CONNACK would have Session
+    // Present set, and the client would assume that its previous session still exists.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
     link.retire();

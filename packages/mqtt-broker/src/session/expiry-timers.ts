@@ -44,7 +44,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
     session.expiryTimer?.cancel();
     session.expiresAtMs = undefined;
     if (leftMs === Number.POSITIVE_INFINITY || this.#state === 'closed') return;
-    // An integer of up to 24 days needs no heap allocation.
+    // Round up, because V8 stores a small integer without a heap allocation. In milliseconds, that covers 24 days.
     session.expiresAtMs = Math.ceil(this.#clock.now() + leftMs);
     this.#arm(session);
     this.#nextReview ??= this.#clock.setTimer(LAST_MS, () => this.#scanAll());

@@ -79,8 +79,11 @@ export class IncomingPackets {
 
   /**
    * Returns whether an earlier connection left a different message under this packet id. If so, the client has
-   * forgotten that message. Some clients omit DUP, so one sign of a duplicate is normally enough. If the packet
-   * `predatesRestore`, the client has probably released it since, so a duplicate must show both signs.
+   * forgotten that message.
+   *
+   * A duplicate has two signs: the DUP flag and the same content. Normally either sign is enough, because some clients
+   * omit DUP. If the earlier packet `predatesRestore`, both signs are required, because the client has probably
+   * released that packet since.
    */
   isForgotten(
     { packetId, dup }: Pick<PublishPacket, 'packetId' | 'dup'>,

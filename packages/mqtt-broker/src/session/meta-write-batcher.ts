@@ -33,7 +33,10 @@ assert(
 const IN_FLIGHT_MAX = 1;
 
 export interface SessionWrite {
-  /** Two writes of one client id never share a transaction, because both conditions would hold. */
+  /**
+   * Two writes of one client id never share a transaction. Both conditions would be checked before either write is
+   * applied, so a conflict between the writes would go unnoticed.
+   */
   readonly clientId: string;
   readonly when: Compare;
   readonly then: readonly Operation[];

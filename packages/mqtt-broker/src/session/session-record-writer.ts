@@ -30,8 +30,8 @@ const RETRY_MS = 5000;
 const RECONNECT_WAIT_MS = 15_000;
 
 /**
- * Number of attempts to replace the record of an ended session. Successive attempts may find that record absent, then
- * present, and then deleted.
+ * Number of attempts to write a session that has no record yet. An ended session of the same client may still be
+ * writing its record and then deleting it. Each of those two changes can make one attempt fail.
  */
 const REPLACING_ATTEMPTS = 3;
 /**

@@ -51,8 +51,8 @@ import {
 /** Keys per range read. */
 const LOAD_PAGE = 1000;
 /**
- * Unrelated keys that a batch read may scan for each requested session. In the largest cluster, each broker owns 1/32
- * of the sessions.
+ * How many unrelated keys a batch read may scan for each requested session. In the largest cluster, a broker owns one
+ * session in 32, so about 31 unrelated keys lie between two of its sessions.
  */
 const UNRELATED_KEYS_MAX = 40;
 const { keyBytesMax: KEY_BYTES_MAX } = DEFAULT_REQUEST_LIMITS;
@@ -61,7 +61,7 @@ const { keyBytesMax: KEY_BYTES_MAX } = DEFAULT_REQUEST_LIMITS;
  * client.
  */
 const IN_FLIGHT_MAX = 512;
-/** The radix of subscription numbers in keys. Three digits fit after the longest client id. */
+/** The radix of subscription numbers in keys. With the longest client id, a key has room for only three digits. */
 const RADIX = 36;
 
 export interface StoredSession {
@@ -322,8 +322,8 @@ export class SessionStore {
       if (between > LOAD_PAGE + UNRELATED_KEYS_MAX * clientIds.length) return [];
       for (const kv of kvs) if (wanted.has(kv.key.slice(this.#prefix.length))) records.push(kv);
     }
-    // Subscriptions are read second, because they must not be older than the records. Their keys sort differently,
-    // because some characters sort before the slash.
+    // Subscriptions are read second, because they must not be older than the records. They need their own key range,
+    // because the slash after the client id can change the order: `a` sorts before `a-b`, but `a/` sorts after `a-b/`.
     const found = await this.#findSubscriptions({
       only: wanted,
       between: rangeOf(clientIds.map((clientId) => `${clientId}/`)),
@@ -412,8 +412,8 @@ export class SessionStore {
     for (const number of subscriptions) operations.push({ delete: { key: this.#subscriptionKey(clientId, number) } });
     const [first = [], ...others] = inChunks(operations);
     await this.#replace(clientId, { then: first }, revision);
-    // A new session may already use the same keys. The deletes then have no effect, and the next start removes the
-    // leftovers.
+    // The remaining deletes apply only while no record exists, because a new session may already use the same keys. If
+    // they are skipped, the next start removes the leftover keys.
     for (const then of others)
       await this.#writes.write({ clientId, when: this.#hasRevision(clientId, NO_REVISION), then });
   }

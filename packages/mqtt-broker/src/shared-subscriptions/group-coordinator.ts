@@ -209,7 +209,8 @@ export class GroupCoordinator {
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
     const before = this.#emptiedBefore;
-    // A joining broker may adopt the sessions of a standalone broker.
+    // Delete no cursor while group members may be missing. For example, a joining broker may still adopt the sessions
+    // of a former standalone broker.
     if (!this.isSettled || others.listed.some(({ state }) => state === 'joining')) {
       this.#emptied = new Map([...before, ...this.#emptied]);
       this.#emptiedBefore = new Map();

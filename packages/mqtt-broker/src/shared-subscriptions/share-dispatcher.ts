@@ -90,7 +90,8 @@ export class ShareDispatcher {
 
   dispatch(message: OutgoingMessage, group: SharedGroup<GroupMember>, at: StoredAt | undefined): void {
     const backlog = this.backlogOf(group);
-    // The group's cursor is still being loaded, and is at or before this message.
+    // Skip the message while the group's cursor is being loaded. The cursor is at or before this message, so the group
+    // reads the message from the log later.
     if (message.qos > 0 && !backlog.isDurable && this.storesAll) return;
     if (
       at !== undefined &&
@@ -217,7 +218,7 @@ export class ShareDispatcher {
         if (this.#backlogs.get(backlogKey(backlog.name)) !== backlog) return; // the group is gone
         backlog.returned.push({ message, at }); // stays assigned, which holds back the cursor
         this.#working.set(backlog.group, backlog);
-        this.#deps.clock.setImmediate(() => this.#pump(backlog)); // after the member's other returns
+        this.#deps.clock.setImmediate(() => this.#pump(backlog)); // wait until the member has returned all its messages
       },
     };
   }

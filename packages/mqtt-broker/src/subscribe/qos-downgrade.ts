@@ -25,8 +25,8 @@ export function earlierOf(
   if (until.size === 0) return undefined;
   const earlier = known?.earlier ?? [];
   if (!isLowered) return earlier;
-  // At the limit, the last grant is extended. Messages delivered at QoS 0 in between may be duplicated, but none is
-  // lost.
+  // At the limit, the last remembered grant is extended to the current log end. It then also covers a period in which
+  // the subscription had QoS 0. Messages from that period may be delivered twice, but none is lost.
   const since = earlier.length < EARLIER_MAX ? known.since : at(earlier, EARLIER_MAX - 1).since;
   return [...earlier.slice(0, EARLIER_MAX - 1), { qos: known.qos, since, until }];
 }

@@ -558,7 +558,7 @@ export class Subscriptions {
       if (target.kind === 'exclusive') void this.#reacquire(session, record.topicFilter, target.filter);
       await withSubackTimeout(this.#deps.clock, [activated]);
       const held = session.subscriptions.get(record.topicFilter);
-      // The replacement may have stopped the retained messages.
+      // The rolled-back subscription may have stopped the sending of retained messages, so restart it.
       if (held?.record.retained === 'owed') this.#deps.retainedReader.begin(session, held);
     } catch (error) {
       this.#deps.logger.error(

@@ -70,7 +70,8 @@ export class SessionFetcher implements RemoteSessions {
     // before any takeover
     if (needsRecord(request) && !registry.isStoredAsConnected(clientId)) await metaTimeout.untilWritable();
     const known = registry.get(clientId);
-    // If the end of a session could not be stored, a peer may have resumed that session.
+    // A local session may be over although its record could not be deleted. A peer may have resumed the session from
+    // that record, so discard the local copy and ask the peers.
     if (known !== undefined && isOver(known)) await registry.discard(known);
     return await (registry.get(clientId) === undefined ? this.#fetchAndAttach(request) : this.#attachOwn(request));
   }
@@ -159,8 +160,8 @@ export class SessionFetcher implements RemoteSessions {
   async #findOrphaned(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
     const { clock, others, adoption, store } = this.#deps;
     const isUnreachable = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
-    // The record is read only rarely, because a new owner would respond to the request. It is still polled, because the
-    // new owner may have stopped too.
+    // While the owner is unreachable, read the record only every POLL_MS. A new owner would normally answer the
+    // takeover request itself. The record is needed only if that new owner has stopped too.
     if (isUnreachable && clock.now() - seen.readMs < POLL_MS) return 'not yet';
     seen.readMs = clock.now();
     const stored = await store.read(clientId);

@@ -124,8 +124,8 @@ export class SessionReceiver {
     checkpoints.restoreSession(session, resume);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
-    // If there is no will, the record keeps showing the client as connected. Most clients reconnect before the record
-    // must be updated.
+    // If there is no will, the record keeps showing the client as connected. Marking it as offline is deferred, because
+    // most clients reconnect soon and then need no such write.
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.

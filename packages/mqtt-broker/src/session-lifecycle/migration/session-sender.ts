@@ -14,8 +14,9 @@ import { stateOf } from '../unreleased-qos2.js';
 import { waitUntil } from './log-end-catch-up.js';
 
 /**
- * When an older release acquires a session and then releases it, it uses two epochs: one on arrival and one for the
- * connection. This number is higher than that.
+ * How far to advance the session epoch after a failed handover, so that it exceeds the epochs that the requester may
+ * have used. A requester that runs an older version uses up to two: one when the session arrives, and one for the
+ * connection.
  */
 const RECEIVER_EPOCHS = 3;
 
