@@ -106,8 +106,8 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   const reached = deps.reached ?? new LimitViolationReporter(clock, logger);
   const sessions = deps.sessions ?? meta;
   const storages = [storage, ...Object.values(deps.storages ?? {})];
-  // A single-node cluster uses the caller's clock even if that clock is not set, because `soleUntilWallMs` refers to
-  // it.
+  // `clock` is corrected if the system time is implausible. A single-node cluster still uses the caller's uncorrected
+  // clock, because `soleUntilWallMs` is measured on that clock.
   const others = deps.cluster
     ? new ClusterFacade(deps.cluster, { meta, sessions, storages, clock, logger, reached })
     : singleNodeCluster({ ...given, logger, reached });

@@ -16,7 +16,7 @@ export function buildAclRule(fields: RuleFields): AclRule | undefined {
       const isSame = rule.username === username && rule.clientId === undefined && rule.topicFilter === topicFilter;
       if (isSame && rule.warning === undefined) return rule;
     } catch {
-      // The next form may be valid.
+      // The next way of quoting the filter may be valid.
     }
   }
   return undefined;

@@ -7,7 +7,10 @@ import { RuleIndex } from './acl-rule-index.js';
 import { isPlainLevel } from './topic-placeholders.js';
 
 const WARNINGS_MAX = 100;
-/** No topic contains U+0000, so only a wildcard or a placeholder matches these. */
+/**
+ * Stand-ins for any topic level, client id and user name. No topic contains U+0000, so only a wildcard or a placeholder
+ * matches them.
+ */
 const ANY_LEVEL = '\0';
 const ANY_NAMES = { clientid: '\0client', username: '\0user' } as const;
 

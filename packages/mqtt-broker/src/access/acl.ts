@@ -178,7 +178,8 @@ export class Acl implements Authorizer {
     for (const placeholder of ['username', 'clientid'] as const) {
       const name = literal[placeholder];
       if (name === undefined || names[placeholder] !== undefined) continue;
-      // The index works by topic level, but a name that contains a slash spans several levels.
+      // The index compares topic levels, but a name that contains a slash spans several levels. So the lookup replaces
+      // the name with a single level.
       const indexed = decided === undefined ? topic.replace(name, 'x') : topic;
       const why = this.#rules[action].firstOf(indexed, client, ({ permission, username, topicFilter, filter }) => {
         if (typeof filter === 'string' || !topicFilter.includes(`\${${placeholder}}`)) return undefined;

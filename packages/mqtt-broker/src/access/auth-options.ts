@@ -31,7 +31,10 @@ export interface AuthOptions {
    * access to the listener.
    */
   readonly certificate?: CertificateName | undefined;
-  /** `identity` uses the identity of a pre-shared key as the user name. Belongs to `certificate` in `order`. */
+  /**
+   * `identity` uses the identity of a pre-shared key as the user name. In `order`, this check is part of the
+   * `certificate` method.
+   */
   readonly psk?: 'identity' | undefined;
   /** JWT authentication. Default: tokens are treated as ordinary passwords. */
   readonly jwt?: JwtOptions | undefined;

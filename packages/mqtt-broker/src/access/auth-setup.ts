@@ -63,7 +63,9 @@ export interface Access {
   close(): void;
 }
 
-/** Allows time for the scan of all connections that follows a user's removal. */
+/**
+ * Extra time for which a removed user is remembered. It covers the scan of all connections that follows the removal.
+ */
 const REMOVAL_MARGIN_MS = 60_000;
 
 /**

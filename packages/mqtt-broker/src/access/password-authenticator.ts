@@ -48,8 +48,8 @@ export class PasswordAuthenticator implements Authenticator {
   readonly #sources: readonly UserSource[];
   readonly #passwordCache = new PasswordCache();
   /**
-   * Users for whom the fast check of a cheap hash is disabled. A guess at their password was refused while the queue
-   * was full, so it did not cost a full hash.
+   * Users for whom the fast check of a cheap hash is disabled. A user is added when a login is refused because the
+   * queue is full, since that guess did not cost a full hash. A successful full check removes the user.
    */
   readonly #guessed = new Set<string>();
   readonly #queue = new PasswordHashQueue(WAITING_MAX);

@@ -189,7 +189,8 @@ function readCounter(
   }
   const count = total - before.total;
   if (count === 0) return before;
-  // The first sample was taken mid-interval, so the time until the next message underestimates the interval.
+  // The first sample was taken between two messages, so the time from it to the next message is only part of an
+  // interval. In that case, use the earlier estimate if it is longer.
   const gapMs = Math.max(nowMs - before.changedMs, before.isEstimate && count === 1 ? before.gapMs : 0);
   return { total, changedMs: nowMs, count, gapMs, isEstimate: false };
 }

@@ -1,7 +1,8 @@
 // Implements the aedes API on top of this broker. `broker.aedes`, `hooks.aedes`, server plug-ins and `robustmq/aedes`
 // all use this class.
 //
-// It extends the library's class and replaces everything that reads sockets, stores or routes.
+// It extends the Aedes class of the `aedes` package, and replaces every member that reads sockets, stores data or
+// routes messages.
 
 import type { EventEmitter } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -56,8 +57,8 @@ export interface BrokerAedesDeps {
 }
 
 /**
- * The members that the library's constructor sets up. The library's type declarations omit some of them, and accept
- * only the library's own Client class.
+ * The members that the constructor in the `aedes` package sets up. They are declared here because the package's types
+ * omit some of them, and accept only the package's own Client class.
  */
 interface LibraryMembers extends EventEmitter<AedesEvents>, Handlers {
   readonly id: string;
@@ -104,7 +105,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   constructor(options: AedesOptions, deps: BrokerAedesDeps) {
     const given = Object.entries(options).filter(([name, value]) => (name in DEFAULT_HANDLERS ? value : value != null));
-    const mq = {}; // keeps the library from creating an emitter
+    const mq = {}; // keeps aedes from creating its own message emitter
     super({ ...DEFAULT_HANDLERS, ...Object.fromEntries(given), mq });
     Object.assign(mq, { on: this.subscribe.bind(this), removeListener: this.unsubscribe.bind(this) });
     Object.assign(mq, { emit: this.publish.bind(this) });

@@ -117,7 +117,7 @@ function checkForward(
   if (owner.authorizeForward === DEFAULT_HANDLERS.authorizeForward || isExempt(owner, client.id)) return 'send';
   const result = owner.authorizeForward(client, { ...owner.numbered(message), retain });
   if (!result) return 'drop';
-  // An invalid result throws, so that a persistent session keeps the message.
+  // Throw on an invalid result instead of dropping the message, so that a persistent session keeps it.
   if (typeof result !== 'object' || isThenable(result)) {
     notify(() => result, Boolean); // ignores a rejection
     throw new TypeError('authorizeForward must return a packet or null, and cannot be async');
@@ -139,8 +139,9 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillC
       if (!owner.isStandalone || (due !== 'will' && connecting?.connecting !== true)) return 'allow';
       const client = connecting ?? wills.clientOf(clientId) ?? owner.clients[clientId] ?? null;
       const verdict = checkWill(owner, client, { ...packet, topicName });
-      // aedes checks a will when it is due, but an asynchronous answer would then come too late. So an asynchronous
-      // answer is applied at CONNECT, and a synchronous one when the will is due.
+      // aedes checks a will when it is due, but this broker cannot wait for an asynchronous handler at that point. So
+      // the handler is also called at CONNECT. An asynchronous verdict applies at CONNECT, and a synchronous verdict
+      // applies when the will is due.
       return connecting === undefined || isThenable(verdict) ? verdict : 'allow';
     },
     maySubscribe: (identity, topicFilter, request) => {
@@ -153,7 +154,10 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillC
   };
 }
 
-/** If the handler throws, the will is refused. Unlike other due messages, it has not been allowed before. */
+/**
+ * Calls authorizePublish for a will. If the handler throws, the will is refused, because a synchronous verdict was not
+ * applied at CONNECT.
+ */
 function checkWill(owner: ClientOwner, client: Client | null, will: PublishPacket): Verdict | Promise<Verdict> {
   try {
     return callHandler<[(Error | null)?], Verdict>(

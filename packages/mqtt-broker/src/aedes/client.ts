@@ -88,7 +88,7 @@ export class Client extends EventEmitter implements ClientObserver {
   /** The user name, once it is authenticated. */
   declare username?: string | undefined;
   clean = true;
-  version = null as unknown as number; // the same
+  version = null as unknown as number; // as the types of aedes have it
   connecting = false;
   connected = false;
   connackSent = false;
@@ -298,7 +298,7 @@ export class Client extends EventEmitter implements ClientObserver {
     const answers = requests.map((request, i) => {
       const code = at(codes, i);
       const asked = asSubscription(request, this.version);
-      return { ...asked, qos: (isFailure(code) ? REFUSED : code) as Subscription['qos'] }; // no type has 128
+      return { ...asked, qos: (isFailure(code) ? REFUSED : code) as Subscription['qos'] }; // aedes types omit 128
     });
     for (const one of answers) if (one.qos < REFUSED) this.subscriptions[one.topic] = one;
     this.#subscribing.get(requests)?.();

@@ -70,7 +70,7 @@ export function callHandler<Answer extends readonly unknown[], Outcome>(
     else now ??= answer;
   });
   if (now !== undefined) {
-    if (isThenable(returned)) returned.then(undefined, () => {}); // the callback has decided
+    if (isThenable(returned)) returned.then(undefined, () => {}); // too late: the callback gave the result
     return read(...now);
   }
   return new Promise<Answer>((resolve, reject) => {

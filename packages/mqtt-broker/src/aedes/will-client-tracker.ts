@@ -8,7 +8,9 @@ import type { Client } from './client.js';
  * after a restart.
  */
 const CLIENTS_MAX = 100_000;
-/** Covers the retries of a will that storage does not accept. */
+/**
+ * Extra time for which a client is remembered after its will delay. It covers the retries if storage rejects the will.
+ */
 const GRACE_MS = 90_000;
 
 interface PendingWill {

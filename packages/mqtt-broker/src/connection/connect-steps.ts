@@ -240,7 +240,8 @@ export class ConnectSteps {
     const decision = await maySetWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
     if (typeof decision !== 'string')
       return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
-    // A Mosquitto bridge sets this will by default, and expects to connect even if it may not report its state.
+    // By default, a Mosquitto bridge sets a will on its own state topic. It expects to connect even if that topic is
+    // denied, so the will is dropped instead.
     if (decision === 'deny' && this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName)) {
       this.#connect = { ...this.#connect, will: undefined };
       return undefined;

@@ -279,7 +279,7 @@ export class Connection
   #finish(end: () => void): void {
     if (this.#state.phase === 'closing' || this.#state.phase === 'closed') return;
     this.#packets.finish(end);
-    // Before the client is attached, the CONNECT timeouts apply, and #setKeepAlive() runs afterwards.
+    // Until the client is attached, the CONNECT timeouts stay in force. #setKeepAlive() runs later, after CONNACK.
     if (!this.#packets.isFinishing || this.#state.phase !== 'attached') return;
     this.#setKeepAlive(0);
     this.#state.link.onLeaving();

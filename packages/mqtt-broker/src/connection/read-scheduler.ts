@@ -18,7 +18,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 /** A connection may read FREE_PACKETS packets per iteration without requesting a budget, and PACKETS_MAX with one. */
 export const FREE_PACKETS = 16;
 export const PACKETS_MAX = 8192;
-/** A connection that stays below both limits in an iteration is never queued. */
+/**
+ * A connection is not queued while it has read fewer than SMALL_PACKETS packets and used less than SMALL_MS in this
+ * iteration.
+ */
 const SMALL_PACKETS = 256;
 const SMALL_MS = 2;
 
@@ -103,8 +106,8 @@ export class ReadScheduler {
   }
 
   /**
-   * Returns how many packets take CHECK_MS at the observed rate. The result is at most four times the number of packets
-   * so far.
+   * Returns how many packets to read before the next clock check: as many as take CHECK_MS at the observed rate. The
+   * result is at most four times the number of packets read so far.
    */
   #stride(tookMs: number): number {
     if (this.#packets === 0) return FIRST_STRIDE;

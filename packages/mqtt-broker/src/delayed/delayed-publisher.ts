@@ -20,10 +20,10 @@
 //     message is deleted.
 //   - In a cluster, every broker accepts delayed messages and one broker publishes them (DelayedDuty). Its successor
 //     may publish a message again, but no client receives it twice (PublishPath.publishOnce).
-//   - The publisher's session may be on another broker, its owner, which the publishing broker cannot query. So the
-//     owner records the packet id as soon as it accepts the message. In case the owner crashes before that, publishing
-//     leaves a mark (delayed-publish-marker.ts). The mark stays until the packet id is recorded or the owner's sessions
-//     are adopted.
+//   - The broker that publishes a QoS 2 message cannot query the client's session if that is on another broker. So the
+//     broker that accepts the message records the packet id right away. It may crash before it has done so. Therefore a
+//     published message is replaced by a mark that identifies its packet (delayed-publish-marker.ts). The mark stays
+//     until the packet id is recorded or the sessions of the accepting broker are adopted.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -172,7 +172,7 @@ export class DelayedPublisher {
         link.acks.refuse({ packetId, qos }, ReasonCode.quotaExceeded, 'the delayed message limit is reached');
       return; // the store counts and logs dropped QoS 0 messages
     }
-    // The origin identifies a resent packet.
+    // The packet id and session epoch are stored with the message, so that a resent packet is recognized.
     const origin = qos === 2 && session.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const key = store.nextKey;
     const isStored = this.#store(message, origin);
@@ -197,8 +197,9 @@ export class DelayedPublisher {
         this.#logStoreFailure(message, error);
         if (qos === 2 && session.incoming.isStoring(ack)) session.incoming.take(packetId);
         if (origin !== undefined && mayBeApplied(error)) {
-          // Keep the key, because the message may have been stored after all. Publishing it then leaves a mark that
-          // identifies its packet. Disconnect instead of sending PUBREC, which would free the packet id.
+          // The message may have been stored after all, so its key stays in #unrecorded. If it is published later, it
+          // then leaves a mark by which a resent packet is recognized. Disconnect instead of sending PUBREC, which
+          // would free the packet id.
           ack.acks?.disconnect(reasonOfFailure(error));
           return;
         }
@@ -351,7 +352,8 @@ export class DelayedPublisher {
       const due = taken.filter((entry) => !this.#retryQueue.takes(entry));
       const read = await Promise.allSettled(due.map((entry) => store.read(entry)));
       const nowMs = clock.wallTime();
-      // Clients of other brokers may have retained a message on the topic since the due time.
+      // Clients of other brokers may have retained a message on the topic since the due time. Wait for those writes, so
+      // that a late message does not overwrite them.
       if (this.#duty !== undefined && read.some((one) => (retainedIn(one)?.publishedAtMs ?? nowMs) < nowMs))
         await this.#deps.retained.settledSoon();
       const byTopic = new Map<number, Due[]>();
@@ -432,8 +434,9 @@ export class DelayedPublisher {
   }
 
   /**
-   * Returns whether the message is the newest on its topic. It is not if the topic's retained message changed after the
-   * due time. The exception is a change made by another late message that was due earlier.
+   * Returns whether the message may replace its topic's retained message. It may not if the retained message changed
+   * after the due time. A change does not count if it came from another delayed message that was due no later and was
+   * also published late.
    */
   #isNewest({ topicName, publishedAtMs: dueAtMs }: StoredMessage): boolean {
     const changedAtMs = this.#deps.retained.lastChangeMs(topicName);
@@ -444,7 +447,8 @@ export class DelayedPublisher {
   }
 
   /**
-   * Records that a late message is being retained. The topic's next message may need this before the write completes.
+   * Records that a message is being retained after its due time. #isNewest() may need this record for the topic's next
+   * message before the write completes.
    */
   #recordRetained(
     { topicName, publishedAtMs: dueAtMs }: StoredMessage,

@@ -350,9 +350,9 @@ function waitingOf({ publishedAtMs, topicName }: Pick<Message, 'publishedAtMs' |
 }
 
 /**
- * Checks whether the record found under a key has replaced this broker's earlier append. If so, returns the offset from
- * which the message was published, or `gone`. Either result proves that the append was stored, because a broker
- * publishes or deletes only messages that it has read.
+ * Checks whether `found`, the record now stored under a key, has replaced `appended`, which this broker wrote earlier.
+ * Returns `gone` if `found` is a deletion. Returns the offset of the published message if `found` is a mark. Either
+ * result proves that `appended` was stored, because a broker publishes or deletes only messages that it has read.
  */
 function successorOf(found: Buffer, appended: Buffer): number | 'gone' | undefined {
   const [now, before] = [stageOf(found), stageOf(appended)];

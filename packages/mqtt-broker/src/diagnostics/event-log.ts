@@ -243,6 +243,6 @@ function truncate(text: string | undefined): string | undefined {
 }
 
 function bytesOf({ client = '', user = '', topic = '', reason }: BrokerEvent): number {
-  // doubled: the key repeats them
+  // These strings count twice, because the merge key repeats them.
   return EVENT_BYTES + 2 * (client.length + user.length + topic.length) + reason.length;
 }

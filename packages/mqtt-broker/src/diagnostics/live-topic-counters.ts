@@ -22,7 +22,7 @@ const VIEWER_TIMEOUT_MS = 60_000;
 const ROUND_MS = 250;
 const TOPICS_MAX = 20_000;
 const BYTES_MAX = 32 * MiB;
-/** Extra branches that aggregate the topics over the two limits above. */
+/** Maximum number of extra branches. They aggregate the topics that do not fit within TOPICS_MAX and BYTES_MAX. */
 const MORE_BRANCHES_MAX = 1_000;
 /** Memory overhead of a topic, excluding its name and value. */
 const TOPIC_BYTES = 800;

@@ -26,8 +26,8 @@ export interface ClusterWiringDeps {
 }
 
 /**
- * The delay before the log is checked again. This broker's in-flight appends reveal any peer messages that precede
- * them.
+ * The delay before a grown shard is checked again, if this broker has appends to it in flight. Waiting is enough,
+ * because the results of those appends reveal any peer messages that precede them.
  */
 const RECHECK_MS = 5;
 

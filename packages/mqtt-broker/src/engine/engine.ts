@@ -165,7 +165,8 @@ async function openShardsAndJoin(
   });
   for (;;) {
     const shards = await openMessageShards(options, { storage, otherStorages: storages, agreement: layout });
-    // Retry if another starting broker was assigned a slot in the meantime.
+    // The join fails if the shard layout has changed, as when another starting broker was assigned a slot. In that
+    // case, open the shards again.
     if ((await others.join([layout.isUnchanged])) === undefined) continue;
     if (shards.later.length > 0)
       logger.warn(
@@ -295,7 +296,9 @@ class Engine implements ObservedEngine {
   }
 
   async close(): Promise<void> {
-    void this.#messages.whenIdle(); // wills queue after in-flight appends, which a storage outage must not block now
+    // Calling whenIdle() stops the retries of in-flight appends. During a storage outage, those retries would block the
+    // wills that are queued behind them.
+    void this.#messages.whenIdle();
     await this.#sessions.closeLinks();
     await this.#messages.delayed.close();
     await this.#messages.whenIdle();

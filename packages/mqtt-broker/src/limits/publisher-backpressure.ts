@@ -13,7 +13,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { WaitAllowances } from './backpressure-budget.js';
 
-/** Longer than a burst, but shorter than any keep-alive timeout. */
+/** The longest wait for a slow subscriber. It outlasts a burst, but is shorter than any keep-alive timeout. */
 const SLOW_MS_MAX = 1000;
 /** Backpressure starts at this fraction of the limit, so that publishers stop before messages are dropped. */
 const FULL_SHARE = 0.75;

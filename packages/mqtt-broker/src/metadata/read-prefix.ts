@@ -6,8 +6,8 @@ const PAGE = 1000;
 
 /**
  * Reads all entries under a prefix, in key order and with the prefix removed. `revision` is the revision of the first
- * page. Later pages may be newer, and a watch from `revision + 1` reports all such changes. Later pages are not read at
- * the first revision. Each such read would scan all keys, and would fail once that revision is compacted.
+ * page. Later pages may be newer, and a watch from `revision + 1` reports all such changes. Reading every page at the
+ * first revision would be worse: each read would scan all keys, and would fail once that revision is compacted.
  */
 export async function readPrefix(
   meta: MetaClient,

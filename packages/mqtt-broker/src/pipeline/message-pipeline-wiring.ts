@@ -108,8 +108,8 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
      */
     hasAbandonedAppend: () => path.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend,
     /**
-     * Returns two counters whose increase estimates the growth of the log. The bytes are those stored or read by this
-     * broker, so they include the messages of peers.
+     * Returns cumulative counts of records and bytes. Callers estimate the growth of the log from their increase.
+     * `bytes` counts what this broker has stored or read, so it includes the messages of peers.
      */
     logSize: () => ({
       records: log.dispatched.ends().reduce((sum, end) => sum + end, 0),

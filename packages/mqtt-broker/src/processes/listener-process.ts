@@ -71,7 +71,10 @@ export class ListenerProcess {
     this.#sendHeartbeat();
   }
 
-  /** Buffers bytes until the client changes. The server sends each client's output of an iteration contiguously. */
+  /**
+   * Buffers a client's bytes, and flushes them when bytes for another client arrive. This takes one write per client,
+   * because the server sends each client's output of an event-loop iteration contiguously.
+   */
   #write(client: ClientRelay | undefined, bytes: Buffer): void {
     if (client !== this.#writing) this.#flush();
     this.#writing = client;

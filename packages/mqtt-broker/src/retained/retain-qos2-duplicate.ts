@@ -22,8 +22,8 @@ export async function retainDuplicate(
   at: StoredAt & { readonly id: ShardId },
 ): Promise<void> {
   const stored = await readStored(storage, at);
-  // Earlier versions recorded no publish time. If the message was also deleted from storage, the topic's current state
-  // is treated as newer.
+  // The publish time comes from the stored message or, if that was deleted, from `at`. Earlier versions did not record
+  // it in `at`. The time is then 0, so that any state of the topic counts as newer.
   await retained.storeOlder(stored ?? repeated, stored?.publishedAtMs ?? at.publishedAtMs ?? 0);
 }
 

@@ -76,7 +76,10 @@ export interface RetainedStoreDeps extends MirroredShardDeps {
   readonly reached: LimitViolationReporter;
 }
 
-/** Enough for clients that reconnect and resend an earlier packet. An entry costs little more than its topic name. */
+/**
+ * Maximum number of topics in #repeats. It is enough for the packets that clients resend after a reconnect. An entry
+ * costs little more than its topic name.
+ */
 const REPEATS_KNOWN = 4096;
 /** A timestamp further in the future than this comes from a faulty clock and is ignored. */
 const AHEAD_MS_MAX = 10_000;
@@ -246,9 +249,9 @@ export class RetainedStore {
   }
 
   /**
-   * Returns the timestamp for a message published now. It is strictly later than the topic's last timestamp in two
-   * cases: peers also write, or the new or the previous message may be retransmitted (QoS 2). Otherwise the timestamps
-   * may be equal, so that a busy topic does not run ahead of the clock.
+   * Returns the timestamp for a message published now. It is strictly later than the topic's last timestamp if peers
+   * also write retained messages. It is also strictly later if the new or the previous message has QoS 2, and so may be
+   * retransmitted. Otherwise the timestamps may be equal, so that a busy topic does not run ahead of the clock.
    */
   timeOfNext({ topicName, qos }: Pick<Message, 'topicName' | 'qos'>): number {
     const nowMs = this.#deps.clock.wallTime();
@@ -313,7 +316,7 @@ export class RetainedStore {
       this.#shown.delete(topicName);
       return;
     }
-    if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // uncount the stored message
+    if (!this.#shown.has(topicName)) this.#mirror(topicName, undefined); // frees the stored message's quota
     this.#shown.add(topicName);
     this.#mirror(topicName, encodeStoredMessage(message));
     assert(this.#shown.size <= this.#trie.size, 'visible messages must be in the trie');
@@ -338,7 +341,7 @@ export class RetainedStore {
         break;
       }
       const removal = this.#expireOne(message);
-      // A tombstone would also delete a pending replacement.
+      // Write no tombstone while a change of the topic is pending, because it would also delete the new message.
       if (removal !== undefined && !this.#changes.has(removal.topicName)) this.#expired.record(removal);
     }
     this.#expired.write();
@@ -383,7 +386,10 @@ export class RetainedStore {
     return this.#nextCheck;
   }
 
-  /** Performs one check for all callers within one second. */
+  /**
+   * Waits one second, and then waits until the trie is up to date. All calls of allKnown() during that second share
+   * this check.
+   */
   async #check(): Promise<'known' | 'closed'> {
     await pause(this.#deps.clock, SUBSCRIBERS_WAIT_MS);
     this.#nextCheck = undefined; // later callers need a new check
@@ -527,7 +533,7 @@ export class RetainedStore {
   }
 
   #mirror(topicName: string, given: Buffer | undefined): void {
-    const retained = given && (isTight(given) ? given : ownCopy(given)); // it may be held for years
+    const retained = given && (isTight(given) ? given : ownCopy(given)); // a view would pin its whole buffer
     const before = retained === undefined ? this.#trie.delete(topicName) : this.#trie.set(topicName, retained);
     if (this.#shown.has(topicName)) return; // exempt from the limits
     if (before !== undefined) this.#bytes -= sizeOf(topicName, before);

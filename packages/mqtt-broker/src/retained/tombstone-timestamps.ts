@@ -8,7 +8,10 @@ import type { StoredRecord } from '@robustmq/storage-adapter';
 import type { KeyedAppend } from '../log/compacted-shard-cache.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 
-/** Enough for clients that reconnect and resend an earlier packet. An entry costs little more than its topic name. */
+/**
+ * Maximum number of removal times to remember. It is enough for the packets that clients resend after a reconnect. An
+ * entry costs little more than its topic name.
+ */
 const REMOVALS_KNOWN = 4096;
 const TAG = 'removed-at:';
 

@@ -86,7 +86,10 @@ export class Replay implements AssignmentOwner, CursorOwner {
     return topicMatches(this.filter, message.topicName);
   }
 
-  /** Returns whether only this replay can have dispatched the message. */
+  /**
+   * Returns whether no share group and no other replay of the session matches the message. If so, a resend of the
+   * message belongs to this replay.
+   */
   #isTheOnlyOne(message: OutgoingMessage): boolean {
     return this.session.groupGrantFor(message) === undefined && this.session.replaysOf(message) === 1;
   }

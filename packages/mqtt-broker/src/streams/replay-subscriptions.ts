@@ -95,9 +95,9 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Pins the bridge replays that an earlier version created to their shards, in case the upgrade also changed the
-   * streams. The cursor of such a replay identifies its shard: it has one offset for each shard that existed then, and
-   * all other offsets are 0. Errors: StorageError.
+   * Pins each bridge replay that an earlier version created to its shard, in case the upgrade also changed the streams.
+   * The stored cursor identifies that shard. It lists every shard that existed then, but only the replay's own shard
+   * can have an offset above 0. Errors: StorageError.
    */
   async pinned(clientId: string, records: readonly SubscriptionRecord[]): Promise<readonly SubscriptionRecord[]> {
     return isBridge(clientId) ? await Promise.all(records.map((record) => this.#pin(clientId, record))) : records;
@@ -318,8 +318,8 @@ export class ReplaySubscriptions {
   }
 
   /**
-   * Resumes deliveries that were deferred for a range. Runs in a later event-loop iteration, because the range may be
-   * in the middle of a page.
+   * Resumes the deliveries that had to wait for a bounded replay (a range). Runs in a later event-loop iteration,
+   * because that replay may still be sending a page.
    */
   #onRangesChanged(session: Session): void {
     this.#deps.clock.setImmediate(() => {
@@ -367,7 +367,8 @@ export class ReplaySubscriptions {
         else cursors.restored(replay, replay.cursors());
         return position;
       }
-      // Storage has lost the cursor. `latest` still means the log end at the time when the client subscribed.
+      // Storage has lost the cursor. A replay from `latest` then restarts where the log ended when the client
+      // subscribed, not at the current end.
       const offset = replay.record.since.get(shard) ?? replay.session.beginnings[shard];
       if (start.kind === 'latest' && offset !== undefined)
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });

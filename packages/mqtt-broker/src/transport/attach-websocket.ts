@@ -63,10 +63,10 @@ export function attachTo(
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
     const wanted = withoutSlash(pathOf(request));
     if (wanted === asked) {
-      request.socket.setKeepAlive(false); // it could close a connection before the MQTT keep alive does
+      request.socket.setKeepAlive(false); // TCP keepalive could fire before the MQTT keep alive
       take({ request, stream, head }, peerOfSocket(request.socket));
     } else if (!paths.has(wanted) && server.listenerCount('upgrade') === paths.size) {
-      const [first] = paths; // no other handler exists, so the first path responds
+      const [first] = paths; // no other handler exists, so the first attached path rejects the request
       if (first === asked) refuse(stream, notSpokenHere([...paths].map((one) => one || '/').join(' and ')));
     }
   };

@@ -17,7 +17,7 @@ export function transportOf(stream: Duplex, peer: Partial<PeerAddress> | undefin
   if (!(stream instanceof Duplex))
     throw new MqttError('INVALID_OPTION', 'acceptStream() takes a Duplex of node:stream, such as a socket');
   if (!(stream instanceof Socket)) return new StreamTransport(stream, 'memory', { ...ELSEWHERE, ...known(peer) });
-  stream.setNoDelay(true).setKeepAlive(false); // it could close a connection before the MQTT keep alive does
+  stream.setNoDelay(true).setKeepAlive(false); // TCP keepalive could fire before the MQTT keep alive
   const kind = stream instanceof TLSSocket ? 'tls' : 'tcp';
   return new StreamTransport(stream, kind, { ...peerOfSocket(stream), ...known(peer) });
 }

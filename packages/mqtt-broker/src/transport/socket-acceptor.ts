@@ -56,8 +56,8 @@ export class SocketAcceptor {
     const allowHalfOpen = options.allowHalfOpen === 'yes';
     const take = (socket: Socket): void => {
       const address = plainAddress(socket.remoteAddress);
-      // The socket was reset before accept, as by a health check. Without an address it is unknown whether to expect a
-      // header.
+      // A socket has no address if it was reset before accept, as by a health check. It is closed, because only the
+      // address shows whether to expect a PROXY header.
       if (address === '' && !trusted.isEmpty) {
         socket.destroy();
         return;

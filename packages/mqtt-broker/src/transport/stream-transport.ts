@@ -51,7 +51,8 @@ export class StreamTransport implements ClientTransport {
   }
 
   write(bytes: Buffer): void {
-    // Without a receiver the socket is closed, and Node would create an error per write.
+    // The receiver is unset once the socket has closed. Skip the write then, because Node would create an error for
+    // each one.
     if (this.receiver !== undefined) this.#socket.write(bytes);
   }
 

@@ -95,7 +95,7 @@ function listening(server: Server, options: Place): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) => reject(bindError(options, error)));
     const { host, ...place } = options;
-    // Without a host, Node listens on :: (dual-stack), or on 0.0.0.0 if IPv6 is unavailable.
+    // For `::`, the host is omitted. Node then listens on :: (dual-stack), or on 0.0.0.0 if IPv6 is unavailable.
     server.listen(host === '::' ? place : options, () => {
       server.removeAllListeners('error');
       // An accept(2) error, such as running out of file descriptors, affects only one client, which retries.

@@ -32,9 +32,9 @@ const IDLE_CHECK_MS = 25_000;
 const PROXY_SILENCE_MS_MAX = 60_000;
 assert(2 * IDLE_CHECK_MS < PROXY_SILENCE_MS_MAX, 'pings must be more frequent than the proxy timeout');
 /**
- * A client with a longer keep alive may be asleep, so it is pinged only if it may be behind a proxy. Linux closes a
- * connection whose data is unacknowledged for 15 minutes (tcp_retries2), so a ping could end the connection before the
- * keep alive expires.
+ * A client with a longer keep alive may be asleep, so it is pinged only if it may be behind a proxy. A sleeping client
+ * does not acknowledge the ping, and Linux then closes the connection after 15 minutes (tcp_retries2), possibly before
+ * the keep alive expires.
  */
 const PINGED_KEEP_ALIVE_SECONDS_MAX = 600;
 

@@ -3,14 +3,16 @@
 // Invariants:
 //   - A will is stored in the session record from CONNECT until it is published, discarded or abandoned. If the broker
 //     stops or crashes first, the will becomes due at the next startup. The session does not end while it holds the
-//     will (session-registry.ts). If the client reconnects while storage is rejecting the will, the record holds both
-//     the old and the new will. If the client starts a new session instead, the old will is lost when this broker
-//     stops.
+//     will (session-registry.ts).
+//   - If the client resumes its session while storage is rejecting the will, the record holds both the old and the new
+//     will. If the client starts a new session instead, the old will is lost when this broker stops.
 //   - Each will has its own producer id, so that persistent sessions do not receive it twice if the broker crashes
-//     right after publishing it. Other subscribers do not survive the crash. The id includes the session's creation
-//     time, because epochs can decrease between sessions if a clock moves back. It also includes the will's epoch, so
-//     that the session's next will does not fence a pending one. The producer epoch is 0, because session epochs derive
-//     from the wall clock and a version 0.1.0 journal node accepts only 32 bits.
+//     right after publishing it. Other subscribers do not survive the crash.
+//   - The producer id includes the session's creation time, because a client's next session can have lower epochs if a
+//     clock moves back. It also includes the will's epoch, so that the session's next will does not fence a pending
+//     one.
+//   - The producer epoch is always 0. A session epoch derives from the wall clock, so it does not fit in the 32 bits
+//     that a journal node of version 0.1.0 accepts.
 //   - The publish permission is rechecked when the will is due, because it may have been revoked since CONNECT.
 //   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
 //   - A will that was delayed does not overwrite a newer retained message, which may come from the reconnected client.
@@ -215,7 +217,8 @@ export class WillPublisher {
     const { will } = due.record;
     const { publishPath, logger, retained, clock } = this.#deps;
     try {
-      // Clients of other brokers may have retained a message on the topic.
+      // Clients of other brokers may have retained a message on the topic since the will became due. Wait for those
+      // writes, so that the will does not overwrite them.
       if (will.retain && clock.wallTime() > due.sinceMs) await retained.settledSoon();
       const stored = publishPath.publishWill(this.#messageOf(due), due.producer);
       this.#deps.onSent?.(clientId, stored);
@@ -246,7 +249,7 @@ export class WillPublisher {
   #settle({ session, record }: DueWill): WillOutcome {
     assert(this.#outcomes.get(record) === 'waits', 'a will must end only once');
     this.#outcomes.set(record, 'gone');
-    if (session.will === record) session.will = undefined; // otherwise a later connection set it
+    if (session.will === record) session.will = undefined; // a later connection may have set a new will
     const late = session.lateWills?.filter((one) => one !== record);
     session.lateWills = late?.length === 0 ? undefined : late;
     return 'gone';
