@@ -130,8 +130,8 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
 }
 
 /**
- * The placeholder for an empty flow diagram. There may still be traffic, because the nodes track publishers only while
- * the diagram is open.
+ * The placeholder for an empty flow diagram. The diagram may be empty despite traffic, because the nodes start tracking
+ * publishers only when it is opened.
  */
 function NoFlow({ state: { now } }: { state: State }): JSX.Element {
   if (flow.value === undefined || now.in !== 0 || demo.value.isRunning)

@@ -110,7 +110,8 @@ export class KafkaCluster {
     const failures = new Set<string>();
     for (const address of [...this.#options.addresses, ...this.#servers.values()]) {
       try {
-        // Kafka throttles per connection, so a new connection is served immediately.
+        // Kafka throttles per connection. So close a throttled connection and open a new one, which is served
+        // immediately.
         if (this.#throttleMs(nameOf(address)) > 0) this.#open.get(nameOf(address))?.close('it is throttled');
         return await this.#connected(address);
       } catch (error) {

@@ -237,8 +237,8 @@ export class KafkaProducer {
   }
 
   /**
-   * Discards the producer id. This is also required after dropping a batch that Kafka may have stored. Otherwise Kafka
-   * would treat the next batch as a duplicate.
+   * Discards the producer id. This is also required after dropping a batch that Kafka may have stored. Otherwise the
+   * next batch would reuse its sequence number, and Kafka would treat it as a duplicate.
    */
   #forgetProducer(): void {
     this.#producer = undefined;

@@ -196,8 +196,9 @@ export class Relay {
     const { pathId } = this.#options;
     const { clusterId } = this.#limits;
     if (pathId === undefined || packet.properties === undefined) return false;
-    // The bridge marked this message as inbound. No Local misses such a message if it arrived while the bridge drained
-    // an assigned queue, because it was then published under that queue's client id.
+    // Do not send back a message that this bridge received from the remote broker. No Local normally prevents that. But
+    // while the bridge drains the queue of a removed bridge, it publishes under that queue's client id, so No Local
+    // does not apply.
     if (hasPassed(packet, `${pathId}-${this.#options.name}`)) return true;
     return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
@@ -416,8 +417,8 @@ export class Relay {
     this.#localAcks.set(packetId, (reasonCode) => {
       if (reasonCode < ReasonCode.unspecifiedError) return then(undefined);
       const reason = describeReason(reasonCode);
-      // For a retained message, a quota error means that the limit on retained messages is reached. The cause could
-      // also be a full disk, but then storing the dead letter fails too.
+      // For a retained message, treat a quota error as a rejection, because the limit on retained messages is probably
+      // reached. If the cause is a full disk instead, storing the dead letter fails too, so the message is not lost.
       const isOfMessage = REJECTIONS.has(reasonCode) || (packet.retain && reasonCode === ReasonCode.quotaExceeded);
       if (isOfMessage) then(reason);
       else this.#local.close(`the local broker could not store a message: ${reason}; it will be redelivered`);

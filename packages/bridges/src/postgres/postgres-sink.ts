@@ -183,7 +183,7 @@ export class PostgresSink implements Sink {
     });
     if (changed === undefined) return;
     // The database may have been restored from a backup that predates the first row, and so has no checkpoint. In that
-    // case, write the starting offset from memory.
+    // case, store the `origin` offset from memory, so that the next session resends from there.
     const lost = [...this.#progress].filter(([filter, { checkpoint }]) => checkpoint && !stored.has(filter));
     const origins = new Map(lost.map(([filter, { origin }]) => [filter, { next: origin }]));
     await client.query(`ROLLBACK; ${this.#checkpoints.store(client, origins)}`);

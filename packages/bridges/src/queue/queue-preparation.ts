@@ -75,7 +75,8 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
   const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>
     one.filter === other.filter && one.shard === other.shard;
-  // The cursor is below `since` only if the stream was truncated, for example because storage lost its tail.
+  // If the cursor is below `since`, lower `since` to the cursor. This happens only if the stream was truncated, for
+  // example because storage lost its newest records.
   const older = (before?.filters ?? [])
     .filter((one) => wanted.some(isAlike(one)))
     .map((one) => ({

@@ -10,7 +10,7 @@ interface PendingAck {
 
 /** Temporary failures of the local broker, which are not caused by the message. */
 const RETRYABLE: ReadonlySet<ReasonCode> = new Set([ReasonCode.quotaExceeded, ReasonCode.serverBusy]);
-/** Exceeds the number of messages in all in-flight batches. */
+/** There are more packet ids than messages in all in-flight batches, so the ids never run out. */
 const PACKET_IDS = 65_535;
 
 /** Publishes rejected messages to `$refused/<bridge>/<topic>` on the local broker. */

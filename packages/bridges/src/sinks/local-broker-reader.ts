@@ -112,9 +112,10 @@ export class LocalBrokerReader {
 }
 
 /**
- * Returns the start of a `$replay` filter for an offset. If an identical subscription exists, it would resume at its
- * cursor, and after a restore that cursor is past the offset. So a leading zero is added to the offset. That creates a
- * new subscription with a new identifier, so messages from the old subscription can be recognized.
+ * Returns the `offset-N` part of a `$replay` filter. If the previous filter has the same offset, subscribing again
+ * would resume at the old cursor. After a database restore, that cursor is past the offset. So a leading zero is added
+ * to make the filter differ. The new subscription also has a new identifier, so messages from the old one can be
+ * recognized.
  */
 function startAfter(before: string, offset: number): string {
   const [, digits = ''] = /^\$replay\/offset-(\d+)/.exec(before) ?? [];

@@ -139,7 +139,10 @@ export class SendQueue<Item extends Queued> {
     return batch;
   }
 
-  /** Picks a different later message for each attempt, because the next message may be bad too. */
+  /**
+   * Picks the later message that is sent ahead of a suspect. Each attempt picks a different one, because the message
+   * right after the suspect may be bad too.
+   */
   #overtaking(suspect: Item, { attempts }: Retry<Item>): Item {
     const later = this.#items.filter((item) => item.lane === suspect.lane && item !== suspect);
     return later[(attempts - OVERTAKE_AFTER) % later.length] ?? suspect;

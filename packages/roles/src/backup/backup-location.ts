@@ -15,12 +15,15 @@ export interface BackupSource {
   readonly name: string | undefined;
 }
 
-/** Leaves room above the node's disk reserve for the messages that arrive during and after the backup. */
+/**
+ * If a backup shares a file system with the node's data, it leaves this multiple of the disk reserve free. The extra
+ * space is for messages that arrive during and after the backup.
+ */
 const RESERVE_FACTOR = 2;
 
 /**
- * Refuses a directory that would be lost together with the data that it backs up. On a file system that also holds the
- * node's data, writes fail before the node is low on disk.
+ * Refuses a directory inside a data directory, because the backup would be lost together with the data. If the
+ * directory only shares a file system with the data, the backup fails before it would make the node low on disk.
  */
 export function openTarget(to: string, loaded: LoadedConfig, stop: AbortSignal): BackupStore {
   const store = openStore(to, loaded, stop);
@@ -48,8 +51,8 @@ export function openSource(from: string, loaded: LoadedConfig, stop: AbortSignal
 }
 
 /**
- * Distinguishes a backup from a metadata snapshot file, which `restore --from` also accepts. A path that does
- * not exist is reported as a missing backup, before the data directory is touched.
+ * Distinguishes a backup from a metadata snapshot file, which `restore --from` also accepts. A path that does not exist
+ * counts as a backup, so that the restore reports it as missing before touching the data directory.
  */
 export function isBackupSource(from: string): boolean {
   return !existsSync(from) || namedBackup(from) !== undefined || isDirectory(from);

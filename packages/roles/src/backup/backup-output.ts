@@ -47,7 +47,10 @@ export function omissionsOf({ shards }: Manifest): string[] {
   return [...storages, ...ranges];
 }
 
-/** Returns a function that reports a line if the previous report, or the start, is several seconds ago. */
+/**
+ * Returns a function that prints a progress line, at most once every few seconds. Nothing is printed during the first
+ * seconds.
+ */
 export function progressReporter(clock: Clock, remark: BackupTerminal['remark']): (line: () => string) => void {
   let reportedMs = clock.now();
   return (line) => {

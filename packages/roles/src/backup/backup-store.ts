@@ -15,7 +15,10 @@ export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 export interface BackupStore {
   /** For messages. Contains no credentials. */
   readonly location: string;
-  /** Reads are slow or billed, and the store guards against corruption, so shared files are checked by size. */
+  /**
+   * True if reads are slow or billed, and the store itself guards against corruption. Before a backup reuses a file of
+   * an earlier backup, it then checks only the size instead of the checksum.
+   */
   readonly isRemote?: boolean;
   /**
    * Stores a file durably and atomically. If `chunks` throws, rejects with that error. After a crash, list() may show

@@ -77,7 +77,7 @@ export function noBackup({ location }: BackupStore, entries: readonly StoreEntry
   return new RuntimeError('BACKUP_REFUSED', `${location} contains no backup: ${why}`);
 }
 
-/** Throws BACKUP_DAMAGED unless the store has all files of the manifest in full size. */
+/** Throws BACKUP_DAMAGED unless every file that the manifest lists is in the store and has the listed size. */
 export async function assertComplete(store: BackupStore, manifest: Manifest): Promise<void> {
   const problem = findIncomplete(store, manifest, sizesOf(await store.list()));
   if (problem) throw problem;
@@ -96,15 +96,18 @@ export interface PruneOptions {
  * Deletes the backups that are older than the newest `keep` complete ones, then the files that no manifest lists.
  * Returns the names of the deleted backups. A manifest that cannot be read is never deleted.
  *
- * All decisions are based on one listing, after which the lock is confirmed. The listing therefore has no file of a
- * backup that is still running, however long this process stalls.
+ * The store is listed once, and the lock is confirmed after that. So no other backup was running at the time of the
+ * listing. If this process stalls and another backup starts, the new files are not in the listing and are not deleted.
  */
 export async function prune(store: BackupStore, options: PruneOptions): Promise<string[]> {
   const { run, keep = Number.POSITIVE_INFINITY, confirm } = options;
   const files = await listOwnFiles(store, clusterIdOf(run));
   const expired: string[] = [];
   const used = new Set<string>();
-  /** The newest unreadable manifest may list any file up to its own. */
+  /**
+   * The newest backup with an unreadable manifest. Complete files from this backup and older ones are retained, because
+   * the manifest may list them.
+   */
   let unreadable = '';
   let kept = 0;
   for await (const { name, manifest, problem } of listBackups(store, files)) {
@@ -123,7 +126,10 @@ export async function prune(store: BackupStore, options: PruneOptions): Promise<
   return expired;
 }
 
-/** Deletes the files of a failed run, unless its manifest was stored. Needs no lock, because no backup shares them. */
+/**
+ * Deletes the files of a failed run, unless its manifest was stored. Needs no lock, because no other backup refers to
+ * the files of a failed run.
+ */
 export async function discardRun(store: BackupStore, run: string): Promise<void> {
   const files = (await listOwnFiles(store, clusterIdOf(run))).filter(({ writer }) => writer === run);
   if (!files.some(({ name }) => MANIFEST_NAME.test(name))) for (const { name } of files) await store.delete(name);

@@ -1,16 +1,17 @@
-// Backs up a cluster while it serves. The backup contains every message that was acknowledged before it started, unless
+// Backs up a running cluster. The backup contains every message that was acknowledged before the backup started, unless
 // the cluster deleted the message before it was copied.
 //
 // The order of the copies matters:
-//   1. The metadata, so that no cursor is beyond the copied records.
-//   2. The session logs, in case a broker stops and its log is deleted before step 6. If one is deleted even before
-//      this copy, the metadata may refer to it, so the backup returns to step 1.
-//   3. The delayed messages. One that becomes due is deleted there after it was appended to a message shard.
-//   4. The log ends of all message shards and streams, then their records up to those ends. Streams come first,
-//      because a short retention deletes their records even if nobody has read them.
+//   1. The metadata. It comes first, so that no cursor in it is beyond the copied records.
+//   2. The session logs. A broker may stop, and its log may then be deleted before step 6. If a log is deleted even
+//      before step 2, the copied metadata may still refer to it, so the backup returns to step 1.
+//   3. The delayed messages. A message that becomes due is appended to a message shard, and is then deleted from the
+//      delayed messages. So either step 3 or step 4 copies it.
+//   4. The log ends of all message shards and streams, then their records up to those ends. Streams come first, because
+//      a short retention deletes their records even if nobody has read them.
 //   5. The retained messages, so that none is older than a copied message of its topic.
 //   6. The session logs again, so that they contain the PUBREL of each copied QoS 2 message. Otherwise the restored
-//      broker would take a new message with the same packet id for a duplicate.
+//      broker would mistake a new message with the same packet id for a duplicate.
 //   7. The manifest, after all files are durable.
 
 import { RuntimeError } from '@robustmq/node-runtime';
@@ -56,7 +57,7 @@ export interface CreatedBackup {
   readonly deleted: readonly string[];
 }
 
-/** Allows for a rolling restart during the backup. */
+/** The metadata snapshot is repeated if a broker stops during it. This many attempts allow for a rolling restart. */
 const SNAPSHOT_ATTEMPTS_MAX = 10;
 
 /** The caller holds the backup lock. Errors: BACKUP_REFUSED, BACKUP_FAILED, and those of the dependencies. */
@@ -66,7 +67,8 @@ export async function createBackup(options: BackupOptions, deps: BackupDeps): Pr
   // Names stay unique and ordered, even within one second or after the clock has moved back.
   const name = backupNameAt(Math.max(clock.wallTime(), newestMs + 1000), options.clusterId);
   const pruning = { run: name, keep: options.keep, confirm };
-  // Frees the space of an interrupted run, and lets a lower `keep` make room on a full disk.
+  // Prune before copying too. This deletes the files of an interrupted run. If the disk is full, the operator can also
+  // free space for this backup by lowering `keep`.
   const deletedBefore = await prune(store, pruning);
   let manifest: Manifest;
   try {
@@ -139,7 +141,10 @@ async function copySessions(name: string, copier: ShardCopier, deps: BackupDeps)
   throw new RuntimeError('BACKUP_FAILED', message);
 }
 
-/** The inventory is read after the log ends are fixed, so that steps 1 to 4 are close together in time. */
+/**
+ * Runs steps 3 to 6. The metadata snapshot is decoded only after the log ends are read, so that steps 1 to 4 are close
+ * together in time.
+ */
 async function copyShards(copier: ShardCopier, deps: BackupDeps, { metadata, logs, all }: CopiedSessions) {
   const ofKind = (...kinds: ShardKind[]) => all.filter((shard) => kinds.includes(kindOf(shard)));
   const copied = [...logs];
@@ -157,7 +162,10 @@ async function copyShards(copier: ShardCopier, deps: BackupDeps, { metadata, log
   return { shards: [...latest.values()], inventory };
 }
 
-/** Excludes the records of a shared file that are before the log start. */
+/**
+ * Counts the records of a shard. A file that is shared with an earlier backup may start before the log start, and that
+ * part is not counted.
+ */
 function recordsOf({ logStart, files }: BackupShard): number {
   return files.reduce((sum, { records, from, to }) => sum + Math.min(records, to - Math.max(from, logStart)), 0);
 }

@@ -44,7 +44,7 @@ const READ_OPTIONS = {
   requestTimeoutMs: 90_000,
   /** Enough for the largest record on a slow link. Keepalives detect a dead node sooner. */
   attemptTimeoutMs: 30_000,
-  /** A page arrives in one round trip. */
+  /** Large enough that a page of records arrives in one round trip. */
   receiveWindowBytes: 4 * MiB,
 };
 
@@ -87,7 +87,8 @@ export async function createCommand(
 }
 
 async function openJournal(meta: MetaClient, { cluster_name: clusterName, grpc }: Config): Promise<RemoteShardStorage> {
-  // The command may lack the settings of the server, so check what the cluster actually stores.
+  // This command may run without the server's settings, so storage.type is not reliable. Check the metadata for journal
+  // shards instead.
   const { count } = await meta.range({ prefix: `${JOURNAL_KEYS.shards}mqtt/` }, { limit: 1 });
   if (count === 0)
     throw new RuntimeError(
@@ -125,7 +126,10 @@ async function* snapshotFromAnyNode(meta: MetaClient, config: Config): AsyncGene
   throw failure;
 }
 
-/** Containers may share a host name without sharing process ids. */
+/**
+ * Returns the host name and the process id namespace. Two containers may have the same host name but separate process
+ * ids.
+ */
 function hostScope(): string {
   try {
     return `${hostname()} ${readlinkSync('/proc/self/ns/pid')}`;

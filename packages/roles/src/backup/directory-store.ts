@@ -87,7 +87,10 @@ export class DirectoryStore implements BackupStore {
     await withPath('delete', path, syncDirectory(dirname(path)));
   }
 
-  /** Lets the owner of the directory, such as a scheduled job, continue the backups that root has started. */
+  /**
+   * If root runs the backup, gives the file to the owner of the backup directory. That account, such as the one of a
+   * scheduled job, can then run later backups.
+   */
   async #inheritOwner(file: FileHandle, parent: string): Promise<void> {
     const owner = serviceAccountOf(this.location);
     if (!owner) return;

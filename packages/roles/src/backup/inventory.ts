@@ -24,7 +24,7 @@ const DECODED = [JOURNAL_KEYS.shards, JOURNAL_KEYS.segments, JOURNAL_KEYS.offset
 const RULES = /^mqtt\/[^/]+\/acl\//;
 
 export async function takeInventory(changes: AsyncIterable<readonly SnapshotChange[]>): Promise<Inventory> {
-  /** Only the values that are decoded below are retained. */
+  /** All keys of the snapshot. To save memory, a value is stored only if it is decoded below. */
   const live = new Map<string, string>();
   for await (const page of changes)
     for (const { key, value } of page) {
@@ -57,7 +57,7 @@ export async function takeInventory(changes: AsyncIterable<readonly SnapshotChan
   return { counts, cursors, segments: new Map([...names].map(([name, prefix]) => [name, sorted(prefix)])) };
 }
 
-/** An unreadable rule set is backed up like any other key. */
+/** Counts the rules of a rule set. An unreadable rule set counts as 0, but is still backed up. */
 function ruleCount(value: string): number {
   try {
     const { rules } = JSON.parse(value);

@@ -40,13 +40,19 @@ const recordFile = file.extend({
   segment: z.string().optional(),
 });
 
-/** The files are contiguous up to `end`. The first may start before `logStart`; those records are not restored. */
+/**
+ * The files are contiguous up to `end`. The first file may start before `logStart`. Records before `logStart` are not
+ * restored.
+ */
 const shard = z.object({
   name: z.string(),
   logStart: count,
   end: count,
   files: z.array(recordFile),
-  /** The offsets that existed when the log end was read, but were deleted before their copy; `to` is exclusive. */
+  /**
+   * The range of offsets that existed when the log end was read, but were deleted before they could be copied. `to` is
+   * exclusive.
+   */
   trimmed: z.object({ from: count, to: count }).optional(),
 });
 

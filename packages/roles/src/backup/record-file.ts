@@ -26,7 +26,10 @@ import type { BackupShard, RecordFile } from './manifest.js';
 const PAGE_HEADER_BYTES = 8;
 /** The size of a record without key, tags and payload. */
 const RECORD_BYTES_MIN = 22;
-/** Exceeds a full page followed by the largest record. A greater length is corrupt, and must not be buffered. */
+/**
+ * Larger than a full page plus the largest record. A page header with a greater length is corrupt, so the reader must
+ * not buffer that many bytes.
+ */
 const PAGE_BYTES_MAX = 128 * MiB;
 
 export function encodePage(records: readonly StoredRecord[]): Buffer {

@@ -64,7 +64,8 @@ export async function restoreBackup(
   const finish = async (meta: MetaService) => {
     const sessions = config.meta.groups.includes('mqtt') ? meta.group('mqtt').client : meta.client;
     await pauseSessions({ meta: meta.client, sessions }, backup.pause);
-    // The snapshot predates the outcome of its own backup.
+    // The metadata snapshot was taken before this backup finished, so it does not record the backup's success. Record
+    // it now.
     const success = { ...successOf(manifest, store, manifest.createdMs), restoredMs: nowMs };
     await writeBackupStatus(meta.client, { attempt: { atMs: manifest.createdMs }, success });
   };
@@ -81,7 +82,10 @@ export async function restoreBackup(
   });
 }
 
-/** These limits on staleness include the time in the backup. */
+/**
+ * Warns about maximum-age settings that will discard restored messages. Unlike retention, these settings also count the
+ * time between the backup and the restore.
+ */
 function ageWarningsOf({ bridges }: Config, { retainedTooOld }: MessageCounter): string[] {
   const retained = `older than mqtt.limits.retained_max_age_seconds and deleted at startup, unless you raise it first: ${counted(retainedTooOld, 'retained message')}`;
   return [
@@ -94,7 +98,10 @@ function ageWarningsOf({ bridges }: Config, { retainedTooOld }: MessageCounter):
   ];
 }
 
-/** With a clock that is behind, sessions and queues would expire as soon as it is corrected. */
+/**
+ * Refuses to restore if this machine's clock is behind the time of the backup. Otherwise the restored sessions and
+ * queues would expire as soon as the clock is corrected.
+ */
 function assertClockIsAfter({ createdMs }: Manifest, nowMs: number): void {
   if (nowMs >= createdMs - CLOCK_SKEW_MS_MAX) return;
   const [now, created] = [nowMs, createdMs].map((ms) => new Date(ms).toISOString());

@@ -139,7 +139,7 @@ export class S3Store implements BackupStore {
   }
 }
 
-/** Returns undefined if a retry may succeed. */
+/** Returns the message for a permanent error, or undefined if a retry may succeed. */
 function explainPermanent({ code, next, message, cause }: StorageError): string | undefined {
   if (cause instanceof Error && cause.name === 'CredentialsProviderError')
     return `no credentials were found (${cause.message}). Set backup.s3.access_key_id and backup.s3.secret_access_key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`;

@@ -39,15 +39,23 @@ export interface ShardCopierDeps {
 
 interface Range {
   readonly from: number;
-  /** `caught-up` reads until a page reaches the log end of that moment. */
+  /**
+   * The offset at which the copy ends. With `caught-up`, the copy continues until a read reaches the current log end.
+   */
   readonly to: number | 'caught-up';
   readonly segment?: string | undefined;
 }
 
 const PAGE = { maxRecords: 8192, maxBytes: MiB } as const;
-/** A read that waited for a failover says nothing about the load on the server. */
+/**
+ * The longest pause between reads. A pause is proportional to the duration of the previous read, but a read may be slow
+ * because of a failover rather than load.
+ */
 const PAUSE_MS_MAX = 1000;
-/** How long a copy may follow the end of a shard after it has read the records that existed at its start. */
+/**
+ * The time limit for catching up with new appends. It starts once the records that existed at the start of the copy
+ * have been read.
+ */
 const CATCH_UP_MS_MAX = 600_000;
 
 const hasCode = (error: unknown, code: string): boolean => error instanceof CodedError && error.code === code;
@@ -100,8 +108,9 @@ export class ShardCopier {
   }
 
   /**
-   * Copies a shard until it has caught up with its writers. A fixed end would miss a key whose old record is compacted
-   * away during the copy, and a session log snapshot that replaces the earlier entries.
+   * Copies a shard until the copy has caught up with the writers. Stopping at a fixed offset could lose data. During
+   * the copy, a key may get a new record beyond that offset, and compaction may then delete its old record. Likewise, a
+   * snapshot in a session log replaces the earlier entries.
    */
   async copyCaughtUp(shard: ShardId): Promise<BackupShard | undefined> {
     const described = await this.describe(shard);
@@ -115,7 +124,8 @@ export class ShardCopier {
     { shard, logStart: first }: ShardDescription,
     copyFrom: (logStart: number) => Promise<RecordFile[]>,
   ): Promise<BackupShard | undefined> {
-    // Each attempt starts at a higher offset, and the end or the catch-up time is bounded.
+    // If a trim overtakes the copy, retry from the new log start. Each attempt starts at a higher offset, and either
+    // the end offset or the catch-up time is bounded, so the loop terminates.
     const deadlineMs = this.#deps.clock.now() + CATCH_UP_MS_MAX;
     for (let logStart = first; ; ) {
       try {
@@ -182,7 +192,10 @@ export class ShardCopier {
     }
   }
 
-  /** The cost of a read depends on its records rather than its bytes, so the pace is measured in time. */
+  /**
+   * Reads a page, after a pause that limits reading to the fraction `pace` of the time. The limit is on time rather
+   * than bytes, because the cost of a read depends on the number of records.
+   */
   async #read(shard: ShardId, from: number, pace: number): Promise<ReadResult> {
     const { storage, clock, signal } = this.#deps;
     const waitMs = Math.floor(this.#nextReadMs - clock.now());

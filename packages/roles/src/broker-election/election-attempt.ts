@@ -107,8 +107,8 @@ export async function attemptClaim(
   }
 
   const grant = await underLease(claimRenewer('exclusive', deps), signal, async (renewer, lease) => {
-    // The epoch is never lower than the wall-clock time. If the metadata was lost, external storage may still remember
-    // earlier epochs.
+    // Use at least the wall-clock time as the epoch. If the metadata was lost, the new epoch then still exceeds the
+    // earlier epochs that external storage has recorded.
     const epoch = Math.max(Number(lastEpoch?.value.toString() ?? 0) + 1, Math.floor(clock.wallTime()));
     const value = encodeClaim(holder);
     const when = entries.map((entry, i) => unchanged(at(READ_KEYS, i), entry));

@@ -17,7 +17,10 @@ const RESPONSE_MS_MAX = 5_000;
 
 /** The lock of the node that may stop. */
 const STOPPING = 'stopping-node';
-/** Must be well above three seconds, because a stopped journal node may count as live for that long. */
+/**
+ * How long the lock outlives the stop. It must be well above three seconds, because a stopped journal node may count as
+ * live for that long.
+ */
 const LEASE_MS = 10_000;
 
 /**

@@ -74,7 +74,8 @@ export class StorageHealth {
   /** Checks the outcomes of this node's writes, without a request to the storage. */
   checkWrites(): CheckResult {
     const advice = ADVICE[this.#type];
-    // Another node may reach the journal, so clients are better off there.
+    // This node's appends to the remote journal are stalled. Report it as not ready, so that clients move to a node
+    // that may still reach the journal.
     const stall = this.#storage instanceof RemoteShardStorage ? this.#storage.trouble : undefined;
     if (stall !== undefined)
       return { ok: false, reason: withAdvice(`publishers are blocked: ${stall}`, advice.failing) };

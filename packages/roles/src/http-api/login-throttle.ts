@@ -84,8 +84,8 @@ async function counted(limits: readonly Limit[], check: Check): ReturnType<Check
     if (identity !== undefined) refund();
     return identity;
   } catch (error) {
-    // If the password hashing queue is full, the attempt counts as failed. The error reveals that the password differs
-    // from the last correct one.
+    // If the password hashing queue is full, the attempt counts as failed. A cached correct password needs no hashing,
+    // so the error reveals that the guess differs from the cached password.
     if (!(error instanceof CodedError && error.code === 'QUOTA_EXCEEDED')) refund();
     throw error;
   }

@@ -16,8 +16,8 @@ import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-qu
 /** How long an unresponsive node is skipped. */
 const SKIP_MS = 5_000;
 /**
- * A node that fails within this time is not skipped, because it delays nothing. A node of an earlier version may fail
- * that way.
+ * If a query completes within this time, the nodes that failed it are not skipped, because they caused no delay. For
+ * example, a node of an earlier version may reject the query immediately.
  */
 const SHORT_TIMEOUT_MS = 500;
 

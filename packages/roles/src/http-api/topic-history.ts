@@ -36,7 +36,8 @@ export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
       if (/[+#]/.test(topic)) throw invalidField('topic', 'must be a topic name without + and #');
       const request = { topic, field, sinceMs };
       const recorded = await fromMemory(cluster, request, untilMs);
-      // A stream has a finer resolution than the in-memory history, except for the last 15 minutes.
+      // Prefer the stream, which has a finer resolution. The in-memory history is enough only if the range is within
+      // the last 15 minutes and was fully recorded.
       const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
       const { sinceMs: recordedMs, ...whole } = recorded;
       if (isRecent && recordedMs <= sinceMs) return whole;

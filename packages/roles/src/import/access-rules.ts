@@ -18,7 +18,10 @@ export interface Permission {
   readonly source: Source | undefined;
 }
 
-/** Without a rule, RobustMQ lets each client publish its bridge state. Mosquitto requires a permission for that. */
+/**
+ * If no rule matches, RobustMQ lets each client publish its bridge state under $SYS. Mosquitto requires a permission
+ * for that, so the import appends this rule.
+ */
 const DENY_STATE: Permission = {
   permission: 'deny',
   action: 'publish',
@@ -29,8 +32,8 @@ const DENY_STATE: Permission = {
 
 /** `permissions` must be in evaluation order. */
 export function accessRules(permissions: readonly Permission[], report: Report): string[] {
-  // In Mosquitto, only a filter that starts with $ matches a topic that does. Here `deny #` matches it too, so the
-  // rules for $ topics come first.
+  // In Mosquitto, a topic that starts with $ is matched only by a filter that starts with $. In RobustMQ, `deny #`
+  // matches such a topic too. So the rules for $ topics come first.
   const ordered = [
     ...permissions.filter(({ topic }) => topic.startsWith('$')),
     ...permissions.filter(({ topic }) => !topic.startsWith('$')),

@@ -94,7 +94,10 @@ const denyFirst = (permissions: readonly Permission[]): Permission[] => [
   ...permissions.filter(({ permission }) => permission === 'allow'),
 ];
 
-/** Returns the denials for a user whose name cannot fill a placeholder. */
+/**
+ * Returns extra deny rules for a user whose name cannot be substituted for %u. Such a name contains `+`, `#` or `/`, or
+ * starts with `$`.
+ */
 function patternExceptions(username: string, patterns: readonly Permission[], report: Report): Permission[] {
   // Mosquitto applies no pattern at all to a user with a wildcard in the name.
   if (/[+#]/.test(username)) {

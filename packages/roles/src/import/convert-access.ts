@@ -35,7 +35,8 @@ export function convertAccess(selection: Selection, lines: readonly MosquittoLin
     convertRules(permissions.filter(canApply), conversion);
 
   if (dynamic !== undefined) {
-    // The plugin is asked first, so its clients override those of the password file, even if they are disabled.
+    // Mosquitto consults the dynamic security plugin first. So a client of the plugin, even a disabled one, overrides a
+    // user of the same name in the password file.
     const { users, clientIds, permissions, shares, subscriptions } = translateDynamicSecurity(
       dynamic,
       isVersion21,

@@ -68,7 +68,7 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
       options.get('use_identity_as_username'),
     );
   const common = { psk_file: tlsFile(pskFile, conversion), min_version: version === 'tlsv1.3' ? '1.3' : undefined };
-  // With a certificate, the listener would also accept clients that have no key.
+  // Omit the server certificate. If the listener had one, it would also accept clients without a pre-shared key.
   if (proof === 'psk' && (usesIdentity || isTrue(options.get('require_certificate')))) {
     if (options.has('certfile'))
       report.add('skipped', 'certfile: this listener accepts only pre-shared keys', options.get('certfile'));

@@ -25,7 +25,10 @@ export interface Converted {
   readonly bridges: readonly ConvertedBridge[];
   /** The path of mosquitto.db, if there is one. */
   readonly database: string | undefined;
-  /** Set if Mosquitto persists its state, which it must be stopped for. */
+  /**
+   * Set only if Mosquitto persists its state. The import uses it to check that Mosquitto has stopped, and so has saved
+   * that state.
+   */
   readonly pidFile: string | undefined;
 }
 

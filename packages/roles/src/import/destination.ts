@@ -21,7 +21,10 @@ import { type Account, serviceAccountOf } from '../data-directory/file-ownership
 import { writeRequest } from '../recovery/recovery-request.js';
 import type { Settings } from './settings.js';
 
-/** A file with only these settings, such as that of the Debian package, is replaced. Its values are preserved. */
+/**
+ * If the existing settings file has only these settings, the import replaces the file and preserves their values. The
+ * file of the Debian package is an example.
+ */
 const IDENTITY = ['cluster_name', 'node_id', 'data_path'] as const;
 
 /** Returns the settings to preserve. Errors: USAGE if the file exists and has other settings. */
@@ -49,7 +52,10 @@ export class Destination {
   /** The new name of the file that is replaced, if there is one. */
   readonly backup: string | undefined;
   readonly #dataPath: string;
-  /** If root imports for a service, the account of that service: the owner of the data directory. */
+  /**
+   * The account that will run the server, normally the owner of the data directory. Set only if root runs the import
+   * for another account.
+   */
   readonly #service: Account | undefined;
 
   constructor(file: string, dataPath: string) {
@@ -57,7 +63,8 @@ export class Destination {
     this.directory = unusedPath(join(dirname(this.file), 'imported'));
     this.backup = existsSync(this.file) ? unusedPath(`${this.file}.before-import`) : undefined;
     this.#dataPath = dataPath;
-    // systemd creates a missing data directory at startup. The group of the settings file names the service too.
+    // The data directory may not exist yet, because systemd creates it at startup. In that case, the group of the
+    // settings file identifies the service account.
     const { gid = 0 } = (process.getuid?.() === 0 && statSync(this.file, { throwIfNoEntry: false })) || {};
     this.#service = serviceAccountOf(dataPath) ?? (gid === 0 ? undefined : { uid: -1, gid });
   }
@@ -73,7 +80,7 @@ export class Destination {
     };
     const isReachable = (one: string): boolean =>
       one === dirname(one) || (permits(dirname(one), constants.X_OK) && isReachable(dirname(one)));
-    // The systemd unit hides home directories.
+    // The systemd unit makes /home inaccessible to the server.
     return [path, realpathSync(path)].every(
       (one) => !one.startsWith('/home/') && isReachable(one) && permits(one, constants.R_OK),
     );
@@ -95,7 +102,8 @@ export class Destination {
       try {
         renameSync(temporary, this.file);
       } catch (error) {
-        // Without the imported rules, a node would serve the imported messages to any local client.
+        // Block startup. The messages were imported but the access rules were not, so a node would serve the messages
+        // to any local client.
         if (fill !== undefined) await writeRequest(nodeDisk(), this.#dataPath, 'restoring');
         const message = `${this.file} cannot be replaced: ${errorMessage(error)}. Empty ${this.#dataPath} and import again`;
         throw new RuntimeError('USAGE', message, { cause: error });

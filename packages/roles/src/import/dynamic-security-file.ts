@@ -71,7 +71,8 @@ export function parseDynamicSecurity(json: string, file: string): DynamicSecurit
       'CONFIG_INVALID',
       `${file}: ${error.issues[0]?.path.join('.')}: ${error.issues[0]?.message}`,
     );
-  // Mosquitto writes clients first and roles last, so these occurrences are the definitions.
+  // A name may occur several times. Mosquitto writes clients first and roles last. So a client is defined where its
+  // name first occurs, and a role where its name last occurs.
   const numbers = new Map<string, number>();
   for (const [index, line] of json.split('\n').entries()) {
     for (const [, key, value] of line.matchAll(/"(username|rolename)"\s*:\s*("(?:[^"\\]|\\.)*")/g))

@@ -88,7 +88,8 @@ export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boo
 }
 
 function isEnabled({ username, clientid, disabled }: Client, file: DynamicSecurity, report: Report): boolean {
-  // No client can have an empty id, and a table of the settings cannot have this key.
+  // The import cannot restrict a user to an empty client id. It also cannot restrict a user named `__proto__`, because
+  // that name is not a valid key in the settings.
   const isUsable = clientid === undefined || (clientid !== '' && username !== '__proto__');
   if (!disabled && isUsable) return true;
   const reason = disabled ? 'is disabled' : 'cannot be restricted to its client id';
@@ -119,7 +120,7 @@ const byPriority = <Key extends string, Item extends Record<Key, string> & { rea
 interface RoleContext {
   readonly source: Source;
   readonly isVersion21: boolean;
-  /** The first levels with $ that any entry or default can allow. */
+  /** The first topic levels that start with $, such as `$SYS`, and that an entry or a default may allow. */
   readonly dollarLevels: readonly string[];
   readonly report: Report;
 }
@@ -160,11 +161,14 @@ function checksOf(role: Role, context: RoleContext): Checks {
   };
 }
 
-/** Returns the entry without `$share/`, if it has that prefix and a share rule would not allow more. */
+/**
+ * Converts a `$share/` entry to a share rule by removing the prefix. Returns nothing for other entries, or if the share
+ * rule would allow more than the entry does.
+ */
 function shareEntryOf(entry: Entry, kind: 'literal' | 'pattern', { report }: RoleContext): Entry[] {
   const [, topic] = /^\$share\/(.+)$/s.exec(entry.topic) ?? [];
   if (topic === undefined) return [];
-  // No allow matches a group that starts with $, so it needs no denial either.
+  // No allow rule matches a share group whose name starts with $, so such a group needs no deny rule either.
   const isReserved = topic.startsWith('$');
   if (entry.permission === 'deny') return isReserved ? [] : [{ ...entry, topic }];
   if (!isReserved && (kind === 'pattern' || !hasWildcard(topic))) return [{ ...entry, topic }];
@@ -203,7 +207,8 @@ function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, 
   const permission = allow ? 'allow' : 'deny';
   if (hasPlaceholders || filled === topic) return [{ permission, topic: hasPlaceholders ? filled : topic, source }];
   if (!isVersion21) note('differs', `${topic} is taken literally, as in Mosquitto 2.0`);
-  // The file may be from 2.1 after all, so a denial covers both readings.
+  // The version is only a guess, and Mosquitto 2.1 would substitute %c and %u. So deny both the literal topic and the
+  // substituted topic.
   return (allow ? [topic] : [topic, filled]).map((one) => ({ permission, topic: one, source }));
 }
 
@@ -230,7 +235,10 @@ function permissionsOf(
   ];
 }
 
-/** From the first role that forbids wildcard subscriptions on, only entries without wildcards can allow. */
+/**
+ * Returns the subscribe entries of the roles in order, then the defaults. If a role forbids wildcard subscriptions,
+ * allow entries with wildcards are dropped from that role, all later roles and the defaults.
+ */
 function subscribeEntries(roles: readonly Checks[], defaults: readonly Entry[], report: Report): Entry[] {
   const first = roles.findIndex(({ allowsWildcards }) => !allowsWildcards);
   if (first < 0) return [...roles.flatMap((role) => role.subscribe), ...defaults];
@@ -242,7 +250,10 @@ function subscribeEntries(roles: readonly Checks[], defaults: readonly Entry[], 
   return [...roles.slice(0, first).flatMap((role) => role.subscribe), ...restricted];
 }
 
-/** Restricts an entry to the topics of `scope`. Where that depends on the client, an allow is dropped. */
+/**
+ * Returns the entry with its filter narrowed to the topics that `scope` also matches. If the overlap depends on the
+ * client id or user name, an allow entry is dropped and a deny entry is kept.
+ */
 function restrict(entry: Entry, scope: Entry): Entry[] {
   if (entry.topic.startsWith('$') !== scope.topic.startsWith('$')) return [];
   const [own, other] = [entry.topic.split('/'), scope.topic.split('/')];

@@ -124,7 +124,10 @@ async function validate(
   }
 }
 
-/** Adds the content of mosquitto.db to the report. A bridge that is written as a comment keeps its queue for later. */
+/**
+ * Opens mosquitto.db and adds its content to the report. A bridge that failed validation is commented out in the
+ * settings, but its queue is still imported.
+ */
 function openDatabase(
   { database: path, bridges }: Converted,
   { config }: LoadedConfig,
@@ -151,7 +154,8 @@ function progressPrinter(print: ImportDeps['print']): (text: string) => void {
 /** Returns what the operator must do before the import. A dry run works regardless. */
 function* obstaclesTo({ pidFile }: Converted, dataPath: string): Generator<string> {
   if (isRunning(pidFile)) yield 'Mosquitto is running, and saves mosquitto.db when it stops: stop it before the import';
-  // Even without mosquitto.db, stored users and rules would extend the imported ones.
+  // The directory must be empty even if there is no mosquitto.db. Otherwise the users and rules stored in it would
+  // apply in addition to the imported ones.
   const meta = join(dataPath, 'meta');
   if (existsSync(meta) && readdirSync(meta).some((name) => !name.startsWith('LOCK')))
     yield `${dataPath} is not empty: ${usedDirectoryAdvice(dataPath)}`;

@@ -190,7 +190,8 @@ function policyOf(listener: Listener, conf: MosquittoConf): Policy {
   for (const plugin of plugins) {
     const name = pluginName(plugin) ?? '';
     const file = name === '' ? undefined : plugin.options.get(name === 'dynamic_security' ? 'config_file' : name);
-    // The outcome of two plugins for the same decision depends on their order.
+    // If two plugins make the same decision, the outcome depends on their order. The import does not translate that,
+    // and treats the plugin as unknown.
     if (file === undefined || sources.get(name) !== undefined || (isChained && name !== 'dynamic_security'))
       foreignPlugin ??= plugin.line;
     else sources.set(name, file);

@@ -110,7 +110,8 @@ class ConfParser {
       const host = line === undefined ? 'localhost' : wordOf(address);
       this.#listeners.unshift({ line, port: wordOf(port) ?? '1883', host, options, plugins });
     } else {
-      // Whether Mosquitto opens a listener for these depends on its version.
+      // These options precede the first `listener` line. Only some Mosquitto versions open a default listener for them,
+      // so skip them.
       for (const unused of [...options.values(), ...plugins.map((plugin) => plugin.line)])
         this.#report.add('skipped', `${unused.option}: no "listener" or "port" line precedes it in its file`, unused);
     }

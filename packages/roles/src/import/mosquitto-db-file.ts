@@ -38,7 +38,8 @@ export function openFile(path: string): ByteSource & Disposable {
   let [start, block] = [0, Buffer.alloc(0)];
   const read = (position: number, length: number): Buffer => {
     if (position < start || position + length > start + block.length) {
-      // Aligned, because Mosquitto 2.0 writes messages newest first, and they are read oldest first.
+      // Align the block instead of starting it at `position`, so that the cache also works when the file is read
+      // backward. Mosquitto 2.0 writes messages newest first, and the import reads them oldest first.
       start = position - (position % BLOCK_BYTES);
       block = Buffer.allocUnsafe(Math.min(Math.max(BLOCK_BYTES, position + length - start), size - start));
       if (attempt(() => readSync(fd, block, 0, block.length, start)) < block.length)
@@ -63,7 +64,7 @@ export interface Chunk {
 const MAGIC = Buffer.from('\u0000\u00b5\u0000mosquitto db', 'latin1');
 const HEADER_BYTES = 23;
 const CHUNK_HEADER_BYTES = 8;
-/** The largest MQTT packet, and the names of its publisher. */
+/** The size of the largest MQTT packet, plus room for the client id and user name of its publisher. */
 const CHUNK_BYTES_MAX = 0x1000_0000 + 256 * KiB;
 /** Larger than any time in seconds, and than any message id before Mosquitto 2.1. */
 const PLAUSIBLE_MAX = 1n << 40n;
@@ -71,8 +72,8 @@ const NEVER = 0xffff_ffff;
 const IDENTIFIER_MAX = 0x0fff_ffff;
 const IDENTIFIER_PROPERTY = 0x0b;
 /**
- * By Mosquitto's message state. States 2 and 4 mean "to be sent", also for a resend, so the client may have the packet
- * id.
+ * Maps Mosquitto's message states to delivery stages. States 2 and 4 mean "to be sent", but also apply to a resend.
+ * They count as sent, because the client may already have seen the packet id.
  */
 const OUTBOUND_STAGES: Readonly<Record<number, SourceDelivery['stage']>> = {
   ...{ 1: 'queued', 11: 'queued' },
@@ -96,7 +97,8 @@ export class MosquittoFile {
     const chunk = this.chunkAt(HEADER_BYTES);
     const settings = this.#fixed(chunk, 10);
     if (chunk.type !== ChunkType.settings || settings[9] !== 8) throw this.damaged(chunk, 'the settings are missing');
-    // Only the order of ids depends on this guess, and queues do not rely on that order.
+    // Guess the byte order of message ids. A wrong guess changes only how the ids sort, and queues do not rely on that
+    // order.
     this.#isBigEndian = settings.readBigUInt64BE(0) < PLAUSIBLE_MAX && settings.readBigUInt64LE(0) >= PLAUSIBLE_MAX;
     this.isFinal = settings[8] === 1;
     this.start = chunk.end;
@@ -163,7 +165,7 @@ export class MosquittoFile {
     if (idAt !== fixed.length && (this.#format === 5 || idAt !== 24))
       throw this.damaged(chunk, 'the lengths in a session do not add up');
     const interval = fixed.readUInt32BE(8);
-    // There is no time if the client was connected.
+    // The file has no expiry time for a client that was connected when the file was saved.
     const savedMs = this.#timeMs(chunk, fixed.subarray(0, 8));
     const expiresAtMs = savedMs ?? (interval === NEVER ? Number.POSITIVE_INFINITY : nowMs + interval * 1000);
     return { clientId: decodeText(this.#slice(chunk, idAt, idBytes)), expiresAtMs };
@@ -226,7 +228,10 @@ export class MosquittoFile {
     throw this.damaged(chunk, `QoS ${value}`);
   }
 
-  /** Returns undefined for 0, and for a negative time, which a 32-bit machine writes when the sum overflows. */
+  /**
+   * Decodes an expiry time. Returns undefined if it is 0 or negative. A 32-bit machine writes a negative time if adding
+   * the expiry interval overflows.
+   */
   #timeMs(chunk: Chunk, bytes: Buffer): number | undefined {
     const readings = [bytes.readBigInt64LE(0), bytes.readBigInt64BE(0)];
     const seconds = readings.find((one) => one > -PLAUSIBLE_MAX && one < PLAUSIBLE_MAX && one % (1n << 32n) !== 0n);

@@ -49,6 +49,9 @@ function listOf(numbers: ReadonlySet<number>): string {
   return shown.join(',') + (numbers.size > shown.length ? ` and ${numbers.size - shown.length} more` : '');
 }
 
-/** Escapes control characters, so that a name can neither drive the terminal nor end a comment. */
+/**
+ * Escapes control characters. Otherwise a name could send escape sequences to the terminal, or end a TOML comment with
+ * a line break.
+ */
 export const printable = (text: string): string =>
   text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);

@@ -63,7 +63,8 @@ export class Settings {
 
 function format(value: Value, directory: string): string {
   if (typeof value === 'string') {
-    // A JSON string is a valid TOML string once DEL is escaped. A literal string keeps quotes readable.
+    // If the value has double quotes or backslashes, prefer a TOML literal string, which needs no escapes. Otherwise
+    // use a JSON string, which is valid TOML once DEL is escaped.
     return /^[^'\p{Cc}]*$/u.test(value) && /["\\]/.test(value) ? `'${value}'` : printable(JSON.stringify(value));
   }
   if (typeof value !== 'object') return String(value);

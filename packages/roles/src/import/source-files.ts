@@ -10,7 +10,7 @@ import { decodeText } from '@robustmq/stdx/text-file';
 import type { Report } from './report.js';
 
 const FILE_BYTES_MAX = 256 * MiB;
-/** The directories into which containers mount the directory of mosquitto.conf. */
+/** The paths at which Mosquitto's configuration directory is usually mounted inside a container. */
 const CONFIG_DIRECTORY = /^\/(?:(?:mosquitto|mqtt)\/config|etc\/mosquitto)(?:\/|$)/;
 const CONTAINER_ROOT = /^\/(?:mosquitto|mqtt)\//;
 

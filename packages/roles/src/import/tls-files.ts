@@ -29,7 +29,7 @@ export function authorities(
 ): Value | undefined {
   const { files, settings, report } = conversion;
   if (directory === undefined) return tlsFile(file, conversion);
-  // OpenSSL trusts only the files that `openssl rehash` has named.
+  // In a CA directory, OpenSSL trusts only the files with a hash as their name, as created by `openssl rehash`.
   const hashed = files.use(directory, (path) => {
     const names = readdirSync(path).filter((name) => /^[\da-f]{8}\.\d+$/.test(name));
     if (names.length === 0 && file === undefined)

@@ -29,7 +29,7 @@ export function readPasswordFile(text: string, file: string, report: Report): Us
   return [...users.values()].filter(({ username }) => !ambiguous.has(username));
 }
 
-/** Returns the lines of a password file. Omits a user whose line would be read back as anything else. */
+/** Returns the lines of a password file. Omits a user if parsing the line would not yield exactly that user. */
 export function passwordLines(users: readonly User[], report: Report): string[] {
   return users.flatMap(({ username, hash, source }) => {
     const line = `${username}:${hash}\n`;

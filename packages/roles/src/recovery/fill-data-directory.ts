@@ -38,7 +38,8 @@ export async function fillDataDirectory<Result>(
     result = await fill({ disk, metaDirectory, journalDirectory });
     if (isImported) await renewIdentity({ ...options, isImported }, { disk }, data.id);
   } catch (error) {
-    // The original error matters more, and the next attempt reports a directory that is not empty.
+    // Ignore cleanup errors, because the original error matters more. If files remain, the next attempt reports that
+    // the directory is not empty.
     for (const directory of [journalDirectory, metaDirectory]) await clear(disk, directory).catch(() => {});
     throw error;
   }

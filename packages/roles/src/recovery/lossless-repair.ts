@@ -25,7 +25,10 @@ export interface FailedStart {
   readonly noColor: boolean;
 }
 
-/** Resolves if another start may succeed. Otherwise throws, naming the `repair` command if files are damaged. */
+/**
+ * Handles a startup error. Resolves if damaged files were repaired without data loss, so that the node can start again.
+ * Otherwise throws. If files are damaged, the error suggests the `repair` command.
+ */
 export async function repairWithoutLoss(error: unknown, { loaded, app, noColor }: FailedStart): Promise<void> {
   const { config } = loaded;
   if (error instanceof NotDamaged) throw error;

@@ -1,7 +1,7 @@
 // Finds damage in the data directory of a stopped node, reports the data loss, and repairs the rest.
 //
-// A copy of the metadata is always repaired first, because the metadata lists the shards and disks. Then the journal is
-// scanned. A real repair also applies the changes to the directory itself.
+// Even a dry run first repairs a temporary copy of the metadata, because the journal scan needs its list of shards and
+// disks. Then the journal is scanned. A real repair also applies the changes to the directory itself.
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -111,7 +111,7 @@ class DirectoryRepair {
     }
     const repaired = await this.#repairMetadata(this.#run.copy);
     const isNamed = !repaired.files.some((file) => file.path.endsWith('/meta.json'));
-    // If both identity files disagree with the settings, the settings are wrong and nothing is damaged.
+    // If both identity.json and meta.json disagree with the settings, the settings are wrong and nothing is damaged.
     if (identity?.error && !isNamed) throw identity.error;
     if (repaired.refusal !== undefined) return damageOf(this.#filesOf(identity, repaired), repaired, []);
     await using alone = await openStandalone(this.#config, { directory: this.#run.copy, disk: this.#disk });

@@ -127,8 +127,9 @@ async function startInstance(
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
       startBrokerRole(instance, { claim, meta, storages }, signal),
     );
-    // This listener must be registered after the broker's own abort listener, so that the broker has already stopped
-    // sending responses. Unless the storages are closed, the broker would wait for appends to an unreachable journal.
+    // When the claim is lost, close the storages. Otherwise the broker would wait for appends to an unreachable
+    // journal. Register this listener after the broker's own abort listener, so that the broker has stopped sending
+    // responses by then.
     onAbort(lost, () => void storages[Symbol.asyncDispose]().then(undefined, () => {})); // the teardown awaits it
   } catch (error) {
     if (!lost.aborted && !wasReplaced(error)) throw error;

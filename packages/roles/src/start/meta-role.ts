@@ -176,8 +176,8 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   };
   node.health.bind('metadata', cachedProbe(check, clock));
   const restores = config.meta.backend === 'etcd' ? new EtcdRestoreDetector({ ...deps, meta: client }) : undefined;
-  // After a restore, a journal must not continue, because the metadata may no longer have its segments. It also cannot
-  // be restarted within the process.
+  // If etcd is restored from a snapshot, stop a node that runs a journal. The restored metadata may lack the journal's
+  // segments, and the journal cannot be restarted within the process.
   const first = restores?.next;
   first?.addEventListener('abort', () => {
     if (runsRole(node, 'journal')) node.context.fail(first.reason);

@@ -46,8 +46,8 @@ export interface StorageRoleDeps {
 /** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
 const BLOCKED_MS_MAX = 300_000;
 /**
- * Offsets reserved per millisecond. No stream is this fast, so each instance starts at an offset above all those of the
- * previous instance.
+ * The first offset of an in-memory storage is the wall-clock time multiplied by this number. No stream appends this
+ * many records per millisecond, so offsets are not reused after a restart.
  */
 const OFFSETS_PER_MS = 1000;
 

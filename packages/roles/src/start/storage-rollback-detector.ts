@@ -133,11 +133,13 @@ function merge(before: Checkpoints, { confirmedEnds, rollbacks }: Observed) {
   for (const { shard, from, to } of rollbacks) {
     if (!isCheckpointed(shard) || from >= to || losses.length >= LOSS_BATCH_SIZE) continue;
     const { end = 0, loss: last } = checkpoints.get(nameOf(shard)) ?? {};
-    // Every broker reports the same rollback, but each reports the end offset that it had last seen.
+    // Several brokers may report the same rollback, each with the end offset that it last saw. So a report that ends at
+    // or before `resumeAt` belongs to the rollback that is already recorded.
     const isSame = last !== undefined && to <= last.resumeAt;
     const known = isSame ? last : { from, to: from, resumeAt: Math.max(to, end) + ROLLBACK_MARGIN };
-    // If the shard ended at resumeAt, it has lost only the gap, which has no records. A restore from an even older
-    // backup may widen the loss.
+    // Merge the report into the recorded loss. If the report ends exactly at `resumeAt`, the end of the loss stays,
+    // because the skipped offsets before `resumeAt` had no records. A restore from an even older backup may widen the
+    // loss.
     const loss = {
       ...known,
       from: Math.min(from, known.from),
@@ -158,7 +160,9 @@ const effectOn = (shard: ShardId): string =>
 
 const keyOf = (type: string): string => `mqtt/storage-ends/${type}`;
 
-/** Omits the slot from the name, because a stream may get a different slot in an empty storage. */
+/**
+ * Omits the number that precedes a stream's name, because the stream may get a different number in an empty storage.
+ */
 const nameOf = (shard: ShardId): string => shard.replace(/\/streams\/\d+-/, '/streams/');
 
 /** Session logs are not checkpointed. They are deleted with their brokers, and no reader stores their offsets. */

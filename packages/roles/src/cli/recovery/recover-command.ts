@@ -249,7 +249,10 @@ async function requestLocalRecovery(
   print('done; `status` shows when the node is ready');
 }
 
-/** Returns false if the node has just started, because the node then applies the recovery itself. */
+/**
+ * Applies the recovery in this process. Returns false if the node has started in the meantime and locked the directory.
+ * The node then applies the recovery itself.
+ */
 async function isLocalRecoveryDone(config: Config, disk: Disk): Promise<boolean> {
   const { data_path: path, cluster_name: clusterName, node_id: nodeId } = config;
   using _ownership = preserveOwnership(config);
