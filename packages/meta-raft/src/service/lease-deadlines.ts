@@ -11,7 +11,7 @@ export interface LeaseDeadlinesDeps {
    */
   readonly expire: (lease: LeaseRecord, term: number) => Promise<void>;
   /**
-   * Resolves once this node's leadership has been confirmed anew, and earlier keep-alives have been processed. Absent
+   * Resolves once this node's leadership has been confirmed again, and earlier keep-alives have been processed. Absent
    * if no other node could be leader.
    */
   readonly confirm?: () => Promise<void>;

@@ -12,12 +12,14 @@ export interface Finding {
 
 const NAMES_MAX = 5;
 
+type OpenFinding = Finding & { count: number; readonly names: string[] };
+
 export class Findings {
-  readonly #found = new Map<string, Finding & { count: number; readonly names: string[] }>();
+  readonly #found = new Map<string, OpenFinding>();
 
   add(what: string, why: string, name?: string): void {
     const key = `${what}:${why}`;
-    const finding = this.#found.get(key) ?? { what, why, count: 0, names: [] as string[] };
+    const finding: OpenFinding = this.#found.get(key) ?? { what, why, count: 0, names: [] };
     this.#found.set(key, finding);
     finding.count++;
     if (name === undefined || finding.names.length >= NAMES_MAX) return;

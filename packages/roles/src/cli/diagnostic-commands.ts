@@ -22,7 +22,7 @@ export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
         does: {
           choices: ['get', 'publish', 'subscribe', 'connect'] as const,
           demandOption: true,
-          describe: 'the action that fails',
+          describe: 'the action that fails (get: receiving a message)',
         },
         topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
       },

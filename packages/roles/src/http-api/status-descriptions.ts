@@ -115,7 +115,7 @@ export function describeEvent(event: BrokerEvent): string {
     case 'connected':
       return `${who} connected${from}: ${reason}${times}.`;
     case 'left':
-      return `${who} disconnected: ${reason}${times}.`;
+      return `${who} disconnected${reason === 'it disconnected' ? '' : `: ${reason}`}${times}.`;
     case 'closed':
       return `${who} was disconnected by the broker: ${reason}${times}.`;
     case 'taken over':
