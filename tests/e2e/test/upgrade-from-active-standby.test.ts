@@ -116,7 +116,7 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
     await Promise.all(NODES.map((node) => cluster.end(node, 'SIGTERM')));
     const majority = NODES.slice(1);
     const refusing = await firstToRefuse(() => majority.map(startEarlier));
-    expect(refusing.text).toMatch(/the session of client "dashboard" cannot be read from the metadata/);
+    expect(refusing.text).toMatch(/the session of client "dashboard" cannot be read from meta/);
     expect(await refusing.exited).toEqual({ code: 1, signal: null });
     await Promise.all(majority.map((node) => cluster.run(node)));
     const back = await resume(cluster.urlOf(majority[0] ?? 0));

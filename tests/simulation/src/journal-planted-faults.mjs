@@ -101,8 +101,8 @@ export const JOURNAL_PLANTED_FAULTS = [
     file: `${JOURNAL}/replication/quorum-writer.ts`,
     changes: [
       [
-        "if (this.#state !== 'open') return; // the end may be in flight to the metadata service",
-        "if (this.#state === 'deposed') return;",
+        "if (this.#state !== 'open') return;\n    const committed",
+        "if (this.#state === 'deposed') return;\n    const committed",
       ],
     ],
   },
