@@ -5,7 +5,8 @@ import { assert } from '@robustmq/stdx/assert';
 import { type DiskCapacity, spacePerSegment, withMostSpace } from '../model/replica-placement.js';
 
 /**
- * A shard moves only if another disk offers more than this multiple of the space on the current disk. This keeps a
+ * A shard moves only if another disk has over this many times as much free space per open segment as its current
+ * disk. This keeps a
  * restart from moving shards needlessly.
  */
 const MOVE_FACTOR = 2;

@@ -30,7 +30,8 @@ interface Drop {
 }
 
 /**
- * Returns the largest drop in the client count from which at least half of the clients have not returned. `counts` is
+ * Returns the largest drop in the client count. A drop is ignored once more than half of its clients have returned.
+ * `counts` is
  * oldest first and ends with the current count.
  */
 export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
