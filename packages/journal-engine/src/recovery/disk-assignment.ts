@@ -6,8 +6,7 @@ import { type DiskCapacity, spacePerSegment, withMostSpace } from '../model/repl
 
 /**
  * A shard moves only if another disk has over this many times as much free space per open segment as its current
- * disk. This keeps a
- * restart from moving shards needlessly.
+ * disk. This keeps a restart from moving shards needlessly.
  */
 const MOVE_FACTOR = 2;
 

@@ -31,8 +31,7 @@ interface Drop {
 
 /**
  * Returns the largest drop in the client count. A drop is ignored once more than half of its clients have returned.
- * `counts` is
- * oldest first and ends with the current count.
+ * `counts` is oldest first and ends with the current count.
  */
 export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
   const present = counts.at(-1)?.clients ?? 0;
