@@ -68,7 +68,7 @@ describe('a server on a terminal', () => {
     const status = open(`${SERVER} status --data-path ${dataPath}`);
     expect(await status.ended()).toBe(0);
     expect(status.lines[0]).toBe('ready');
-    expect(status.lines.filter((line) => line !== '')).toHaveLength(7);
+    expect(status.lines.filter((line) => line !== '')).toHaveLength(8);
 
     server.type('\x03');
     expect(await server.ended()).toBe(0);
