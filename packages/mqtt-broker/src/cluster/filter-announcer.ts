@@ -62,8 +62,7 @@ export class FilterAnnouncer {
     this.#counts[kind].set(filter, count + 1);
     const pending = this.#announcing[kind];
     if (count > 0) return pending.get(filter) ?? KNOWN_BY_ALL;
-    const told = Array.from(
-      this.#peers(),
+    const told = [...this.#peers()].map(
       (peer) =>
         new Promise<void>((resolve) =>
           peer.send(

@@ -149,7 +149,10 @@ export class EngineSessions {
     const { cursors, pendingRetained, replays } = this.#deps.messages;
     const subscriptions = await replays.pinned(clientId, stored.subscriptions);
     const resume = checkpoints.resumePoint(checkpoint, stored, positions);
-    const session = this.registry.factory.restore(stored, { ...resume, recovered: recovered.get(clientId) });
+    // No object spread: it creates a hidden class per object, which slows a startup with many sessions.
+    const { positions: from, committed, unread } = resume;
+    const found = { positions: from, committed, unread, recovered: recovered.get(clientId) };
+    const session = this.registry.factory.restore(stored, found);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const dropped = await this.#services.subscriptions.restore(session, subscriptions);
     checkpoints.restoreSession(session, resume);

@@ -77,9 +77,10 @@ export class IndexCheckpoint {
   rangesOf(kind: EntryKind, name: string, from: readonly number[] = []): UnreadRange[] | undefined {
     const position = this.#entries.get(KINDS[kind])?.get(name);
     if (position === undefined) return undefined;
-    const reader = new ByteReader(new ByteReader(this.#body, position).bytes());
+    const reader = new ByteReader(this.#body, position);
+    const limit = reader.u32() + reader.position;
     const ranges: UnreadRange[] = [];
-    for (let lastShard = -1, end = 0; reader.left > 0; ) {
+    for (let lastShard = -1, end = 0; reader.position < limit; ) {
       const shard = readVarint(reader);
       const start = (shard === lastShard ? end : 0) + readVarint(reader);
       end = start + readVarint(reader);

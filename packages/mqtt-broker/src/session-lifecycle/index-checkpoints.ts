@@ -177,7 +177,7 @@ export class IndexCheckpoints {
     for (const { shard, to } of unread) positions[shard] = to;
     // The record lists the imported messages, so they need no scan.
     if (record.imported !== undefined) positions[0] = Math.max(positions[0] ?? 0, record.imported.end);
-    return { ...point, positions };
+    return { positions, committed, unread, checkpoint: point.checkpoint };
   }
 
   /** Adds the backlog of a restored session to the offline index. Its subscriptions must be active. */
@@ -220,9 +220,11 @@ export class IndexCheckpoints {
   /** Schedules the scan for a reader, over the part of the log that the checkpoint does not cover. */
   #scanFrom(positions: readonly number[], checkpoint: IndexCheckpoint | undefined): void {
     const { messages, cluster } = this.#deps;
-    const ranges = messages.dispatched
-      .ends()
-      .map((to, shard) => ({ shard, offset: Math.max(positions[shard] ?? to, checkpoint?.ends[shard] ?? 0), to }));
+    const ranges: UnreadRange[] = [];
+    messages.dispatched.ends().forEach((to, shard) => {
+      const offset = Math.max(positions[shard] ?? to, checkpoint?.ends[shard] ?? 0);
+      if (offset < to) ranges.push({ shard, offset, to });
+    });
     messages.offlineIndex.addUnscanned(ranges);
     const records = ranges.reduce((sum, { offset, to }) => sum + to - offset, 0);
     if (cluster.others.admitsPeers) this.onArrived();

@@ -24,7 +24,7 @@ export interface RestoredPositions {
   readonly sentBelow?: readonly number[];
 }
 
-interface Origin extends RestoredPositions {
+interface Origin {
   readonly lifetime: Session['lifetime'];
   readonly stored: PersistedSession | undefined;
 }
@@ -45,7 +45,7 @@ export class SessionFactory {
   /** Creates a session whose cursors start at the last dispatched offsets. */
   create(clientId: string, lifetime: Session['lifetime']): Session {
     const positions = lifetime === 'transient' ? [] : this.#deps.dispatched.ends();
-    const session = this.#make(clientId, { lifetime, stored: undefined, positions, recovered: undefined });
+    const session = this.#make(clientId, { lifetime, stored: undefined }, { positions, recovered: undefined });
     session.beginnings = positions;
     if (lifetime === 'durable') session.isUntold = true;
     return session;
@@ -57,7 +57,7 @@ export class SessionFactory {
     const { recovered, sentBelow } = found;
     // A record without start offsets belongs to a clean session that was stored only for its will.
     const lifetime = record.beginnings.length === 0 ? 'transient' : 'durable';
-    const session = this.#make(clientId, { lifetime, stored, ...found });
+    const session = this.#make(clientId, { lifetime, stored }, found);
     session.interruptedAt = record.offlineSinceMs === undefined ? this.#deps.dispatched.ends() : sentBelow;
     if (recovered !== undefined) this.#deps.handshakes.begin(session);
     for (const [packetId, at] of recovered?.inbound ?? []) session.incoming.set(packetId, { kind: 'restored', at });
@@ -71,7 +71,8 @@ export class SessionFactory {
 
   #make(
     clientId: string,
-    { lifetime, stored, positions, committed = positions, unread = [], recovered }: Origin,
+    { lifetime, stored }: Origin,
+    { positions, committed = positions, unread = [], recovered }: RestoredPositions,
   ): Session {
     const writer =
       stored === undefined
@@ -81,12 +82,9 @@ export class SessionFactory {
     if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
     assert(positions.length === this.#deps.shards.ids.length, 'a log reader must have a cursor in each shard');
     const deliveries = [...(recovered?.outbound.values() ?? [])];
-    const found = { positions, unread, deliveries };
+    const found = { positions, unread, deliveries, done: recovered?.done ?? [] };
     const imported = stored?.record.imported;
-    const from = {
-      ...(imported === undefined ? found : withImportedQueue(found, imported, committed[0] ?? 0)),
-      done: recovered?.done ?? [],
-    };
+    const from = imported ? { ...found, ...withImportedQueue(found, imported, committed[0] ?? 0) } : found;
     return new Session({
       clientId,
       record,

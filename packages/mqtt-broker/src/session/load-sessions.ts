@@ -49,10 +49,13 @@ export async function resetOffsetsFrom(
 export function refersToLostMessages({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
   if (record.beginnings.some((offset, shard) => isBeyond({ shard, offset }, ends))) return true;
   if (isBeyond({ shard: 0, offset: record.imported?.end ?? 0 }, ends)) return true;
-  for (const { since, earlier = [] } of subscriptions)
-    for (const places of [since, ...earlier.map(({ until }) => until)])
-      for (const [shard, offset] of places) if (isBeyond({ shard, offset }, ends)) return true;
-  return false;
+  return subscriptions.some(
+    ({ since, earlier }) => isAnyBeyond(since, ends) || earlier?.some(({ until }) => isAnyBeyond(until, ends)),
+  );
+}
+
+function isAnyBeyond(offsets: ReadonlyMap<number, number>, ends: readonly number[]): boolean {
+  return offsets.size > 0 && [...offsets].some(([shard, offset]) => isBeyond({ shard, offset }, ends));
 }
 
 /** Stores the session with its offsets capped at `ends`. Errors: SESSION_FENCED, MetaError. */

@@ -364,9 +364,14 @@ export class Session implements GroupMember {
 
   /** The reverse of record(). */
   restoreFrom(record: SessionRecord): void {
-    const all = { lateWills: undefined, holder: undefined, isUntold: undefined, imported: undefined, ...record };
+    const { lateWills, holder, isUntold, imported } = record; // an absent field must be reset too
     // With these type arguments, compilation fails if the record has a field that Session lacks.
-    Object.assign<Required<SessionRecord>, Required<SessionRecord>>(this, all);
+    Object.assign<Required<SessionRecord>, SessionRecord, Partial<SessionRecord>>(this, record, {
+      lateWills,
+      holder,
+      isUntold,
+      imported,
+    });
   }
 
   /**
