@@ -9,7 +9,7 @@ import type { BenchContext, Report } from './section.js';
 export async function run({ scratch }: BenchContext): Promise<Report> {
   const args = ['scripts/package.mjs', '--built', '--out', scratch];
   execFileSync(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'], timeout: 150_000 });
-  const archives = readdirSync(scratch).filter((name) => name.endsWith('gz'));
+  const archives = readdirSync(scratch).filter((name) => name.endsWith('gz') && !name.includes('chart'));
   const lines = archives.map((name) => `- \`${name}\`: ${format(statSync(join(scratch, name)).size / 1e6)} MB`);
   return { markdown: lines.join('\n') };
 }
