@@ -83,7 +83,9 @@ afterEach(cleanUp);
 
     await type('psql -h db.example.net -U postgres');
     await start();
-    await until(async () => (await reader.type(PAGE, 'broker-only brokers list', at(1))).match(/serv/g)?.length === 3);
+    await until(
+      async () => (await reader.type(PAGE, 'broker-only brokers list', at(1))).match(/is active/g)?.length === 3,
+    );
     await reader.type(PAGE, 'broker-only users add', at(1));
     await type('mosquitto_sub -h node1');
     await type('mosquitto_pub');
