@@ -81,7 +81,7 @@ it('A session that could not be transferred is kept as an offline session', asyn
   a.storage.appendsWaitFor = new Promise((resolve) => {
     store = resolve;
   });
-  device.publish('t', 'under way', { qos: 2 }); // the publisher's session cannot migrate until it is stored
+  device.publish('t', 'in flight', { qos: 2 }); // the publisher's session cannot migrate until it is stored
   await expect(cluster.connect(b, durable('dev'))).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
   const kept = await cluster.meta.get('mqtt/default/sessions/dev');
   expect(kept && decodeSessionRecord('dev', kept.value).record.offlineSinceMs).toBeGreaterThan(0);

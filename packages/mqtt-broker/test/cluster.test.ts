@@ -364,7 +364,7 @@ it('A delayed will is not published when its client reconnects in time and waits
   a.storage.appendsWaitFor = new Promise((resolve) => {
     cluster.clock.setTimer(3_000, () => resolve());
   });
-  first.publish('t', 'under way');
+  first.publish('t', 'in flight');
   const back = cluster.connect(b, device);
   for (let second = 0; second < 4; second++) await cluster.pass(1_000);
   expect((await back).sessionPresent).toBe(true);
