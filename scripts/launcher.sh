@@ -31,7 +31,7 @@ export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-131072}"
 compiled=${HOME:-}/.cache/robustmq/compiled
 few() { [ $# -lt 16 ]; }
 if [ -z "${NODE_COMPILE_CACHE:-}" ] && [ -n "${HOME:-}" ] && [ -O "$HOME" ] && [ -w "$HOME" ]; then
-  few "$compiled"/*/* || rm -rf "$compiled"
+  few "$compiled"/*/* || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
   export NODE_COMPILE_CACHE="$compiled"
 fi
 # The young generation holds in-flight messages; with the default 16 MiB, they survive a scavenge and are copied. Its

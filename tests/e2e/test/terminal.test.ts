@@ -177,6 +177,12 @@ describe('commands on Node 24', () => {
       for (let copy = 1; copy < 16; copy++) await writeFile(join(compiled, `${own[0]}-${copy}`), '');
       expect(await version()).toEqual({ code: 0, stdout: expect.stringMatching(/^\d/), stderr: '' });
       expect(await kept()).toEqual(own);
+
+      // `rm` fails if another process adds a file at the same time.
+      for (let copy = 1; copy < 16; copy++) await writeFile(join(compiled, `${own[0]}-${copy}`), '');
+      await writeFile(join(home, 'rm'), '#!/bin/sh\necho "Directory not empty" >&2\nexit 1\n', { mode: 0o755 });
+      const env = { HOME: home, ROBUSTMQ_NODE: NODE_24, PATH: `${home}:${process.env['PATH']}` };
+      expect(await runCommand(['--version'], { env })).toMatchObject({ code: 0, stderr: '' });
     },
     60_000,
   );
