@@ -28,7 +28,7 @@ import { framedBytes, writeAppend } from '../src/transport/append-frame.js';
 import { callMetadata } from '../src/transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../src/transport/grpc-service-definitions.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../src/transport/zero-copy-protobuf-codec.js';
-import { CLUSTER, JournalServer, type JournalServerOptions, remoteOf } from './rpc-server.js';
+import { CLUSTER, JournalServer, type JournalServerOptions, newServer, remoteOf } from './rpc-server.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {
@@ -410,6 +410,28 @@ describe('when another node writes a shard', () => {
     await place(meta, { name: 'left', uid: 1, node: 2 });
     expect(await appended).toEqual({ firstOffset: 0, lastOffset: 0 });
   }, 20_000);
+
+  it('its appends and reads find the next writer if it has restarted without the journal role', async () => {
+    const meta = createMemoryMeta();
+    const [one, two] = [new TestedStorage({ clock }), new TestedStorage({ clock })];
+    const [first, second] = [await serve(one, { node: 1 }), await serve(two, { node: 2 })];
+    const remote = await remoteOf(() => [first.node, second.node], { clock, meta });
+    opened.push(() => remote.close());
+    const [written, read] = [
+      await register(meta, one, { name: 'w' }),
+      await register(meta, one, { name: 'r', uid: 2 }),
+    ];
+    for (const shard of [written, read]) await remote.append(shard, [record('on one')]);
+    first.close();
+    const server = newServer();
+    server.addService = () => {};
+    await serve(one, { port: Number(first.node.address.split(':')[1]), server });
+    await register(meta, two, { name: 'w', node: 2 });
+    await register(meta, two, { name: 'r', uid: 2, node: 2 });
+    expect(await texts(remote, read)).toEqual([]);
+    await remote.append(written, [record('on two')]);
+    expect(await texts(two, written)).toEqual(['on two']);
+  });
 
   it.each(['and nobody has asked for that one yet', 'and a read has found that one already'])(
     'its appends abandon a hung node once there is another writer, %s',

@@ -66,7 +66,8 @@ export function fromRpcFailure(failure: ServiceError, where: string): FailedCall
     case status.FAILED_PRECONDITION:
       return { error: make('REFUSED'), fate: 'refused' };
     case status.UNIMPLEMENTED:
-      return { error: make('REFUSED'), fate: 'refused' };
+      // The node has restarted without the journal role, so the caller must look up the writer again.
+      return { error: make('UNAVAILABLE'), fate: 'unsent' };
     case status.INVALID_ARGUMENT:
       return { error: make('INVALID_ARGUMENT'), fate: 'refused' };
     case status.RESOURCE_EXHAUSTED:
