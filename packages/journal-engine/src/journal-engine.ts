@@ -421,16 +421,22 @@ export class JournalEngine {
     if (shard === undefined) await this.claims.raise(claim, by);
     const handles = shard === undefined ? [...this.shards.all()] : [await this.present(shard)];
     await storageErrors(() => Promise.all(handles.map((handle) => this.#claimShard(handle, claim, by))));
+    if (shard !== undefined) await this.present(shard);
   }
 
-  /** Claims the shard, and retries if it has moved to another disk in the meantime. */
+  /**
+   * Claims the shard, and retries if it has moved to another disk in the meantime. Resigns from a shard that another
+   * node has taken over, which then needs no claim here.
+   */
   async #claimShard(handle: ShardHandle, claim: Claim, by: Claim | undefined): Promise<void> {
     try {
       await this.claims.claimShard(handle, claim, by);
     } catch (error) {
+      const isOvertaken = error instanceof JournalError && error.code === 'FENCED';
+      if (isOvertaken) this.replication.replicator.resign(handle.log);
       const now = this.shards.find(handle.log.id);
-      if (!now || now === handle) throw error;
-      await this.#claimShard(now, claim, by);
+      if (now === handle || !(now || isOvertaken)) throw error;
+      if (now) await this.#claimShard(now, claim, by);
     }
   }
 

@@ -39,6 +39,43 @@ it('a node removes the files of a shard that was deleted while the node was offl
   expect(await cluster.pass(1_000, files)).not.toContain('.log');
 });
 
+/** Returns the former writer of a shard that another node has taken over and deleted without its knowledge. */
+async function withStaleWriter() {
+  const cluster = await startedNodes();
+  const [former, next] = cluster.nodes;
+  await cluster.pass(1_000, () => lifeOf(former).storage.createShard(SHARD, { cleanup: 'keep' }));
+  const service = cluster.network.service(former.id);
+  if (!service) throw new Error('the node is running');
+  const unreachable = jest.spyOn(service, 'handle').mockResolvedValue({ kind: 'failed', reason: 'unreachable' });
+  const reconciliation = jest.spyOn(lifeOf(former).engine.replication, 'lookAfterOwn').mockResolvedValue();
+  await cluster.pass(10_000, () => lifeOf(next).engine.replication.queue.add(SHARD));
+  await cluster.pass(1_000, () => lifeOf(next).storage.deleteShard(SHARD));
+  unreachable.mockRestore();
+  expect(lifeOf(former).engine.shards.find(SHARD)).toBeDefined();
+  return { cluster, engine: lifeOf(former).engine, reconciliation };
+}
+
+it('a former writer closes a shard that was deleted while it was unreachable', async () => {
+  const { cluster, engine, reconciliation } = await withStaleWriter();
+  reconciliation.mockRestore();
+  await cluster.pass(90_000, () => {});
+  expect(engine.shards.find(SHARD)).toBeUndefined();
+  expect(await cluster.pass(1_000, async () => await engine.disks.all[0]?.files.list())).toEqual([]);
+});
+
+it.each([
+  ['the node', undefined, 'fenced'],
+  ['that shard', SHARD, 'SHARD_NOT_FOUND'],
+])('a former writer of a deleted shard does not block the fencing of %s', async (_, shard, outcome) => {
+  const { cluster, engine } = await withStaleWriter();
+  const fence = () =>
+    engine.fence({ writer: 'broker/1', epoch: 2 }, undefined, shard).then(
+      () => 'fenced',
+      ({ code }) => code,
+    );
+  expect(await cluster.pass(1_000, fence)).toBe(outcome);
+});
+
 it('a node also removes the files of segments that the shard had dropped before its deletion', async () => {
   const cluster = await startedNodes(FEW_AT_ONCE);
   const [away, ...others] = cluster.nodes;

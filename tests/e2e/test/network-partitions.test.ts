@@ -51,7 +51,10 @@ beforeEach(() => {
   past = new Set(NODES.flatMap((node) => cluster.serverOf(node).lines));
 });
 
-afterEach(cleanUp);
+afterEach(async () => {
+  links.set('open', () => true); // after a failed test
+  await cleanUp();
+});
 
 /** Resolves when one of the nodes has logged a matching line since the test started. */
 async function said(nodes: readonly number[], what: RegExp): Promise<void> {

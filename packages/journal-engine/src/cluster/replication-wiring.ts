@@ -122,7 +122,7 @@ export class NodeReplication {
       lookAfterOwn: () => this.lookAfterOwn(),
       resignOvertaken: async () => {
         await this.#failLostDisks();
-        this.#resignOvertaken((await registry.load()).shards);
+        await this.#resignOvertaken();
       },
     });
     this.#handOver = new Handover({ node, clock, logger, shards, directory, registry, queue, rounds: this.#rounds });
@@ -170,14 +170,20 @@ export class NodeReplication {
   }
 
   /**
-   * Resigns from the shards that another node has taken over. This node notices a fence only when it appends, so the
-   * readers of an idle shard would otherwise wait forever.
+   * Resigns from the shards that another node has taken over, and possibly deleted since. This node notices a fence
+   * only when it appends, so the readers of an idle shard would otherwise wait forever. Returns the metadata it read.
    */
-  #resignOvertaken(registered: readonly RegisteredShard[]): void {
-    for (const shard of registered) {
-      const handle = this.#deps.shards.find(shard.record.name as ShardId); // validated when the shard was created
-      if (handle && isOvertaken(handle.registration.current, shard)) this.replicator.resign(handle.log);
+  async #resignOvertaken(): Promise<LoadedRegistry> {
+    const { registry, shards } = this.#deps;
+    const unlisted = new Set(shards.all()); // a shard that is opened during the read may be missing from the result
+    const loaded = await registry.load();
+    for (const shard of loaded.shards) {
+      const handle = shards.find(shard.record.name as ShardId); // validated when the shard was created
+      if (handle && !isOvertaken(handle.registration.current, shard)) unlisted.delete(handle);
+      else if (handle) this.replicator.resign(handle.log);
     }
+    for (const { log } of unlisted) this.replicator.resign(log);
+    return loaded;
   }
 
   /**
@@ -218,12 +224,11 @@ export class NodeReplication {
    *     write it. This also retries a shard with lost records once a minute, in case the missing disk is back.
    */
   async lookAfterOwn(): Promise<void> {
-    const { registry, shards } = this.#deps;
+    const { shards } = this.#deps;
     const missed = new Set<string>();
     const elsewhere = new Set(this.queue.lost.keys());
-    const loaded = await registry.load();
+    const loaded = await this.#resignOvertaken();
     this.#closeReplicas(loaded);
-    this.#resignOvertaken(loaded.shards);
     for (const { record } of loaded.shards) {
       const { name, writer } = record;
       // validated when the shard was created
