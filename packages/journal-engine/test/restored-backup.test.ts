@@ -4,6 +4,7 @@ import { expect, it } from '@jest/globals';
 import type { Offset, ShardConfig, StoredRecord } from '@robustmq/storage-adapter';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
 import { retentionCutoff, withPause } from '../src/model/retention-pauses.js';
+import { lookAtJournal } from '../src/repair/repair-disk.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
 const DAY_MS = 86_400_000;
@@ -32,6 +33,8 @@ async function restored(config: ShardConfig, offsets: readonly number[]) {
   };
   const options = { directory: '/restored', clusterName: 'robustmq', nodeId: 1, replicationFactor: 1 };
   await restoreJournal(meta.connect(), { ...options, from: [], backup }, { disk, clock });
+  const damage = await lookAtJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
+  expect(damage).toMatchObject([{ files: [], lost: [], isRefused: false }]);
   const journal = await world.start({ directory: '/restored' });
   return { clock, journal, shard, end, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
 }

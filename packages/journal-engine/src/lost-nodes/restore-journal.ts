@@ -14,7 +14,7 @@ import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredRecord } from '@robustmq/storage-adapter';
-import type { Disk } from '@robustmq/wal';
+import { type Disk, Wal } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
 import { openJournalDirectory } from '../disk/directory-lock-and-identity.js';
 import {
@@ -80,10 +80,12 @@ export async function restoreJournal(
 ): Promise<JournalRestored> {
   const { nodeId: node, directory } = options;
   const { disk, clock } = deps;
-  const { incarnation, segmentsDirectory, lock } = await openJournalDirectory(disk, directory, options);
+  const { incarnation, segmentsDirectory, walDirectory, lock } = await openJournalDirectory(disk, directory, options);
   const sources: OldJournal[] = [];
   const files = await DirectoryFiles.open(disk, segmentsDirectory, { openFilesMax: FILES_MAX, syncFailed: () => {} });
   try {
+    // Create an empty WAL, because a repair would report a missing one as damage.
+    await (await Wal.open({ directory: walDirectory, name: 'journal' }, deps, () => {})).close();
     for (const from of options.from) sources.push(await OldJournal.open(from, deps));
     const found = (await Promise.all(sources.map((source) => source.segments()))).flat();
     const { shards, segments } = await new JournalMetadataStore(meta, node).load();
