@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ownCopy, PackedBytes } from './buffer-slab-allocator.js';
+import { MAPPED_BLOCK_BYTES, ownCopy, PackedBytes } from './buffer-slab-allocator.js';
 
 describe('packed bytes', () => {
   it('are copies that share blocks, except for large ones', () => {
@@ -20,4 +20,8 @@ it('an unpooled copy does not share its memory', () => {
   const own = ownCopy(Buffer.from('a small one'));
   expect(own.toString()).toBe('a small one');
   expect(own.buffer.byteLength).toBe(own.length);
+});
+
+it('packed bytes use the requested block size', () => {
+  expect(new PackedBytes(MAPPED_BLOCK_BYTES).take(10).buffer.byteLength).toBe(MAPPED_BLOCK_BYTES);
 });

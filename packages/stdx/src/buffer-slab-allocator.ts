@@ -1,5 +1,10 @@
 const BLOCK_BYTES = 64 * 1024;
 /**
+ * glibc maps a block of this size separately, and returns it to the system when it is freed. Use it for a steady stream
+ * of buffers that live until a major GC. With smaller blocks, the process stays at its peak size.
+ */
+export const MAPPED_BLOCK_BYTES = 128 * 1024;
+/**
  * Larger buffers are allocated separately. If a buffer does not fit into the current block, the rest of that block is
  * wasted.
  */
@@ -10,14 +15,19 @@ const PACKED_BYTES_MAX = BLOCK_BYTES / 8;
  * the alternatives: a small Buffer from the Node.js pool pins 8 KiB, and a grown buffer pins its unused capacity.
  */
 export class PackedBytes {
+  readonly #blockBytes: number;
   #block = Buffer.alloc(0);
   #used = 0;
+
+  constructor(blockBytes: number = BLOCK_BYTES) {
+    this.#blockBytes = blockBytes;
+  }
 
   /** Allocates an uninitialized buffer. */
   take(length: number): Buffer {
     if (length > PACKED_BYTES_MAX) return Buffer.allocUnsafeSlow(length);
     if (this.#used + length > this.#block.length) {
-      this.#block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+      this.#block = Buffer.allocUnsafeSlow(this.#blockBytes);
       this.#used = 0;
     }
     const buffer = this.#block.subarray(this.#used, this.#used + length);

@@ -1,4 +1,4 @@
-import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { MAPPED_BLOCK_BYTES, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -24,7 +24,7 @@ const SPACE_CHECK_MS = 250;
 const FORMER_LEADER_MS = 250;
 
 /** An arena for proposed commands. Like the log, it is freed in FIFO order. */
-const proposed = new PackedBytes();
+const proposed = new PackedBytes(MAPPED_BLOCK_BYTES);
 
 /** A pending call to the leader. */
 interface PendingLeaderCall {

@@ -1,3 +1,4 @@
+import { MessageChannel } from 'node:worker_threads';
 import { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isNoSpace, noSpaceToOpen } from './disk-full-errors.js';
@@ -12,6 +13,8 @@ interface LevelTables {
   approximateSize(start: string, end: string): Promise<number>;
   /** Rewrites the tables between two keys, dropping deleted and overwritten data. */
   compactRange(start: string, end: string): Promise<void>;
+  /** Frees values that an iterator has returned. They are empty afterwards. */
+  freeValues(values: readonly Buffer[]): void;
 }
 
 /**
@@ -25,7 +28,22 @@ export async function openLevelDatabase(directory: string): Promise<LevelDatabas
   } catch (error) {
     throw openingFailed(directory, error);
   }
-  return db;
+  return Object.assign(db, { freeValues });
+}
+
+/**
+ * LevelDB returns each value in a separate allocation, outside the JavaScript heap. A scan creates too little garbage
+ * on the heap to trigger a collection, so these allocations pile up, and glibc never returns their pages to the system.
+ * Node 20 lacks ArrayBuffer.transfer(), but a transfer to a closed port also frees a buffer immediately.
+ */
+function freeValues(values: readonly Buffer[]): void {
+  const unshared = values.filter((value) => value.length === value.buffer.byteLength);
+  const { port1 } = new MessageChannel();
+  port1.close();
+  port1.postMessage(
+    undefined,
+    unshared.map(({ buffer }) => buffer as ArrayBuffer), // LevelDB never returns a SharedArrayBuffer
+  );
 }
 
 function openingFailed(directory: string, error: unknown): MetaError {

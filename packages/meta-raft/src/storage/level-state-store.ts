@@ -12,6 +12,7 @@
 // and lose earlier ones.
 
 import { assert } from '@robustmq/stdx/assert';
+import { MAPPED_BLOCK_BYTES, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
@@ -57,6 +58,9 @@ const BATCH_DELAY_MS = 1000;
 /** The per-record overhead in the pending byte count. */
 const RECORD_OVERHEAD_BYTES = 64;
 
+/** Node.js allocates smaller buffers from its pool. */
+const POOLED_BYTES = Buffer.poolSize / 2;
+
 const FIRST_GENERATION = 1;
 /** Sorts after every key. */
 const AFTER_ALL_KEYS = '~';
@@ -72,6 +76,8 @@ export class LevelStateStore implements RecordSink {
   #generation: number;
   /** The records changed since the last batch. Undefined marks a deletion. */
   #pending = new Map<string, Buffer | undefined>();
+  /** Holds the pending records. In the Node.js pool, they would retain the short-lived buffers next to them. */
+  readonly #packed = new PackedBytes(MAPPED_BLOCK_BYTES);
   #pendingBytes = 0;
   /** The header of the last commit; undefined once it is written. */
   #pendingHeader: StoredHeader | undefined;
@@ -139,7 +145,7 @@ export class LevelStateStore implements RecordSink {
   }
 
   put(recordKey: string, record: Buffer): void {
-    this.#pending.set(recordKey, record);
+    this.#pending.set(recordKey, record.length < POOLED_BYTES ? this.#packed.copy(record) : record);
     this.#pendingBytes += recordKey.length + record.length + RECORD_OVERHEAD_BYTES;
   }
 
@@ -172,7 +178,10 @@ export class LevelStateStore implements RecordSink {
     await this.#db.unlessFull(this.#drain());
   }
 
-  /** Resolves with a view of everything committed before the call. Rejects with NO_SPACE while the disk is full. */
+  /**
+   * Resolves with a view of everything committed before the call. Each batch of records is valid only until the next
+   * is requested. Rejects with NO_SPACE while the disk is full.
+   */
   async view(): Promise<StoredView> {
     const wanted = this.#pendingHeader?.applied.index ?? 0;
     do {
@@ -309,7 +318,7 @@ export class LevelStateStore implements RecordSink {
   #view(header: StoredHeader, snapshot: ReturnType<LevelDatabase['snapshot']> | undefined): StoredView {
     const db = this.#db.current;
     const generation = this.#generation;
-    const source = snapshot ? { generation, snapshot } : { generation };
+    const source = snapshot ? { generation, snapshot, isTransient: true } : { generation };
     return {
       header,
       records: () => this.#whileOpen(db, storedRows(db, source)),

@@ -135,6 +135,29 @@ describe('MetaStateMachine', () => {
     await second.close();
   });
 
+  it('frees the LevelDB values of a snapshot once they are encoded, and the snapshot is complete', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'meta-state-'));
+    directories.push(directory);
+    const db = await openLevelDatabase(directory);
+    const { freeValues } = db;
+    const freed: Buffer[] = [];
+    db.freeValues = (values) => {
+      freed.push(...values);
+      freeValues?.(values);
+    };
+    const source = await MetaStateMachine.open(db, clock);
+    const puts = Array.from({ length: 1200 }, (_, i) => put(`key${i}`, `value${i}`)); // more than one read
+    await source.apply({ entries: entries(puts), membership });
+    const snapshot = await source.snapshot();
+    const target = await MetaStateMachine.open(await openMemoryDatabase(), clock);
+    await target.restore(snapshot.metadata, snapshot.chunks());
+    expect(visible(target.state)).toEqual(visible(source.state));
+    expect(freed.length).toBe(source.state.digest.records);
+    expect(freed.filter(({ buffer }) => buffer.byteLength > 0).length).toBe(0);
+    await snapshot.release();
+    await Promise.all([source.close(), target.close()]);
+  });
+
   it('is at a consistent earlier state after a crash, and converges by replaying the log', async () => {
     await fc.assert(
       fc.asyncProperty(

@@ -19,6 +19,8 @@ import type { StoredRecord } from './state-row-reader.js';
 
 export const CHUNK_BYTES = 256 * KiB;
 
+/** Leaves room for the row that completes a chunk, so that the buffer rarely has to grow. */
+const WRITER_BYTES = CHUNK_BYTES + 16 * KiB;
 const MAGIC = 0x524d5153;
 const FORMAT = 1;
 const ROW = 1;
@@ -27,7 +29,7 @@ const END = 0;
 const RECORD_BYTES_MAX = 64 * MiB;
 
 export async function* encodeStateStream(view: StoredView): AsyncGenerator<Buffer> {
-  let out = new ByteWriter(CHUNK_BYTES);
+  let out = new ByteWriter(WRITER_BYTES);
   out.u32(MAGIC).u8(FORMAT).bytes(encodeHeader(view.header));
   for await (const rows of view.records()) {
     for (const [key, value] of rows) {
@@ -35,7 +37,7 @@ export async function* encodeStateStream(view: StoredView): AsyncGenerator<Buffe
       if (out.length < CHUNK_BYTES) continue;
       const { chunks, rest } = cut(out.finish());
       yield* chunks;
-      out = new ByteWriter(CHUNK_BYTES).raw(rest);
+      out = new ByteWriter(WRITER_BYTES).raw(rest);
     }
   }
   const { chunks, rest } = cut(out.u8(END).finish());

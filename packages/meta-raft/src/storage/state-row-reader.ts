@@ -14,6 +14,8 @@ export type StoredRecord = readonly [key: string, value: Buffer];
 export interface RowSource {
   readonly generation: number;
   readonly snapshot?: ReturnType<LevelDatabase['snapshot']>;
+  /** If true, the values of a batch are valid only until the next batch is requested. */
+  readonly isTransient?: boolean;
 }
 
 export const CURRENT = 'current';
@@ -26,7 +28,7 @@ const READ_BYTES = MiB;
 /** Reads a generation's records in key order, excluding the header. */
 export async function* storedRows(
   db: LevelDatabase,
-  { generation, snapshot }: RowSource,
+  { generation, snapshot, isTransient }: RowSource,
 ): AsyncGenerator<readonly StoredRecord[]> {
   // The header's key h sorts before all records (l, s, v).
   const bounds = { gt: generationKey(generation, HEADER), lt: generationKey(generation + 1, '') };
@@ -42,6 +44,7 @@ export async function* storedRows(
       next = iterator.nextv(ROWS_PER_READ);
       next.catch(() => {}); // prevents an unhandled rejection if the caller stops early
       yield rows.map(([key, value]) => [key.slice(prefix), value] as const);
+      if (isTransient) db.freeValues?.(rows.map(([, value]) => value));
     }
   } finally {
     await iterator.close();
