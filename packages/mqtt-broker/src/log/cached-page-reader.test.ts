@@ -1,7 +1,7 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { ReadOptions, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { CachedPageReader } from './cached-page-reader.js';
 import { encodeStoredMessage } from './stored-message-codec.js';
@@ -22,4 +22,59 @@ it.each([10, 5000])('a cached message of %i bytes does not retain the page that 
   message?.frame(shape); // another receiver in the same iteration
   message?.own();
   expect([message?.payload.buffer, message?.frame(shape).payload?.buffer]).not.toContain(page.buffer);
+});
+
+describe('read-ahead', () => {
+  /** Returns a reader of two endless shards, in which each topic is `shard/offset`. */
+  function setUp(payloadBytes = 10) {
+    const clock = new ManualClock();
+    const fields = { qos: 1, retain: false, properties: undefined, publisherId: 'p' } as const;
+    const message = { ...fields, publishedAtMs: 0, expiresAtMs: undefined, payload: Buffer.alloc(payloadBytes) };
+    const reads: string[] = [];
+    const read = async (id: ShardId, { from, maxRecords, maxBytes }: ReadOptions) => {
+      reads.push(`${id}/${from}`);
+      const records = Array.from({ length: Math.min(maxRecords, Math.ceil(maxBytes / payloadBytes)) }, (_, i) => ({
+        offset: from + i,
+        payload: encodeStoredMessage({ ...message, topicName: `${id}/${from + i}` }),
+      }));
+      return { records, next: from + records.length };
+    };
+    const storage = { read } as unknown as ShardStorage; // a partial stub
+    const reached = new LimitViolationReporter(clock, nullLogger);
+    const deps = { storage, clock, logger: nullLogger, reached, onLost: () => {} };
+    const reader = new CachedPageReader(deps, ['a', 'b'] as ShardId[]);
+    const topicAt = async (shard: number, from: number) =>
+      (await reader.read(shard, { from, maxRecords: 1, consumer: 'a device' })).messages[0]?.message.topicName;
+    return { reads, topicAt };
+  }
+
+  it('serves devices that return one after another with two reads per command and shard', async () => {
+    const { reads, topicAt } = setUp();
+    for (let device = 0; device < 50; device++) {
+      expect(await topicAt(0, device)).toBe(`a/${device}`);
+      expect(await topicAt(0, 1000 + device)).toBe(`a/${1000 + device}`);
+      expect(await topicAt(1, device)).toBe(`b/${device}`);
+    }
+    expect(reads).toEqual(['a/0', 'a/1000', 'b/0', 'a/1', 'a/1001', 'b/1']);
+  });
+
+  it('does not start for isolated messages', async () => {
+    const { reads, topicAt } = setUp();
+    for (const offset of [0, 1000, 1001]) await topicAt(0, offset);
+    expect(reads).toEqual(['a/0', 'a/1000', 'a/1001']);
+  });
+
+  it('evicts the oldest page', async () => {
+    const { reads, topicAt } = setUp();
+    for (let page = 0; page <= 16; page++) await topicAt(0, page * 1000);
+    await topicAt(0, 1000);
+    await topicAt(0, 0);
+    expect(reads.slice(17)).toEqual(['a/0']);
+  });
+
+  it('does not retain a large message after the next read', async () => {
+    const { reads, topicAt } = setUp(300_000);
+    for (const offset of [0, 1, 0]) await topicAt(0, offset);
+    expect(reads).toEqual(['a/0', 'a/1', 'a/0']);
+  });
 });

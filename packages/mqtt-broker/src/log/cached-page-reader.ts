@@ -2,6 +2,10 @@
 //
 // Sessions that fall behind together read the same offsets. So the last decoded page of each shard is cached, and
 // concurrent reads of a page are coalesced (read-coalescer.ts).
+//
+// A command to a fleet leaves one message per device, at adjacent offsets. Storage reads and verifies a full batch even
+// for one record. So a read of one record reads ahead if it closely follows another such read. Several of these small
+// pages are cached, because each device reads from one page per command.
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -24,8 +28,13 @@ import { StoredMessage } from './stored-message-codec.js';
 /** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
 const PAGE_BYTES = 256 * 1024;
 const RESEND_PAGE_RECORDS = 64;
+/** The limits of a read-ahead. */
+const READ_AHEAD = { maxRecords: 64, maxBytes: 16 * 1024 };
+/** The number of cached pages of one-record reads, for all shards together. */
+const SMALL_PAGES_MAX = 16;
 
 interface CachedPage {
+  readonly shard: number;
   readonly from: number;
   readonly page: MessagePage;
 }
@@ -38,6 +47,8 @@ export class CachedPageReader {
   readonly #onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
   readonly #shards: readonly ShardId[];
   readonly #cache: (CachedPage | undefined)[];
+  /** Newest first. */
+  #smallPages: readonly CachedPage[] = [];
   readonly #reads: readonly ReadCoalescer[];
   readonly #failures: LimitedLog;
   bytesRead = 0;
@@ -70,8 +81,8 @@ export class CachedPageReader {
    */
   async read(shard: number, range: MessageRange): Promise<MessagePage> {
     const { from } = range;
-    const cached = this.#cache[shard];
-    if (cached !== undefined && from >= cached.from && from < cached.page.next) return pageFrom(cached.page, from);
+    const cached = this.#cachedPage(shard, from);
+    if (cached !== undefined) return pageFrom(cached, from);
     return await at(this.#reads, shard).read(range);
   }
 
@@ -94,14 +105,31 @@ export class CachedPageReader {
     this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
   }
 
+  #cachedPage(shard: number, offset: number): MessagePage | undefined {
+    const covers = (cached: CachedPage) => cached.shard === shard && offset >= cached.from && offset < cached.page.next;
+    const last = this.#cache[shard];
+    return (last !== undefined && covers(last) ? last : this.#smallPages.find(covers))?.page;
+  }
+
+  #followsSmallPage(shard: number, offset: number): boolean {
+    return this.#smallPages.some(
+      ({ shard: other, page }) => other === shard && offset >= page.next && offset < page.next + READ_AHEAD.maxRecords,
+    );
+  }
+
   async #readPage(shard: number, range: MessageRange): Promise<MessagePage> {
     const { from, maxRecords, maxBytes = PAGE_BYTES, consumer } = range;
     const id = at(this.#shards, shard);
+    const limits = maxRecords === 1 && this.#followsSmallPage(shard, from) ? READ_AHEAD : { maxRecords, maxBytes };
     try {
       // `from` originates from a storage offset.
-      const found = await this.#storage.read(id, { from: from as Offset, maxRecords, maxBytes });
+      const found = await this.#storage.read(id, { from: from as Offset, ...limits });
       const page = { messages: this.#decode(id, found.records), next: found.next };
-      this.#cache[shard] = { from, page };
+      const cached = { shard, from, page };
+      this.#cache[shard] = cached;
+      // A cached page retains the buffers that its records point into.
+      if (maxRecords === 1 && found.records.every(({ payload }) => payload.buffer.byteLength <= PAGE_BYTES))
+        this.#smallPages = [cached, ...this.#smallPages.slice(0, SMALL_PAGES_MAX - 1)];
       return page;
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
