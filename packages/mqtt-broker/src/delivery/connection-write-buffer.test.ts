@@ -289,7 +289,7 @@ describe('Outbox', () => {
   });
 });
 
-describe('SharedBatch', () => {
+describe('FanOutFrameBuffer', () => {
   it('gives every member a view of the same memory', async () => {
     const turn = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST };

@@ -353,8 +353,8 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   /**
-   * Includes a SharedBatch in this client's output, starting at byte `from`. This lasts until the outbox writes bytes
-   * of its own.
+   * Includes a FanOutFrameBuffer in this client's output, starting at byte `from`. This lasts until the outbox writes
+   * bytes of its own.
    */
   joinShared(batch: JoinedBatch, from: number): void {
     if (this.#state === 'closed') return;

@@ -1,9 +1,9 @@
 // Buffers frames once for many clients that receive identical bytes.
 //
-// A QoS 0 message is the same frame for all its subscribers. A SharedBatch holds the frames of one event-loop iteration
-// for a fixed set of outboxes. Each frame is copied once, and each outbox writes a view of the same memory. When an
-// outbox writes bytes of its own, it leaves the batch and rejoins at the next frame. This preserves the order on each
-// connection (connection-write-buffer.ts).
+// A QoS 0 message is the same frame for all its subscribers. A FanOutFrameBuffer holds the frames of one event-loop
+// iteration for a fixed set of outboxes. Each frame is copied once, and each outbox writes a view of the same memory.
+// When an outbox writes bytes of its own, it leaves the batch and rejoins at the next frame. This preserves the order
+// on each connection (connection-write-buffer.ts).
 //
 //   - A member is either joined (its newest segment is open on this batch) or listed in #apart or #skipped.
 //   - Memory exposed through a view is never overwritten. After a flush, the batch appends after that memory.

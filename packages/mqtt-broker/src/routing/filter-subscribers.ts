@@ -18,7 +18,7 @@ export class FilterSubscribers<Session extends Subscriber> {
   #many: SubscriberLists<Session> | undefined;
   /** Built on the first match after a change, and shared by the match results of all topics. */
   #receivers: readonly Receiver<Session>[] | undefined;
-  /** The value of `Presence.changes` when `#receivers` was built. */
+  /** The value of `ConnectedSubscriberFlags.changes` when `#receivers` was built. */
   #asOf = 0;
   /** Number of subscriptions that require messages to be stored: those of persistent sessions at QoS 1 or 2. */
   storedCount = 0;

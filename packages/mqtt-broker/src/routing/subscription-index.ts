@@ -40,7 +40,7 @@ export class MatchResult<Session extends Subscriber, Member extends ShareMember 
   readonly stamp: MatchStamp;
   readonly #presence: ConnectedSubscriberFlags;
   #receivers: readonly Receiver<Session>[] | undefined;
-  /** The value of `Presence.changes` when `#receivers` was built. */
+  /** The value of `ConnectedSubscriberFlags.changes` when `#receivers` was built. */
   #asOf = 0;
 
   constructor(topicName: string, found: Found<Session, Member>, stamp: MatchStamp) {

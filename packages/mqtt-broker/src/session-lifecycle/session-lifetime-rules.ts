@@ -9,7 +9,7 @@ import { isFenced, isTransient } from '../session/session-record-writer.js';
 
 /**
  * Writes the session record with its new epoch, which fences any previous owner. Returns undefined if the session needs
- * no record. Errors: those of RecordWriter.save().
+ * no record. Errors: those of SessionRecordWriter.save().
  */
 export function saveIfStored(session: Session, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
   const isWorthKeeping = session.lifetime === 'durable' || session.will !== undefined || session.hasRecord;

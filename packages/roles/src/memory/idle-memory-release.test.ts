@@ -42,7 +42,7 @@ it('at a low allocation rate, the young generation is collected until it is smal
   expect(allocate(MiB)).toEqual([2, 'large steps']);
   heapUsed = 100 * MiB;
   expect(allocate(MiB)).toEqual([2, 'small steps']);
-  collected(); // by returnMemory() itself
+  collected(); // by releaseIdleMemory() itself
   expect(grows).toBe('small steps');
   used = -MiB; // V8 has collected, because a burst has started
   collected();
