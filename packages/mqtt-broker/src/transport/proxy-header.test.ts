@@ -142,7 +142,7 @@ it('never throws, and never consumes more bytes than are available', () => {
   );
 });
 
-it('TrustedAddresses matches networks and IPv4-mapped IPv6 addresses', () => {
+it('TrustedAddressSet matches networks and IPv4-mapped IPv6 addresses', () => {
   const trusted = new TrustedAddressSet(['10.0.0.0/8', '192.0.2.7', '2001:db8::/32']);
   for (const address of ['10.255.0.1', '192.0.2.7', '::ffff:10.1.1.1', '2001:db8:1::1']) {
     expect(trusted.has(address)).toBe(true);
