@@ -88,7 +88,7 @@ export async function openNode(
     const copy = new StateCopy(directory, name, { disk, logger });
     machine.copyTo(copy);
     // The state copy is missing after a repair, and in a directory created by a version without this feature.
-    if (recovered.raft.log.firstIndex > 1 && !(await copy.exists())) await machine.keepCopy?.();
+    if (recovered.raft.log.firstIndex > 1 && (await copy.isMissing(machine.loadedBytes))) await machine.keepCopy?.();
     const limits = options.group;
     const group = raft.addGroup<CommandResult>({ ...recovered, stateMachine: machine, spool, logger, limits });
     groups.push({ name, machine, group });

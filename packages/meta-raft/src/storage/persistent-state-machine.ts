@@ -30,6 +30,8 @@ const BEFORE_THE_LOG: AppliedState = { index: 0, term: 0, membership: undefined 
  */
 export class MetaStateMachine implements StateMachine<CommandResult> {
   readonly watches = new WatchHub(() => this.#state.versions);
+  /** The size of the records that were loaded at startup. */
+  loadedBytes = 0;
   readonly #store: LevelStateStore;
   readonly #listeners = new Set<ApplyListener>();
   #state: MetaState;
@@ -57,7 +59,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     const stored = await store.load();
     if (stored) {
       const records = withProgress(stored.records(), onLoaded);
-      await loadState(machine.#state, stored.header, records);
+      machine.loadedBytes = await loadState(machine.#state, stored.header, records);
       machine.#applied = stored.header.applied;
     }
     return machine;
@@ -182,16 +184,22 @@ function position({ index, term }: LogPosition): LogPosition {
   return { index, term };
 }
 
+/** Returns the size of the records. */
 async function loadState(
   state: MetaState,
   header: StoredHeader,
   records: AsyncIterable<readonly StoredRecord[]>,
-): Promise<void> {
+): Promise<number> {
+  let bytes = 0;
   state.loadHeader(header.state);
   for await (const rows of records) {
-    for (const [key, record] of rows) state.loadRecord(key, record);
+    for (const [key, record] of rows) {
+      state.loadRecord(key, record);
+      bytes += key.length + record.length;
+    }
   }
   finishLoading(state, header);
+  return bytes;
 }
 
 async function* withProgress(

@@ -36,7 +36,12 @@ export class StateCopy {
     this.#deps = deps;
   }
 
-  exists(): Promise<boolean> {
+  /** Returns whether a state of this size should have a copy, and has none. */
+  async isMissing(stateBytes: number): Promise<boolean> {
+    return stateBytes <= COPIED_BYTES_MAX && !(await this.#exists());
+  }
+
+  #exists(): Promise<boolean> {
     return this.#deps.disk.exists(stateCopyPath(this.#directory, this.#name));
   }
 
@@ -49,7 +54,7 @@ export class StateCopy {
       try {
         const bytes = await sizeOf(snapshot);
         if (bytes > COPIED_BYTES_MAX) {
-          if (await this.exists()) await disk.remove(path);
+          if (await this.#exists()) await disk.remove(path);
           return;
         }
         await this.#write(`${path}.tmp`, { group: GROUP_IDS[this.#name], bytes, chunks: () => snapshot.chunks() });
