@@ -87,6 +87,18 @@ it('waits while the other nodes hold an election', async () => {
   await ready;
 });
 
+it('stops waiting for readiness when the node is told to stop', async () => {
+  const clock = new ManualClock();
+  const stop = new AbortController();
+  const base = nodeOn(new Map()).node;
+  const node = { ...base, clock, context: { ...base.context, stopSignal: stop.signal } };
+  node.health.bind('metadata', () => ({ ok: false, reason: 'no leader is known' }));
+  const ready = reportReady(node, { update: async () => {} } as unknown as NodeRegistration).catch((error) => error);
+  stop.abort('SIGTERM');
+  await clock.advanceAndSettle(1_000);
+  expect(await Promise.race([ready, 'still waiting'])).toBe('SIGTERM');
+});
+
 it('startup does not fail if a busy machine does not respond in time', async () => {
   const clock = new ManualClock();
   const { node, warnings } = nodeOn(new Map());

@@ -264,7 +264,7 @@ interface Missing {
 /**
  * Returns undefined when the node is ready. Retries failed checks for a while, because an election may be in progress.
  */
-async function awaitReadiness({ health, clock, steps }: Node): Promise<Missing | undefined> {
+async function awaitReadiness({ health, clock, steps, context }: Node): Promise<Missing | undefined> {
   const untilMs = clock.now() + READY_MS_MAX;
   for (;;) {
     const { status, checks } = await health.report();
@@ -276,6 +276,7 @@ async function awaitReadiness({ health, clock, steps }: Node): Promise<Missing |
       return { why, serves: failing.some(({ serves }) => serves === undefined) ? 'nothing' : 'unknown' };
     steps.note(why);
     await pause(clock, POLL_INTERVAL_MS);
+    context.stopSignal.throwIfAborted(); // a node that is stopping never becomes ready
   }
 }
 
