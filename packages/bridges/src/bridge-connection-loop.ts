@@ -33,6 +33,8 @@ export interface BridgeDeps {
    * queue.
    */
   readonly isOutdated: () => Promise<boolean>;
+  /** Whether the queue must be prepared again. A stream change waits for that, so it also ends a backoff. */
+  readonly hasStreamChanged?: () => Promise<boolean>;
   readonly resend: Pick<Resend, 'request'>;
 }
 
@@ -43,10 +45,10 @@ export type BridgeState =
 
 const POLL_MS = 1000;
 /**
- * To avoid duplicates, an outdated session is closed only when nothing is in flight. After this many polls, it is
- * closed anyway.
+ * To avoid duplicates, an outdated session is closed only when nothing is in flight. After this time, it is closed
+ * anyway.
  */
-const BUSY_POLLS_MAX = 10;
+const BUSY = { msMax: 9000, pollMs: 10 } as const;
 const BACKOFF_MS = { first: 1000, longest: 60_000 } as const;
 /** A connection that lasts this long counts as healthy and resets the backoff. */
 const HEALTHY_MS = 30_000;
@@ -161,13 +163,17 @@ export class Bridge {
 
   /** Runs concurrently with #untilEnd(), which must not block on the metadata service. */
   async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
-    const { clock, isOutdated } = this.#deps;
-    for (let polls = 0; ; ) {
-      await pause(clock, POLL_MS, signal);
-      if (signal.aborted) return;
-      if (!(await isOutdated().catch(() => false))) continue;
-      if (!session.hasPending || ++polls === BUSY_POLLS_MAX) outdated.abort();
-    }
+    const { clock, isOutdated, hasStreamChanged } = this.#deps;
+    await this.#until(async () => (await isOutdated()) || (await hasStreamChanged?.()), signal);
+    const untilMs = clock.now() + BUSY.msMax;
+    while (session.hasPending && clock.now() < untilMs && !signal.aborted) await pause(clock, BUSY.pollMs, signal);
+    if (!signal.aborted) outdated.abort();
+  }
+
+  /** Polls until the condition holds or the signal aborts. */
+  async #until(condition: () => Promise<boolean | undefined>, signal: AbortSignal): Promise<void> {
+    do await pause(this.#deps.clock, POLL_MS, signal);
+    while (!signal.aborted && !(await condition().catch(() => false)));
   }
 
   async #backOff(end: unknown, signal: AbortSignal): Promise<void> {
@@ -185,7 +191,11 @@ export class Bridge {
     const waitMs = isMisconfigured ? MISCONFIGURED_RETRY_MS : Math.max(this.#backoffMs, requestedMs);
     this.#state = { kind: isMisconfigured ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
-    await pause(clock, waitMs, AbortSignal.any([signal, this.#retried.signal]));
+    const retried = this.#retried;
+    const either = AbortSignal.any([signal, retried.signal]);
+    void this.#until(async () => await this.#deps.hasStreamChanged?.(), either).then(() => retried.abort());
+    await pause(clock, waitMs, either);
+    retried.abort();
   }
 
   #isRepeatedTakeover(): boolean {

@@ -21,6 +21,7 @@ import type { RetainedHistory } from './mqtt/retained-sync.js';
 import {
   closeQueue,
   filtersWithoutRoute,
+  hasStreamChanged,
   isOutdated,
   isPrepared,
   nextQueue,
@@ -212,6 +213,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   return new Bridge(name, {
     ...{ clock, logger, prng: prng.fork(name), isOwner: () => isOwner(name) },
     resend,
+    hasStreamChanged: () => hasStreamChanged(name, deps),
     isOutdated: async () => resend.isRequested || (current !== undefined && (await isOutdated(name, current, deps))),
     open: async ({ stats }, signal) => {
       if (resend.isRequested) await resend.enqueue();

@@ -448,6 +448,11 @@ export class Broker implements AsyncDisposable {
     for (const listener of this.#listeners) await listener.renew?.();
   }
 
+  /** Reports and changes the streams at runtime. */
+  get streams(): ObservedEngine['streams'] {
+    return this.#engine.streams;
+  }
+
   /**
    * Publishes a message. At QoS 0, resolves immediately. At QoS 1 and 2, resolves when the message is stored for its
    * persistent subscribers. After close(), no client receives the message. As long as storage is open, it is still

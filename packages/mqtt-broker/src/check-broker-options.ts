@@ -6,7 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { checkAuth } from './access/validate-auth-options.js';
 import { DEFAULT_STORAGE } from './log/storage-routing-rules.js';
-import { isKindOfStore } from './log/stream-config-parser.js';
+import { checkStreamChange, isKindOfStore, resolveStreamPolicies } from './log/stream-config-parser.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
 import { MqttError } from './protocol/errors.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
@@ -18,6 +18,8 @@ export interface CheckBrokerDeps {
   readonly logger: Logger;
   /** The names of the storages other than the default one. */
   readonly storages: readonly string[];
+  /** The streams with which the broker started, if the options are meant for a running broker. */
+  readonly runningStreams?: readonly string[];
 }
 
 /** Returns one message per error in the options, or an empty list if they are valid. */
@@ -41,6 +43,8 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   if (problems.length === 0)
     await check(() => {
       for (const warning of resolveBrokerOptions(options).warnings) deps.logger.warn(warning);
+      if (deps.runningStreams)
+        checkStreamChange(resolveStreamPolicies(deps.runningStreams), resolveStreamPolicies(streams));
     });
   for (const listener of options.listeners ?? []) await check(() => checkListener(listener, deps));
   problems.push(...(await checkAuth(options.auth ?? {}, deps)));

@@ -8,6 +8,7 @@ export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/inter-broker-listener.js';
+export type { StreamsStatus } from './cluster/stream-status.js';
 export type {
   AedesHooks,
   BrokerHooks,

@@ -7,6 +7,7 @@ import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/permission-recheck.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
 import { createEngine } from '../src/engine/engine.js';
+import type { BridgesReading } from '../src/engine/stream-changes.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
@@ -44,6 +45,12 @@ export class Cluster {
 
   /** The permissions for brokers that start from now on. By default everything is allowed. */
   rights: CurrentPermissions | undefined;
+
+  /** For brokers that start from now on. */
+  bridgesReading: BridgesReading | undefined;
+
+  /** The contents of a second storage, named `cold`. */
+  cold: MemoryShards | undefined;
 
   /** `one`: a standalone broker. */
   mode: 'one' | 'many';
@@ -93,7 +100,12 @@ export class Cluster {
     const many = { others, ownership };
     const { rights } = this;
     const deps = { storage, meta, clock, logger, ...(rights && { rights }), ...(this.mode === 'many' ? many : {}) };
-    const starting = createEngine(resolveEngineOptions(options), deps);
+    const storages = this.cold && { cold: new MemoryShardStorage({ clock, shards: this.cold }) };
+    const starting = createEngine(resolveEngineOptions(options), {
+      ...deps,
+      storages,
+      bridgesReading: this.bridgesReading,
+    });
     const engine = await this.during(starting);
     const life = { node, engine, others, storage, meta, transports };
     this.#lives.add(life);

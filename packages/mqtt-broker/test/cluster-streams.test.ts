@@ -182,41 +182,12 @@ it('a subscriber gets each message once when both a stream and its persistent se
   for (const { payloads } of readers) expect([...payloads].sort()).toEqual(['0', '1', '2']);
 });
 
-it('a new stream starts only after all brokers were stopped; until then its topics are ordinary topics on every broker', async () => {
-  const changed = { streams: ['logs logs/#', ...STREAMS] };
-  const reader = await cluster.connect(b, durable('reader'));
-  reader.subscribe('#');
-  await cluster.stop(c);
-  c = await cluster.start(3, changed);
-  expect(cluster.logged).toContainEqual(expect.stringContaining('"streams":["logs"]'));
-  const publisher = await cluster.connect(c, { clientId: 'p' });
-  publisher.publish('logs/1', 'x');
-  await cluster.pass(100);
-  const moved = await cluster.connect(c, durable('reader'));
-  publisher.publish('logs/1', 'y');
-  await cluster.pass(100);
-  const back = await cluster.connect(a, durable('reader'));
-  publisher.publish('logs/1', 'z');
-  await cluster.pass(100);
-  expect([reader.payloads, moved.payloads, back.payloads]).toEqual([['x'], ['y'], ['z']]);
-
-  for (const life of [a, b, c]) await cluster.stop(life);
-  [a, b, c] = (await Promise.all([1, 2, 3].map((node) => cluster.start(node, changed)))) as [Life, Life, Life];
-  const later = await cluster.connect(a, { clientId: 'p' });
-  later.publish('logs/1', 'kept');
-  await cluster.pass(100);
-  for (const { engine } of [b, c]) {
-    const loop = engine.consume('logs/#', { from: 'earliest' });
-    expect((await loop.next()).value?.payload.toString()).toBe('kept');
-    await loop.return();
-  }
-});
-
 it('a new stream starts after one full stop, even if the last broker could not announce its shutdown', async () => {
   const changed = { streams: ['logs logs/#', ...STREAMS] };
   for (const life of [a, b]) await cluster.stop(life);
   cluster.kill(c);
   const started = (await Promise.all([1, 2, 3].map((node) => cluster.start(node, changed)))) as [Life, Life, Life];
+  await cluster.pass(1_000);
   const publisher = await cluster.connect(started[0], { clientId: 'p' });
   publisher.publish('logs/1', 'kept');
   await cluster.pass(100);

@@ -1,7 +1,6 @@
 // Data directories of 0.1.0, which spread messages over sixteen shards, under a broker that writes to one.
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, type ShardId } from '@robustmq/storage-adapter';
 import { ShardLayout } from '../src/cluster/shard-numbering.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
@@ -136,12 +135,7 @@ describe.each(['one', 'many'] as const)(
           beforeWrite();
           return transact(...given);
         };
-        const layoutDeps = {
-          clock,
-          logger: nullLogger,
-          beforeNewSlots: async () => {},
-          isReachable: async () => false,
-        };
+        const layoutDeps = { beforeNewSlots: async () => {} };
         const agreement = mode === 'many' ? new ShardLayout(meta, 'default', layoutDeps) : undefined;
         const before = await shards();
         const opened = openMessageShards(resolveEngineOptions({}), { storage, otherStorages: [], agreement });

@@ -7,6 +7,20 @@ const MIGRATION = `${BROKER}/session-lifecycle/migration`;
 
 export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
+    name: 'stream-step-unconfirmed',
+    what: 'a stream change proceeds before all brokers have completed its current step',
+    from: 400,
+    file: `${CLUSTER}/stream-plan.ts`,
+    changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
+  },
+  {
+    name: 'offline-misses-new-stream',
+    what: 'a session that was offline when a stream was added does not read that stream',
+    from: 400,
+    file: `${BROKER}/log/unread-offset-tracker.ts`,
+    changes: [['return since.length < ends.length ?', 'return since.length > ends.length ?']],
+  },
+  {
     name: 'adopts-before-refused',
     what: 'sessions are adopted from a broker that is not fenced yet',
     from: 63,
@@ -26,10 +40,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 12,
     file: `${CLUSTER}/log-trim-watermarks.ts`,
     changes: [
-      [
-        'while (positions.some((offset, shard) => offset < (this.#published[shard] ?? 0)))',
-        'while (positions.length < 0)',
-      ],
+      ['while (positions.length > 0 &&', 'while (positions.length < 0 &&'],
       [
         'await this.publish(lowest(needed, lowest(this.#loweredBefore, this.#lowered)));',
         'await this.publish(needed);',

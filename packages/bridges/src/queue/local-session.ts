@@ -21,7 +21,7 @@ export interface LocalBroker {
    * Opens an in-process connection, or returns undefined while the broker accepts no clients. With `publishedAt`, each
    * message carries its publish time in a user property.
    */
-  openLink(options: { readonly publishedAt: boolean }): Duplex | undefined;
+  openLink(options: Pick<LocalSessionOptions, 'publishedAt' | 'isPaused'>): Duplex | undefined;
   consume(
     filter: string,
     options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now' },
@@ -38,6 +38,8 @@ export interface LocalSessionOptions {
   readonly window: number;
   /** Whether messages carry their publish time. */
   readonly publishedAt: boolean;
+  /** Whether the queued messages stay in the broker. */
+  readonly isPaused?: boolean;
 }
 
 export interface LocalSessionDeps {
@@ -72,10 +74,10 @@ export const streamsOf =
 
 /** Connects to the session, which starts the delivery of its messages. Errors: UNREACHED. */
 export async function connectLocal(
-  { name, window, publishedAt }: LocalSessionOptions,
+  { name, window, publishedAt, isPaused = false }: LocalSessionOptions,
   deps: LocalSessionDeps,
 ): Promise<ClientConnection> {
-  const stream = deps.broker.openLink({ publishedAt });
+  const stream = deps.broker.openLink({ publishedAt, isPaused });
   if (stream === undefined) throw new BridgeError('UNREACHED', 'the local broker is not accepting clients');
   const { clock, events } = deps;
   // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.

@@ -48,13 +48,22 @@ export async function isPrepared(
   { broker, records }: QueueDeps,
 ): Promise<boolean> {
   const record = await records.get(name);
-  const isCurrent = ({ filter, shard }: QueuedFilter) => broker.insight.bridges.shardOf(filter) === shard;
   return (
     record !== undefined &&
     record.target === target &&
     isDeepStrictEqual(record.out, out) &&
-    record.filters.every(isCurrent)
+    hasCurrentStreams(record, broker)
   );
+}
+
+function hasCurrentStreams({ filters }: QueueRecord, { insight }: QueueDeps['broker']): boolean {
+  return filters.every(({ filter, shard }) => insight.bridges.shardOf(filter) === shard);
+}
+
+/** Whether a filter has gained or lost its stream since the queue was prepared. Errors: MetaError. */
+export async function hasStreamChanged(name: string, { broker, records }: QueueDeps): Promise<boolean> {
+  const record = await records.get(name);
+  return record !== undefined && !hasCurrentStreams(record, broker);
 }
 
 /** Migrates the session to this broker and subscribes it to `out`. Errors: UNREACHED, MetaError, StorageError. */
@@ -112,7 +121,11 @@ async function subscribeTo(
     await beforeChanges(known);
     return known;
   }
-  const local = await connectLocal({ name, window: 1, publishedAt: false }, { ...deps, events: IGNORED });
+  // While a filter changes its stream, two subscriptions match each message. One that is sent then would be repeated.
+  const isPaused = wanted.some(
+    (one) => !activeFor(known ?? [], one) && known?.some(({ filter }) => filter === one.filter),
+  );
+  const local = await connectLocal({ name, window: 1, publishedAt: false, isPaused }, { ...deps, events: IGNORED });
   const listSubscriptions = async () => (await find()) ?? [];
   try {
     for (let round = 0; ; round++) {

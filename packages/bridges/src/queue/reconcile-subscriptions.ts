@@ -69,7 +69,7 @@ export async function applyChanges(
     await subscribeLocal(local, { topicFilter, isIdentified });
   }
   const now = await listSubscriptions();
-  const successors = replays.flatMap((one) => activeFor(now, one) ?? []);
+  const successors = added.flatMap((one) => activeFor(now, one) ?? []);
   for (const { topicFilter } of left) {
     const subscription = now.find((one) => one.topicFilter === topicFilter);
     if (subscription !== undefined) await retire(local, subscription, successors);
@@ -84,7 +84,8 @@ async function retire(
   if (replay === undefined) return await subscribeLocal(local, { topicFilter, qos: 0, isIdentified: true });
   const { shard, cursor, end } = replay;
   const starts = successors.flatMap((one) => (one.replay?.shard === shard ? one.replay.cursor : []));
-  const until = starts.length === 0 ? end : Math.max(...starts);
+  const plain = successors.find((one) => one.filter === filter && one.replay === undefined);
+  const until = starts.length === 0 ? (plain?.since?.get(shard) ?? end) : Math.max(...starts);
   if (cursor < until)
     await subscribeLocal(local, {
       topicFilter: replayFrom(`range-${shard}-${cursor}-${until}`, filter),

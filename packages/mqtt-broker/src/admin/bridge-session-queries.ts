@@ -45,7 +45,7 @@ export class BridgeSessionQueries implements BridgeSessions {
   }
 
   shardOf(filter: string): number | undefined {
-    return this.#deps.streams.covering(filter)?.shard;
+    return this.#deps.streams.coveringThroughout(filter)?.shard;
   }
 
   async subscriptionsOf(clientId: string): Promise<BridgeSubscription[] | undefined> {
@@ -96,7 +96,7 @@ export class BridgeSessionQueries implements BridgeSessions {
     const replay = this.#deps.replays.of(session, topicFilter);
     if (replay === undefined) {
       const retired = session.isEarlierQueued(record) ? 'draining' : 'drained';
-      return { topicFilter, filter, state: qos > 0 ? 'active' : retired, replay: undefined };
+      return { topicFilter, filter, state: qos > 0 ? 'active' : retired, replay: undefined, since: record.since };
     }
     await replay.positioned?.catch(() => replay.findPosition?.());
     if (replay.position === undefined) throw new StorageError('UNAVAILABLE', 'the replay cursor is unknown');

@@ -88,25 +88,6 @@ export async function initiateHandshake(
   });
 }
 
-/** Returns whether the given broker instance responds on the connection. Does not complete the handshake. */
-export async function probeInstance(
-  transport: ClientTransport,
-  peer: HandshakePeer,
-  deps: HandshakeDeps,
-): Promise<boolean> {
-  const handshake = new Handshake(transport, deps);
-  try {
-    const { frames } = await handshake.hold(async () => {
-      const { found } = await handshakeWith(handshake, peer, deps);
-      return { peer: found, ...agreed({ inForce: 0 }) };
-    });
-    frames.close('the connection was only a liveness probe');
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** Sends the initiator's first message and verifies the acceptor's proof. */
 async function handshakeWith(handshake: Handshake, peer: HandshakePeer, { self, secret }: HandshakeDeps) {
   const nonce = newNonce();

@@ -1,7 +1,8 @@
 // Defines the broker list: the cluster membership as stored in the metadata.
 //
 //   mqtt/brokers/<node>    {"epoch":17,"address":"host:1229","state":"joining|serving|drained","unheard":{"12":"refused"}}
-//                          attached to the broker's lease, and deleted when the lease ends
+//                          attached to the broker's lease, and deleted when the lease ends. Also has `streams`
+//                          (StreamReport), unless the broker's version cannot change streams at runtime
 //   mqtt/epochs/<epoch>    {"node":3,"lostAt":1766…,"fenced":true}
 //                          one broker instance; `lostAt` and `fenced` are added when it stops. The key
 //                          remains until the sessions of that instance are no longer needed
@@ -29,6 +30,14 @@ export type Unreachability = 'refused' | 'silent' | 'gone';
 /** `drained`: the broker moves its clients to its peers and accepts no new clients. */
 export type BrokerState = 'joining' | 'serving' | 'drained';
 
+/** A broker's part in stream changes (stream-plan.ts). */
+export interface StreamReport {
+  /** The digest of the streams in the broker's configuration. */
+  readonly wanted: string;
+  /** The last step of a change that the broker has completed. */
+  readonly step: number;
+}
+
 export interface ListedBroker {
   readonly node: number;
   readonly epoch: number;
@@ -37,6 +46,7 @@ export interface ListedBroker {
   readonly state: BrokerState;
   /** The peers that this broker cannot reach, by epoch. */
   readonly unheard: ReadonlyMap<number, Unreachability>;
+  readonly streams?: StreamReport | undefined;
 }
 
 export interface BrokerInstance {
@@ -98,8 +108,8 @@ function isUnreachable({ unheard }: ListedBroker, { epoch }: ListedBroker): bool
   return found === 'silent' || found === 'gone';
 }
 
-export function encodeBroker({ epoch, address, state, unheard }: ListedBroker): Buffer {
-  return Buffer.from(JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard) }));
+export function encodeBroker({ epoch, address, state, unheard, streams }: ListedBroker): Buffer {
+  return Buffer.from(JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard), streams }));
 }
 
 /** Returns undefined for an entry that cannot be parsed. Such an entry was written by an unknown version. */
@@ -109,12 +119,14 @@ export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefi
     const unheard = Object.entries(object(fields['unheard'], 'unheard')).map(
       ([epoch, how]) => [wholeNumber(Number(epoch), 'an epoch'), unreachableOf(how)] as const,
     );
+    const streams = fields['streams'] === undefined ? undefined : object(fields['streams'], 'streams');
     return {
       node,
       epoch: wholeNumber(fields['epoch'], 'epoch'),
       address: text(fields['address'], 'address'),
       state: STATES.find((state) => state === fields['state']) ?? 'joining',
       unheard: new Map(unheard),
+      streams: streams && { wanted: text(streams['wanted'], 'wanted'), step: wholeNumber(streams['step'], 'step') },
     };
   } catch {
     return undefined;

@@ -37,6 +37,7 @@ import {
   encodeInstance,
   isRefused,
   type ListedBroker,
+  type StreamReport,
   type Unreachability,
 } from './broker-list.js';
 
@@ -78,6 +79,7 @@ export interface MembershipDeps {
 export interface OwnAddress {
   readonly node: number;
   readonly address: string;
+  readonly streams?: StreamReport | undefined;
 }
 
 export class BrokerMembership {
@@ -98,6 +100,7 @@ export class BrokerMembership {
   readonly #renewer: LeaseRenewer;
   #state: BrokerState = 'joining';
   #unreachable: ReadonlyMap<number, Unreachability> = new Map();
+  #streams: StreamReport | undefined;
   /** The last list entry written. */
   #written = '';
   #writing: Promise<void> = Promise.resolve();
@@ -108,6 +111,7 @@ export class BrokerMembership {
 
   private constructor(place: OwnAddress, deps: MembershipDeps, drawn: AllocatedEpoch) {
     this.#address = place;
+    this.#streams = place.streams;
     this.#deps = deps;
     this.epoch = drawn.epoch;
     this.#newest = drawn.epoch;
@@ -249,6 +253,12 @@ export class BrokerMembership {
     if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next check
     if (isOver(this.leaseValidUntil, this.#deps.clock)) this.probeMeta(); // the timer may be late after a suspend
     this.#checkEvictions();
+  }
+
+  /** Publishes the report in this broker's list entry. */
+  reportStreams(streams: StreamReport): void {
+    this.#streams = streams;
+    if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next renewal
   }
 
   /** Deletes the epoch key of a stopped broker whose state is no longer needed. */
@@ -413,6 +423,7 @@ export class BrokerMembership {
       epoch: this.epoch,
       state: this.#state,
       unheard: this.#unreachable,
+      streams: this.#streams,
     }).toString();
   }
 
@@ -462,7 +473,7 @@ interface AllocatedEpoch {
 }
 
 async function allocateEpoch(
-  { node, address }: OwnAddress,
+  { node, address, streams }: OwnAddress,
   { meta, clock }: MembershipDeps,
   expected: readonly Compare[],
 ): Promise<AllocatedEpoch | undefined> {
@@ -475,7 +486,7 @@ async function allocateEpoch(
     // If the metadata was lost, storage may still be fenced with an epoch that the metadata no longer records. Using
     // the wall time keeps the new epoch above such epochs.
     const epoch = Math.max(last + 1, Math.floor(clock.wallTime()));
-    const own = { node, epoch, address, state: 'joining', unheard: new Map() } as const;
+    const own = { node, epoch, address, state: 'joining', unheard: new Map(), streams } as const;
     const { succeeded } = await meta.transact({
       when: [unchanged(keys[0], newest), unchanged(keys[1], fence), ...expected],
       then: [

@@ -12,8 +12,7 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { probeInstance } from './broker-handshake.js';
-import type { BrokerInstance, ListedBroker } from './broker-list.js';
+import type { BrokerInstance, ListedBroker, StreamReport } from './broker-list.js';
 import { BrokerMembership, LEASE_MS, SERVE_GRACE_MS } from './broker-membership.js';
 import { decodeFilterChange, FilterAnnouncer } from './filter-announcer.js';
 import { type BrokerFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
@@ -168,29 +167,17 @@ export class ClusterFacade {
    * Joins the cluster, and resolves with this broker's epoch once earlier instances on this node are fenced. Resolves
    * with undefined if a condition in `expected` no longer holds. Errors: MetaError, StorageError.
    */
-  async join(expected?: readonly Compare[]): Promise<number | undefined> {
+  async join(expected?: readonly Compare[], streams?: StreamReport): Promise<number | undefined> {
     assert(this.#membership === undefined, 'join() must be called only once');
     const onLost = (error: unknown) => {
       this.#lose(error);
       this.#identity.onLost(error);
     };
     const deps = { ...this.#deps, onChange: () => this.#onChange(), onLost };
-    const membership = deps.fixedList ?? (await BrokerMembership.join(this.#identity, deps, expected));
+    const membership = deps.fixedList ?? (await BrokerMembership.join({ ...this.#identity, streams }, deps, expected));
     if (membership === undefined) return undefined;
     this.#membership = membership;
     return membership.epoch;
-  }
-
-  /** Returns whether the given broker instance is running and reachable. May be called before join(). */
-  async isReachable(other: ListedBroker): Promise<boolean> {
-    const { clusterName: cluster, node, secret, network } = this.#identity;
-    const transport = await network.dial(other.address).catch(() => 'refused' as const);
-    if (transport === 'refused') return false;
-    return await probeInstance(transport, other, {
-      clock: this.#deps.clock,
-      secret,
-      self: { cluster, node, epoch: 0 },
-    });
   }
 
   /** Starts communicating with the peers. */
@@ -405,6 +392,10 @@ export class ClusterFacade {
   /** Announces to the peers that this broker is serving. */
   async serve(): Promise<void> {
     await this.#joined.serve();
+  }
+
+  reportStreams(report: StreamReport): void {
+    this.#joined.reportStreams(report);
   }
 
   acceptClients(answer: 'yes' | 'no'): void {

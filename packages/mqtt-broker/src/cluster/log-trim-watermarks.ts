@@ -7,6 +7,7 @@
 //     over a session, and raises it at the next trim.
 //   - The oldest broker trims to the minimum of all watermarks. It does not trim while a listed broker has no
 //     watermark, or while a stopped broker may have sessions left to adopt.
+//   - A list of offsets that predates a shard has no entry for it. The missing entry counts as 0.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
@@ -56,7 +57,7 @@ export class LowWatermarks implements CommonLog {
    * write.
    */
   async #write(lowWatermark: readonly number[]): Promise<void> {
-    this.#published = byShard(Math.max, this.#published, lowWatermark);
+    this.#published = highest(this.#published, lowWatermark);
     const key = this.#prefix + this.#others.epoch;
     const last = this.#revision ?? (await this.#meta.get(key))?.modRevision ?? 0;
     this.#revision = undefined;
@@ -76,7 +77,7 @@ export class LowWatermarks implements CommonLog {
   async lowerTo(positions: readonly number[]): Promise<void> {
     this.#lowered = lowest(this.#lowered, positions);
     await this.#writing;
-    while (positions.some((offset, shard) => offset < (this.#published[shard] ?? 0))) {
+    while (positions.length > 0 && this.#published.some((floor, shard) => (positions[shard] ?? 0) < floor)) {
       this.#lowered = lowest(this.#lowered, positions); // a trim may have started meanwhile
       this.#lowering ??= this.#lower().finally(() => {
         this.#lowering = undefined;
@@ -140,16 +141,12 @@ function decodeLowWatermark(bytes: Buffer): number[] {
   return list(JSON.parse(bytes.toString('utf8')), 'floor').map((offset) => wholeNumber(offset, 'floor'));
 }
 
-const lowest = (one: readonly number[], other: readonly number[]): number[] => byShard(Math.min, one, other);
+/** An empty list sets no limit. */
+function lowest(one: readonly number[], other: readonly number[]): readonly number[] {
+  if (one.length === 0 || other.length === 0) return one.length === 0 ? other : one;
+  return one.slice(0, other.length).map((offset, shard) => Math.min(offset, other[shard] ?? 0));
+}
 
-function byShard(
-  pick: (...offsets: readonly number[]) => number,
-  one: readonly number[],
-  other: readonly number[],
-): number[] {
-  const shards = Math.max(one.length, other.length);
-  return Array.from({ length: shards }, (_, shard) => {
-    const offsets = [one[shard], other[shard]].filter((offset) => offset !== undefined);
-    return pick(...offsets);
-  });
+function highest(one: readonly number[], other: readonly number[]): readonly number[] {
+  return (one.length > other.length ? one : other).map((_, shard) => Math.max(one[shard] ?? 0, other[shard] ?? 0));
 }

@@ -6,33 +6,17 @@
 //     spread                the number of shards before the slots, once some were removed (remove-legacy-shards.ts)
 //
 // Invariants:
-//   - Slots are assigned and shards are removed by compare-and-swap, and only while the broker list is empty. A newly
-//     configured stream therefore takes effect only after all brokers have been stopped. Until then, its topics are
-//     stored like other topics.
-//   - The last broker to stop has no quorum and cannot deregister. It stays listed until its lease expires or it
-//     restarts. A broker that needs a slot waits until the stopped broker is off the list. It does not wait if a listed
-//     broker responds.
+//   - A starting broker assigns slots and removes shards by compare-and-swap, and only while the broker list is empty.
+//     Running brokers only append slots, in the first step of a stream change (stream-plan.ts).
 //   - A broker joins in a transaction. That transaction also verifies that the layout has not changed since the broker
 //     opened its shards.
 
 import { type Compare, type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
-import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
 import type { SpreadAgreement } from '../log/remove-legacy-shards.js';
 import type { SlotAgreement, SlotLabels } from '../log/stream-shard-assignment.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
-import { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
-import { LEASE_MS } from './broker-membership.js';
-
-/**
- * How long to wait for stopped brokers to leave the list. It must exceed the full lease TTL, because the TTL starts
- * again when the metadata service restarts.
- */
-const ENDED_MS_MAX = 15_000;
-assert(ENDED_MS_MAX > LEASE_MS, 'the wait must outlast the broker lease');
-const CHECK_MS = 250;
+import { BROKER_KEYS } from './broker-list.js';
 
 interface Layout {
   readonly slots: SlotLabels;
@@ -41,27 +25,20 @@ interface Layout {
 
 interface FoundLayout extends Layout {
   readonly kv: KeyValue | undefined;
-  /** The broker list entries; undefined for an entry written by an unknown version. */
-  readonly listed: readonly (ListedBroker | undefined)[];
+  readonly isAnyListed: boolean;
   /** The condition that no broker has joined since the read. */
   readonly isCurrent: Compare;
 }
 
 export interface ShardLayoutDeps {
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Awaited while no broker is running, before the shard numbers from `shard` upwards are reassigned. */
   readonly beforeNewSlots: (shard: number) => Promise<void>;
-  /** Returns whether the given broker instance is running and reachable. */
-  readonly isReachable: (broker: ListedBroker) => Promise<boolean>;
 }
 
 export class ShardLayout implements SlotAgreement, SpreadAgreement {
   readonly #meta: MetaClient;
   readonly #key: string;
   readonly #deps: ShardLayoutDeps;
-  /** Deadline for waiting for unresponsive brokers; undefined until a slot is needed. */
-  #waitsUntilMs: number | undefined;
   #revision = 0;
   /** The `spread` field of the layout, as it was after agreeOnSpread(). */
   #spread: { readonly agreed: number | undefined } | undefined;
@@ -83,7 +60,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     for (;;) {
       const found = await this.#find();
       const agreed = found.spread ?? existing;
-      const left = found.listed.length === 0 ? needed : Math.min(Math.max(agreed, needed), existing);
+      const left = found.isAnyListed ? Math.min(Math.max(agreed, needed), existing) : needed;
       const spread = left === existing ? found.spread : left;
       if (!(await this.#write(found, { slots: found.slots, spread }))) continue; // lost a race; retry
       this.#spread = { agreed: spread };
@@ -99,10 +76,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     for (;;) {
       const found = await this.#find();
       const known = merge(labels, found.slots);
-      const wanted = assign(known);
-      const isNew = wanted.some((label, slot) => label !== known[slot]);
-      if (isNew && found.listed.length > 0 && (await this.#mayHaveEnded(found.listed))) continue;
-      const slots = found.listed.length === 0 ? wanted : known;
+      const slots = found.isAnyListed ? known : assign(known);
       assert(slots.length >= known.length, 'slots must not be removed: sessions have cursors in them');
       const isOutOfDate = this.#spread !== undefined && this.#spread.agreed !== found.spread;
       if (slots.length > known.length && !isOutOfDate) await this.#deps.beforeNewSlots(behind + known.length);
@@ -112,21 +86,16 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     }
   }
 
-  /**
-   * Returns whether the caller should check the broker list again. That is the case if no listed broker responds and
-   * their leases may still expire. Waits briefly before it returns true.
-   */
-  async #mayHaveEnded(listed: FoundLayout['listed']): Promise<boolean> {
-    const { clock, logger, isReachable } = this.#deps;
-    const isFirst = this.#waitsUntilMs === undefined;
-    this.#waitsUntilMs ??= clock.now() + ENDED_MS_MAX;
-    if (clock.now() >= this.#waitsUntilMs) return false;
-    const runs = await Promise.all(listed.map((broker) => broker === undefined || isReachable(broker)));
-    if (runs.includes(true)) return false;
-    const nodes = listed.flatMap((broker) => broker?.node ?? []);
-    if (isFirst) logger.info({ nodes }, 'new streams start once the brokers of these nodes are known to have stopped');
-    await pause(clock, CHECK_MS);
-    return true;
+  /** Returns the agreed slots. Errors: MetaError. */
+  async slots(): Promise<SlotLabels> {
+    return (await this.#find()).slots;
+  }
+
+  /** Returns the parts of a transaction that appends slots while brokers are running. Errors: MetaError. */
+  async appending(assign: (labels: SlotLabels) => SlotLabels) {
+    const { kv, slots, spread } = await this.#find();
+    const value = encode({ slots: assign(slots), spread });
+    return { when: [unchanged(this.#key, kv)], then: [{ put: { key: this.#key, value } }] };
   }
 
   async #find(): Promise<FoundLayout> {
@@ -135,7 +104,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     return {
       ...(kv === undefined ? { slots: [], spread: undefined } : decode(kv.value)),
       kv,
-      listed: kvs.map(({ key, value }) => decodeBroker(Number(key.slice(BROKER_KEYS.brokers.length)), value)),
+      isAnyListed: kvs.length > 0,
       isCurrent: unchanged(BROKER_KEYS.newest, newest),
     };
   }

@@ -44,7 +44,7 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
       isMetaUnresponsive: false,
     },
     ...{ probeMeta: nothing, report: nothing, acceptClients: nothing, removed: nothing, abandon: nothing },
-    ...{ serve: done, forget: done, leave: done },
+    ...{ serve: done, forget: done, leave: done, reportStreams: nothing },
     get leaseValidUntil() {
       return { nowMs: soleUntilMs(), wallMs: soleUntilWallMs() };
     },

@@ -11,6 +11,8 @@ export interface ConnackLimits {
    */
   readonly keepAliveSecondsMax: number | undefined;
   readonly receiveMaximum: number;
+  /** Whether the client gets no QoS 1 or 2 messages. They stay queued in its session. */
+  readonly isPaused?: boolean;
   readonly packetBytesMax: number;
   readonly topicAliasMaximum: number;
   /** The maximum number of outbound topic aliases per client. 0 disables them. */
@@ -46,7 +48,7 @@ export function negotiateConnack(
   return {
     sessionExpirySeconds,
     keepAliveSeconds,
-    receiveMaximum: requested?.receiveMaximum ?? RECEIVE_MAXIMUM_DEFAULT,
+    receiveMaximum: limits.isPaused ? 0 : (requested?.receiveMaximum ?? RECEIVE_MAXIMUM_DEFAULT),
     // [MQTT-3.1.2-26] [MQTT-3.1.2-27]
     topicAliasMaximum: Math.min(requested?.topicAliasMaximum ?? 0, limits.outboundTopicAliasMaximum),
     properties:

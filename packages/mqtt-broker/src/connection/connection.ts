@@ -373,7 +373,7 @@ export class Connection
   }
 
   awaitConnack(granted: NegotiatedConnack): void {
-    assert(granted.receiveMaximum > 0, 'receive maximum must be positive [MQTT5 §3.1.2.11.3]');
+    assert(granted.receiveMaximum >= 0, 'receive maximum must not be negative');
     assert(this.#state.phase === 'authenticating', 'limits must be negotiated before admission');
     this.receiveMaximum = granted.receiveMaximum;
     if (granted.topicAliasMaximum > 0) this.aliases = new OutboundAliases(granted.topicAliasMaximum);

@@ -31,13 +31,15 @@ export interface LinkOptions {
    * Default: true. Turning this off reduces the cost per message.
    */
   readonly publishedAt?: boolean;
+  /** Whether QoS 1 and 2 messages stay queued, for a connection that only changes subscriptions. Default: false. */
+  readonly isPaused?: boolean;
 }
 
 /** Returns the connection dependencies, adjusted for a bridge. */
 export function bridgeLinkDeps(
   deps: ConnectionDeps,
   hooks: HookRunnerDeps,
-  { publishedAt = true }: LinkOptions,
+  { publishedAt = true, isPaused = false }: LinkOptions,
 ): ConnectionDeps {
   const { clock, logger, limits } = deps;
   return {
@@ -53,6 +55,7 @@ export function bridgeLinkDeps(
       sessionExpirySecondsMax: SESSION_NEVER_EXPIRES,
       keepAliveSecondsMax: undefined,
       receiveMaximum: RECEIVE_MAXIMUM,
+      isPaused,
       decoder: {
         ...limits.decoder,
         packetBytesMax: limits.decoder.packetBytesMax + ADDED.bytes,

@@ -62,6 +62,11 @@ export class OfflineIndex {
     this.#unscanned = Array.from({ length: shards }, () => new OffsetRanges());
   }
 
+  addShard(): void {
+    this.#unscanned.push(new OffsetRanges());
+    this.#unscannedNext?.push(new OffsetRanges());
+  }
+
   /** Records the position of a dispatched message under each matching filter. */
   record(filters: readonly FilterOffsets[], at: StoredAt): void {
     for (const places of filters) {

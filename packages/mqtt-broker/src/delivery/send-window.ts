@@ -49,7 +49,7 @@ export class SendWindow {
 
   /** Resets the quota for a new connection. Packet ids stay in use. */
   open(receiveMaximum: number): void {
-    assert(receiveMaximum > 0, 'receive maximum must be positive');
+    assert(receiveMaximum >= 0, 'receive maximum must not be negative');
     this.#initialQuota = Math.min(receiveMaximum, this.#inflightMax);
     this.#quota = this.#initialQuota;
   }

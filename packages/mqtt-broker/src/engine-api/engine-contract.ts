@@ -15,9 +15,11 @@
 
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
+import type { StreamsStatus } from '../cluster/stream-status.js';
 import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { BacklogKinds } from '../limits/publisher-backpressure.js';
+import type { StreamPolicy } from '../log/stream-config-parser.js';
 import type {
   ConnectPacket,
   PublishPacket,
@@ -192,6 +194,17 @@ export interface ClusterNumbers {
   readonly waiting: Readonly<Record<'messages' | 'filters' | 'sessions', number>>;
 }
 
+/** The streams of a running broker. */
+export interface StreamControl {
+  readonly status: StreamsStatus;
+  /**
+   * Replaces `engine.streams`. The change takes effect once all brokers have the same streams. A standalone broker
+   * waits up to two seconds for that, and `status` shows a change that is still pending. Errors: INVALID_OPTION, in
+   * which case nothing has changed.
+   */
+  set(streams: readonly (StreamPolicy | string)[]): Promise<void>;
+}
+
 /** The engine interface that connections use. */
 export interface SessionEngine {
   /**
@@ -222,6 +235,7 @@ export interface SessionEngine {
    */
   recheckSubscriptions(): void;
   readonly stats: EngineStats;
+  readonly streams: StreamControl;
   /** The brokers of the cluster; undefined for a standalone broker. */
   readonly cluster: ServingTogether | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;

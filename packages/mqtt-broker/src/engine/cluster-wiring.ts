@@ -23,6 +23,7 @@ export interface ClusterWiringDeps {
   readonly ids: readonly ShardId[];
   readonly messages: MessagePipeline;
   readonly sessions: EngineSessions;
+  readonly onBrokersChanged: () => void;
 }
 
 /**
@@ -116,6 +117,7 @@ export class ClusterWiring {
         sessions.groups.onBrokersChanged();
         sessions.adoption.check();
         messages.delayed.reschedule();
+        this.#deps.onBrokersChanged();
         this.#onChange();
       },
       onCheck: () => {
@@ -139,7 +141,7 @@ export class ClusterWiring {
   #followPeers(): DelayedDuty {
     const { cluster, messages, ids } = this.#deps;
     const { others } = cluster;
-    for (const [shard, id] of ids.entries()) this.#follow(shard, id);
+    for (const [shard, id] of ids.entries()) this.follow(shard, id);
     messages.retained.follow(() => others.awaitRetainedWrites());
     this.#stops.push(() => messages.retained.unfollow());
     return {
@@ -158,7 +160,7 @@ export class ClusterWiring {
   }
 
   /** Dispatches the messages that peers append to the shard. */
-  #follow(shard: number, id: ShardId): void {
+  follow(shard: number, id: ShardId): void {
     const { storage, clock, messages } = this.#deps;
     const { path, dispatched } = messages;
     let state: 'quiet' | 'looking' = 'quiet';

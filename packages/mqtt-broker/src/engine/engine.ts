@@ -10,9 +10,7 @@ import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { endClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/topic-traffic-queries.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import type { JoinedCluster } from '../cluster/cluster-handle.js';
 import { LowWatermarks } from '../cluster/log-trim-watermarks.js';
-import { ShardLayout } from '../cluster/shard-numbering.js';
 import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
 import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
@@ -20,7 +18,6 @@ import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.j
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { Backlog, pauseCounts } from '../limits/publisher-backpressure.js';
-import { type MessageShards, openMessageShards } from '../log/open-message-shards.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
 import { DataLossReporter } from '../losses/data-loss-reporter.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
@@ -28,12 +25,13 @@ import { createMessagePipeline, type MessagePipeline } from '../pipeline/message
 import { parseDelayedTopic } from '../protocol/delayed-topic.js';
 import { MqttError } from '../protocol/errors.js';
 import { RetainedStore } from '../retained/retained-store.js';
-import { resetOffsetsFrom } from '../session/load-sessions.js';
 import { Qos2SessionLog } from '../session/qos2-session-log.js';
 import { SessionStore } from '../session/session-store.js';
 import { SessionLogManager } from '../session-lifecycle/session-log-manager.js';
 import { ClusterWiring } from './cluster-wiring.js';
 import { EngineSessions } from './engine-sessions.js';
+import { openShardsAndJoin } from './open-shards-and-join.js';
+import { type BridgesReading, StreamChanges } from './stream-changes.js';
 
 /** An engine that also serves admin queries. */
 export interface ObservedEngine extends SessionEngine {
@@ -65,6 +63,8 @@ export interface EngineDeps {
   readonly seed?: string;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
+  /** See StartBrokerDeps. */
+  readonly bridgesReading?: BridgesReading | undefined;
   /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
   readonly others?: ClusterFacade | undefined;
 }
@@ -97,22 +97,18 @@ export async function createEngine(
     const common = { ...deps, logger, options, reached, losses, newBacklog };
     return [losses, ...(await Promise.all([RetainedStore.open(common), DelayedStore.open(common)]))] as const;
   };
-  const join = () => openShardsAndJoin(options, { ...deps, others, logger, storages: Object.keys(storages) });
+  const joining = { ...deps, others, logger, otherStorages: Object.keys(storages) };
+  const join = () => openShardsAndJoin(options, joining);
   const mirrors = openMirrors();
-  const [{ shards, cluster }, [losses, retained, delayed]] = await Promise.all([
+  const [joined, [losses, retained, delayed]] = await Promise.all([
     // Load the slow data before joining. Once this broker has joined, peers wait for it on every new filter.
     others.admitsPeers ? mirrors.then(join) : join(),
     mirrors,
   ]);
+  const { shards } = joined;
+  const cluster = { others, lowWatermarks: new LowWatermarks({ meta: others.meta, tenant: options.tenant, others }) };
   const store = new SessionStore(others.fencedMeta(deps.sessions ?? deps.meta), options.tenant, { clock, logger });
-  const logs = new SessionLogManager({
-    ...deps,
-    logger,
-    tenant: options.tenant,
-    shards,
-    delayedShard: delayed.id,
-    losses,
-  });
+  const logs = new SessionLogManager({ ...joining, tenant: options.tenant, shards, delayedShard: delayed.id, losses });
   const opened = await logs.open(others.epoch, store);
   const ownership = deps.ownership ?? others.ownershipCheck();
   const common = { ...deps, options, logger, reached, losses, rights, shards, cluster, ownership };
@@ -129,55 +125,23 @@ export async function createEngine(
   const sessionLog = new Qos2SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax, messageBytes }, opened);
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
   await sessions.start(opened);
-  const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions });
+  const onBrokersChanged = () => streams.check();
+  const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions, onBrokersChanged });
+  const streams: StreamChanges = new StreamChanges({ ...joining, ...joined, options, messages, clusterWiring });
   const { registry } = sessions;
   const insight = new EngineQueries({
     ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
     ...messages,
     streams: shards.streams,
   });
-  const engine = new Engine({ messages, sessions, losses, clusterWiring, insight }, options);
+  const engine = new Engine({ messages, sessions, losses, clusterWiring, insight, streams }, options);
   try {
-    await Promise.race([clusterWiring.start(), others.lost]); // start() hangs once membership is lost
+    await Promise.race([clusterWiring.start().then(() => streams.start()), others.lost]); // hangs once membership is lost
   } catch (error) {
     await engine.close();
     throw error;
   }
   return engine;
-}
-
-/** Opens the shared message shards and joins the cluster. Errors: StorageError, MetaError, INVALID_OPTION. */
-async function openShardsAndJoin(
-  options: ResolvedEngineOptions,
-  deps: Pick<EngineDeps, 'storage' | 'meta' | 'sessions' | 'clock' | 'onProgress'> & {
-    readonly others: ClusterFacade;
-    readonly logger: Logger;
-    readonly storages: readonly string[];
-  },
-): Promise<{ readonly shards: MessageShards; readonly cluster: JoinedCluster }> {
-  const { storage, storages, meta, others, clock, logger } = deps;
-  const kept = new SessionStore(deps.sessions ?? meta, options.tenant, { clock, logger });
-  const layout = new ShardLayout(others.meta, options.tenant, {
-    clock,
-    logger,
-    beforeNewSlots: (shard) => resetOffsetsFrom(shard, kept, deps.onProgress),
-    isReachable: (broker) => others.isReachable(broker),
-  });
-  for (;;) {
-    const shards = await openMessageShards(options, { storage, otherStorages: storages, agreement: layout });
-    // The join fails if the shard layout has changed, as when another starting broker was assigned a slot. In that
-    // case, open the shards again.
-    if ((await others.join([layout.isUnchanged])) === undefined) continue;
-    if (shards.later.length > 0)
-      logger.warn(
-        { streams: shards.later },
-        'new streams start after all nodes have been stopped and restarted: until then their topics are stored like other topics',
-      );
-    return {
-      shards,
-      cluster: { others, lowWatermarks: new LowWatermarks({ meta: others.meta, tenant: options.tenant, others }) },
-    };
-  }
 }
 
 interface EngineComponents {
@@ -186,9 +150,11 @@ interface EngineComponents {
   readonly losses: DataLossReporter;
   readonly clusterWiring: ClusterWiring;
   readonly insight: EngineQueries;
+  readonly streams: StreamChanges;
 }
 
 class Engine implements ObservedEngine {
+  readonly streams: StreamChanges;
   readonly insight: EngineQueries;
   readonly #losses: DataLossReporter;
   readonly #messages: MessagePipeline;
@@ -199,6 +165,7 @@ class Engine implements ObservedEngine {
   constructor(parts: EngineComponents, { delayMaxSeconds }: ResolvedEngineOptions) {
     const { messages, sessions, losses, clusterWiring, insight } = parts;
     this.insight = insight;
+    this.streams = parts.streams;
     this.#losses = losses;
     this.#messages = messages;
     this.#sessions = sessions;
@@ -296,6 +263,7 @@ class Engine implements ObservedEngine {
   }
 
   async close(): Promise<void> {
+    this.streams.close();
     // Calling whenIdle() stops the retries of in-flight appends. During a storage outage, those retries would block the
     // wills that are queued behind them.
     void this.#messages.whenIdle();

@@ -46,10 +46,10 @@ export class CachedPageReader {
   readonly #reached: LimitViolationReporter;
   readonly #onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
   readonly #shards: readonly ShardId[];
-  readonly #cache: (CachedPage | undefined)[];
+  readonly #cache: (CachedPage | undefined)[] = [];
   /** Newest first. */
   #smallPages: readonly CachedPage[] = [];
-  readonly #reads: readonly ReadCoalescer[];
+  readonly #reads: ReadCoalescer[] = [];
   readonly #failures: LimitedLog;
   bytesRead = 0;
 
@@ -71,8 +71,6 @@ export class CachedPageReader {
     this.#reached = deps.reached;
     this.#onLost = deps.onLost;
     this.#shards = shards;
-    this.#cache = shards.map(() => undefined);
-    this.#reads = shards.map((_, shard) => new ReadCoalescer((range) => this.#readPage(shard, range)));
   }
 
   /**
@@ -83,7 +81,8 @@ export class CachedPageReader {
     const { from } = range;
     const cached = this.#cachedPage(shard, from);
     if (cached !== undefined) return pageFrom(cached, from);
-    return await at(this.#reads, shard).read(range);
+    this.#reads[shard] ??= new ReadCoalescer((wanted) => this.#readPage(shard, wanted));
+    return await this.#reads[shard].read(range);
   }
 
   /**

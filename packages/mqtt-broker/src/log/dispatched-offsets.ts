@@ -25,6 +25,12 @@ export class DispatchedOffsets {
     return this.#listed;
   }
 
+  /** Adds a shard that was opened at runtime. Its dispatch starts at `start`. */
+  addShard(start: number): void {
+    this.#ends.push(start);
+    this.#listed = undefined;
+  }
+
   endOf(shard: number): number {
     const end = this.#ends[shard];
     assert(end !== undefined, 'a message shard must have an end offset');
@@ -40,9 +46,12 @@ export class DispatchedOffsets {
     return Math.max(this.#known[shard] ?? 0, this.endOf(shard));
   }
 
-  /** Records a log end offset. Notifications may arrive out of order after a lost connection. */
+  /**
+   * Records a log end offset. Notifications may arrive out of order after a lost connection. A peer may report a shard
+   * that this broker has not opened yet.
+   */
   recordEnd({ shard, offset }: StoredAt): void {
-    this.#known[shard] = Math.max(this.knownEndOf(shard), offset);
+    this.#known[shard] = Math.max(this.#known[shard] ?? 0, offset);
   }
 
   /**

@@ -1,14 +1,22 @@
-// Opens or creates a tenant's message shards at startup. The shards over which topics are hashed come first, followed
+// Opens or creates a tenant's message shards. The shards over which topics are hashed come first, followed
 // by the shards of streams and storage rules (log/stream-shard-assignment.ts).
 
 import { assert } from '@robustmq/stdx/assert';
-import type { ShardConfig, ShardStorage } from '@robustmq/storage-adapter';
+import { at } from '@robustmq/stdx/at';
+import type { Offset, ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
 import { countSpread, removeRetired, type SpreadAgreement } from './remove-legacy-shards.js';
 import { DEFAULT_STORAGE, type StorageRule, StorageRules } from './storage-routing-rules.js';
 import type { ResolvedStreamPolicy } from './stream-config-parser.js';
-import { openSlots, type SlotAgreement, type SlotHolder, slotPrefix } from './stream-shard-assignment.js';
+import {
+  labelOf,
+  openSlots,
+  type ShardSlots,
+  type SlotAgreement,
+  type SlotHolder,
+  slotPrefix,
+} from './stream-shard-assignment.js';
 import { holderOf, StreamShards } from './stream-shards.js';
 
 export interface MessageShardOptions {
@@ -22,21 +30,97 @@ export interface MessageShardOptions {
   readonly streams: readonly ResolvedStreamPolicy[];
 }
 
-export interface MessageShards extends OpenShards {
-  readonly streams: StreamShards;
-  /** Streams that cannot be given a shard while peer brokers are running. */
-  readonly later: readonly string[];
+/** The streams and storages that need slots, each sorted by name. All brokers of a cluster use the same set. */
+export interface StreamSet {
+  readonly streams: readonly ResolvedStreamPolicy[];
+  /** The storages that storage rules name. */
+  readonly storages: readonly string[];
+}
+
+/** The open message shards. The lists grow in place when a stream or storage gets a slot. */
+export class MessageShards implements OpenShards {
+  readonly ids: ShardId[];
+  readonly starts: Offset[];
+  readonly ends: Offset[];
+  /** The storage name of each shard. */
+  readonly storages: string[];
+  readonly streams = new StreamShards();
   readonly rules: StorageRules;
   /** Shards that are trimmed once every session has consumed a message. Stream shards are subject only to retention. */
-  readonly trimmed: ReadonlySet<number>;
+  readonly trimmed: Set<number>;
   /** Number of leading shards that hold topics without a stream or storage rule. */
   readonly spread: number;
   /** Number of leading shards that receive new messages. */
   readonly written: number;
   /** Shards that hold only older queued messages and receive no new ones. */
   readonly retired: ReadonlySet<number>;
-  /** The storage name of each shard. */
-  readonly storages: readonly string[];
+  /** The shard of each slot, by label. */
+  readonly #slots = new Map<string, number>();
+
+  constructor({ ids, starts, ends }: OpenShards, { messageShards = 1, storageRules }: MessageShardOptions) {
+    assert(messageShards <= ids.length, 'written shards must exist');
+    this.ids = [...ids];
+    this.starts = [...starts];
+    this.ends = [...ends];
+    this.storages = ids.map(() => DEFAULT_STORAGE);
+    this.rules = new StorageRules(storageRules);
+    this.trimmed = new Set(ids.keys());
+    this.spread = ids.length;
+    this.written = messageShards;
+    this.retired = new Set([...ids.keys()].slice(messageShards));
+  }
+
+  /** Adds the slots that are not open yet, and returns their shard numbers. */
+  add({ shards, labels }: ShardSlots): number[] {
+    return labels.flatMap((label, slot) => {
+      const shard = this.spread + slot;
+      assert(shard === (this.#slots.get(label) ?? this.ids.length), 'a slot must not change its holder');
+      if (this.#slots.has(label)) return [];
+      this.#slots.set(label, shard);
+      this.ids.push(at(shards.ids, slot));
+      this.starts.push(at(shards.starts, slot));
+      this.ends.push(at(shards.ends, slot));
+      this.storages.push(label.split('.')[1] ?? DEFAULT_STORAGE);
+      if (label.startsWith('.')) this.trimmed.add(shard); // the shard of storage rules is never replayed
+      return shard;
+    });
+  }
+
+  /** Returns the part of the set that has shards. */
+  opened({ streams, storages }: StreamSet): StreamSet {
+    return {
+      streams: streams.filter((policy) => this.#slots.has(labelOf(holderOf(policy)))),
+      storages: storages.filter((storage) => this.#slots.has(labelOf({ name: '', storage }))),
+    };
+  }
+
+  /** Maps topics to shards. See StreamShards for the three sets. */
+  route(sets: Readonly<Record<'active' | 'written' | 'next', StreamSet>>): void {
+    const of = ({ streams }: StreamSet) => streams.map((one) => ({ ...one, shard: this.#shardOf(holderOf(one)) }));
+    this.streams.set({ active: of(sets.active), written: of(sets.written), next: of(sets.next) });
+    this.rules.shards = new Map(
+      sets.written.storages.map((storage) => [storage, this.#shardOf({ name: '', storage })]),
+    );
+  }
+
+  #shardOf(holder: Pick<SlotHolder, 'name' | 'storage'>): number {
+    const shard = this.#slots.get(labelOf(holder));
+    assert(shard !== undefined, 'a stream must have a slot');
+    return shard;
+  }
+}
+
+export function streamSetOf({
+  streams,
+  storageRules,
+}: Pick<MessageShardOptions, 'streams' | 'storageRules'>): StreamSet {
+  const storages = new Set(storageRules.map(({ storage }) => storage).filter((name) => name !== DEFAULT_STORAGE));
+  return { streams: streams.toSorted((a, b) => (a.name < b.name ? -1 : 1)), storages: [...storages].sort() };
+}
+
+export function holdersOf({ streams, storages }: StreamSet, options: MessageShardOptions): SlotHolder[] {
+  const config = shardConfig(options, 1);
+  return [...streams.map(holderOf), ...storages.map((storage) => ({ name: '', storage, config }))];
 }
 
 /**
@@ -50,15 +134,17 @@ export interface MessageShardDeps {
   readonly otherStorages: readonly string[];
   /** Coordinates slots and the shard count between the brokers of a cluster. */
   readonly agreement?: (SlotAgreement & SpreadAgreement) | undefined;
+  /** The streams and storages to open. Default: those of the options. */
+  readonly set?: StreamSet | undefined;
 }
 
 /**
- * Opens the shards. `storage` combines all storages, and `otherStorages` lists the names that rules and streams may
- * use. Errors: StorageError, INVALID_OPTION.
+ * Opens the shards, but maps no topic to a slot yet. `storage` combines all storages, and `otherStorages` lists the
+ * names that rules and streams may use. Errors: StorageError, INVALID_OPTION.
  */
 export async function openMessageShards(
   options: MessageShardOptions,
-  { storage, otherStorages, agreement }: MessageShardDeps,
+  { storage, otherStorages, agreement, set }: MessageShardDeps,
 ): Promise<MessageShards> {
   const { tenant } = options;
   const prefix = `mqtt/${tenant}/messages/`;
@@ -69,49 +155,16 @@ export async function openMessageShards(
       'INVALID_OPTION',
       `messageShards is ${messageShards}, but the existing messages are in ${existing} shards: topics would change shards, so keep ${existing}`,
     );
-  const written = options.messageShards ?? 1;
-  assert(written <= messageShards, 'written shards must exist');
-  const config = shardConfig(options, written);
-  const named = new Set(options.storageRules.map((rule) => rule.storage).filter((name) => name !== DEFAULT_STORAGE));
-  const ofRules = [...named].map((name) => ({ name: '', storage: name, config: shardConfig(options, 1) }));
+  const config = shardConfig(options, options.messageShards ?? 1);
+  // New slots are assigned in configuration order.
+  const holders = holdersOf(set ?? { ...streamSetOf(options), streams: options.streams }, options);
   const [spread, slots] = await Promise.all([
     openSpread(storage, { config, prefix, count: messageShards }),
-    openSlots([...options.streams.map(holderOf), ...ofRules], {
-      storage,
-      tenant,
-      otherStorages,
-      agreement,
-      behind: messageShards,
-    }),
+    openSlots(holders, { storage, tenant, otherStorages, agreement, behind: messageShards }),
   ]);
-  const later = options.streams.filter((policy) => slots.slotOf(holderOf(policy)) < 0);
-  const shardOf = (holder: Pick<SlotHolder, 'name' | 'storage'>) => {
-    const slot = slots.slotOf(holder);
-    assert(slot >= 0, 'a stream must have a slot');
-    return messageShards + slot;
-  };
-  assert(slots.storages.length === slots.shards.ids.length, 'each slot must have a storage');
-  return {
-    ids: [...spread.ids, ...slots.shards.ids],
-    starts: [...spread.starts, ...slots.shards.starts],
-    ends: [...spread.ends, ...slots.shards.ends],
-    streams: new StreamShards(
-      options.streams
-        .filter((policy) => !later.includes(policy))
-        .map((policy) => ({ ...policy, shard: shardOf(holderOf(policy)) })),
-    ),
-    later: later.map(({ name }) => name),
-    rules: new StorageRules(options.storageRules, (name) =>
-      name === DEFAULT_STORAGE || slots.slotOf({ name: '', storage: name }) < 0
-        ? undefined
-        : shardOf({ name: '', storage: name }),
-    ),
-    storages: [...spread.ids.map(() => DEFAULT_STORAGE), ...slots.storages],
-    spread: messageShards,
-    written,
-    retired: new Set(Array.from({ length: messageShards - written }, (_, n) => written + n)),
-    trimmed: new Set([...spread.ids.keys(), ...[...slots.ofRules].map((slot) => messageShards + slot)]),
-  };
+  const shards = new MessageShards(spread, options);
+  shards.add(slots);
+  return shards;
 }
 
 /** Returns the retention settings for one of `count` shards that share a storage's total limit. */

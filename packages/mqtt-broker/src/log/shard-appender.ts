@@ -106,6 +106,12 @@ export interface ShardAppenderDeps<P> {
   readonly newBacklog?: () => Backlog;
 }
 
+interface AppendedShard {
+  readonly id: ShardId;
+  readonly end: Offset;
+  readonly storage?: string;
+}
+
 /**
  * Appends records to a set of shards. The message shards share one appender. Retained messages, delayed messages and
  * the session log have one each. `P` is passed back to the handler with the outcome.
@@ -119,7 +125,8 @@ export class ShardAppender<P> {
   readonly #follower: ShardAppenderDeps<P>['follower'];
   readonly #failAfterRefused: ShardAppenderDeps<P>['failAfterRefused'];
   readonly #options: AppendOptions;
-  readonly #shards: readonly AppenderShard<P>[];
+  readonly #shards: AppenderShard<P>[] = [];
+  readonly #newBacklog: () => Backlog;
   #dirty: AppenderShard<P>[] = [];
   readonly #backlogs = new Map<string, Backlog>();
   #onIdle: (() => void)[] = [];
@@ -127,10 +134,7 @@ export class ShardAppender<P> {
   /** Whether the outcome of an append is left for the next startup to determine. */
   hasAbandonedAppend = false;
 
-  constructor(
-    deps: ShardAppenderDeps<P>,
-    shards: readonly { readonly id: ShardId; readonly end: Offset; readonly storage?: string }[],
-  ) {
+  constructor(deps: ShardAppenderDeps<P>, shards: readonly AppendedShard[]) {
     assert(shards.length > 0, 'a log must have a shard');
     this.#storage = deps.storage;
     this.#clock = deps.clock;
@@ -140,17 +144,22 @@ export class ShardAppender<P> {
     this.#follower = deps.follower;
     this.#failAfterRefused = deps.failAfterRefused;
     this.#options = deps.priority === undefined ? {} : { priority: deps.priority };
-    const { newBacklog = () => new Backlog(backlogKinds(deps.clock).storage, NO_LIMITS) } = deps;
-    for (const { storage = '' } of shards) if (!this.#backlogs.has(storage)) this.#backlogs.set(storage, newBacklog());
-    this.#shards = shards.map(({ id, end, storage = '' }) => ({
+    this.#newBacklog = deps.newBacklog ?? (() => new Backlog(backlogKinds(deps.clock).storage, NO_LIMITS));
+    for (const shard of shards) this.addShard(shard);
+  }
+
+  addShard({ id, end, storage = '' }: AppendedShard): void {
+    const backlog = this.#backlogs.get(storage) ?? this.#newBacklog();
+    this.#backlogs.set(storage, backlog);
+    this.#shards.push({
       id,
       end,
-      backlog: this.#backlogs.get(storage) ?? newBacklog(),
+      backlog,
       accumulating: undefined,
       inFlight: [],
       lastRefused: undefined,
       search: 'none',
-    }));
+    });
   }
 
   get shards(): number {

@@ -60,14 +60,17 @@ function whyInvalid({ storage, topicFilter }: StorageRule): string | undefined {
 
 /** Maps topics to message shards according to the storage rules. */
 export class StorageRules {
-  readonly #rules: readonly { readonly topicFilter: string; readonly shard: number | undefined }[];
+  readonly #rules: readonly StorageRule[];
+  /** The shard of each storage. The rules of a storage without a shard act like `default`. */
+  shards: ReadonlyMap<string, number> = new Map();
 
-  constructor(rules: readonly StorageRule[], shardIn: (storage: string) => number | undefined) {
-    this.#rules = rules.map(({ storage, topicFilter }) => ({ topicFilter, shard: shardIn(storage) }));
+  constructor(rules: readonly StorageRule[]) {
+    this.#rules = rules;
   }
 
   /** Returns the topic's shard, or undefined if the topic uses the hashed shards of the default storage. */
   shardOf(topicName: string): number | undefined {
-    return this.#rules.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
+    const rule = this.#rules.find(({ topicFilter }) => topicMatches(topicFilter, topicName));
+    return rule && this.shards.get(rule.storage);
   }
 }

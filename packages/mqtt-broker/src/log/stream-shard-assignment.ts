@@ -28,15 +28,8 @@ export interface SlotHolder {
 
 export interface ShardSlots {
   readonly shards: OpenShards;
-  /**
-   * The slots of storage rules. Their messages are not replayed, so they are trimmed once all sessions have consumed
-   * them.
-   */
-  readonly ofRules: ReadonlySet<number>;
-  /** The storage of each slot. */
-  readonly storages: readonly string[];
-  /** Returns the holder's slot, or a negative number if none is assigned yet. */
-  slotOf(holder: Pick<SlotHolder, 'name' | 'storage'>): number;
+  /** The holder of each slot. */
+  readonly labels: readonly string[];
 }
 
 /** The holder of each slot. Undefined for a free slot. */
@@ -46,8 +39,8 @@ export type SlotLabels = readonly (string | undefined)[];
 export interface SlotAgreement {
   /**
    * Returns the agreed slots. `inStorage` lists the slots whose shards exist, and the number of shards before them.
-   * `assign` gives slots to the new holders. Its result is ignored while other brokers are running, so the new holders
-   * must wait.
+   * `assign` gives slots to the new holders. Its result is ignored while other brokers are listed. The new holders
+   * then get their slots at runtime.
    */
   agree(
     inStorage: { readonly labels: SlotLabels; readonly behind: number },
@@ -66,21 +59,29 @@ interface SlotDeps {
   readonly behind: number;
 }
 
+/** Bounded because every persistent session has a cursor in every slot, even in that of a removed stream. */
+const SLOTS_MAX = 1024;
+
 /** Returns the name prefix of all slot shards. */
 export const slotPrefix = (tenant: string): string => `mqtt/${tenant}/streams/`;
 
 /** Returns the part of a shard name that identifies the slot's holder. */
-const labelOf = ({ name, storage }: Pick<SlotHolder, 'name' | 'storage'>): string =>
+export const labelOf = ({ name, storage }: Pick<SlotHolder, 'name' | 'storage'>): string =>
   storage === DEFAULT_STORAGE ? name : `${name}.${storage}`;
+
+/** Checks that the storage of each holder is available. Errors: INVALID_OPTION. */
+export function checkStorages(holders: readonly SlotHolder[], otherStorages: readonly string[]): void {
+  for (const { name, storage } of holders) {
+    if (storage === DEFAULT_STORAGE || otherStorages.includes(storage)) continue;
+    const who = name === '' ? 'a storage rule' : `the stream ${name}`;
+    const given = otherStorages.join(', ') || 'only the default storage';
+    throw new MqttError('INVALID_OPTION', `${who} names the storage "${storage}"; given: ${given}`);
+  }
+}
 
 /** Creates and opens the slot shards. Errors: StorageError, INVALID_OPTION. */
 export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps): Promise<ShardSlots> {
-  for (const { name, storage } of holders) {
-    if (storage === DEFAULT_STORAGE || deps.otherStorages.includes(storage)) continue;
-    const who = name === '' ? 'a storage rule' : `the stream ${name}`;
-    const given = deps.otherStorages.join(', ') || 'only the default storage';
-    throw new MqttError('INVALID_OPTION', `${who} names the storage "${storage}"; given: ${given}`);
-  }
+  checkStorages(holders, deps.otherStorages);
   const prefix = slotPrefix(deps.tenant);
   const inStorage: string[] = [];
   for (const shard of await deps.storage.listShards(prefix)) {
@@ -106,9 +107,7 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
       starts: opened.map(({ logStart }) => logStart),
       ends: opened.map(({ end }) => end),
     },
-    ofRules: new Set(labels.flatMap((label, slot) => (label?.startsWith('.') ? [slot] : []))),
-    storages: labels.map((label) => label?.split('.')[1] ?? DEFAULT_STORAGE),
-    slotOf: (holder) => labels.indexOf(labelOf(holder)),
+    labels: labels.map((label) => label ?? ''),
   };
 }
 
@@ -127,7 +126,7 @@ function hold(labels: string[], { slot, label }: { readonly slot: number; readon
  * persistent stream never reuses a slot, because sessions may still have cursors for that slot. Those cursors could be
  * beyond the log end of the new stream.
  */
-function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
+export function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabels {
   const labels = Array.from(known); // without holes
   const isNew = (holder: SlotHolder) => !labels.includes(labelOf(holder));
   const isVolatile = ({ config }: SlotHolder) => config.durability?.kind === 'memory';
@@ -136,6 +135,8 @@ function withSlots(known: SlotLabels, holders: readonly SlotHolder[]): SlotLabel
     labels[free < 0 ? labels.length : free] = labelOf(holder);
   }
   for (const holder of holders.filter(isNew)) labels.push(labelOf(holder));
+  if (labels.length > SLOTS_MAX)
+    throw new MqttError('INVALID_OPTION', `at most ${SLOTS_MAX} stream names can ever be used: reuse an earlier name`);
   const isPersistent = known.every((label, slot) => label === undefined || labels[slot] === label);
   assert(isPersistent, 'slots must not be removed: sessions have cursors in them');
   return labels;

@@ -19,10 +19,17 @@ export interface Stream extends ResolvedStreamPolicy {
 }
 
 export class StreamShards {
-  readonly #streams: readonly Stream[];
+  /** The streams that hold every message of their topics. */
+  #streams: readonly Stream[] = [];
+  /** The streams to which this broker appends. */
+  #written: readonly Stream[] = [];
+  /** The streams after the change in progress (cluster/stream-plan.ts). Without a change, the active streams. */
+  #next: readonly Stream[] = [];
 
-  constructor(streams: readonly Stream[]) {
-    this.#streams = streams;
+  set(streams: Readonly<Record<'active' | 'written' | 'next', readonly Stream[]>>): void {
+    this.#streams = streams.active;
+    this.#written = streams.written;
+    this.#next = streams.next;
   }
 
   get isEmpty(): boolean {
@@ -31,12 +38,23 @@ export class StreamShards {
 
   /** Returns the shard of the topic's stream, or undefined if no stream matches. */
   shardOf(topicName: string): number | undefined {
-    return this.#streams.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
+    return this.#written.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
   }
 
   /** Returns the stream that contains every topic that the filter can match. */
   covering(topicFilter: string): Stream | undefined {
     return this.#streams.find((stream) => covers(stream.topicFilter, topicFilter));
+  }
+
+  /** Like covering(), after the change in progress. */
+  coveringNext(topicFilter: string): Stream | undefined {
+    return this.#next.find((stream) => covers(stream.topicFilter, topicFilter));
+  }
+
+  /** Like covering(), unless the change in progress takes topics of the filter out of that stream. */
+  coveringThroughout(topicFilter: string): Stream | undefined {
+    const stream = this.covering(topicFilter);
+    return stream?.shard === this.coveringNext(topicFilter)?.shard ? stream : undefined;
   }
 
   /** Returns whether the shard belongs to a configured stream that does not overlap the filter. */

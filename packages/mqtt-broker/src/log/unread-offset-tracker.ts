@@ -4,6 +4,7 @@
 //   - A live reader has received all dispatched messages of the shard, and receives new messages directly.
 //   - Every stored message that the reader has yet to receive is in an unread range or in the offline index.
 //   - Unread messages in a retired shard, and imported messages, are delivered before later messages in other shards.
+//   - A list of offsets that predates a shard has no entry for it, and the reader starts at the beginning of that shard.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from './message-position.js';
@@ -48,7 +49,6 @@ export interface LogPositionsDeps {
 /** The read positions of one persistent session, or of a shared subscription with a persistent member. */
 export class UnreadOffsetTracker {
   readonly #deps: LogPositionsDeps;
-  readonly #shards: number;
   readonly #scan: number;
   /** The offsets at which the reader went offline, by shard. Undefined while it is online. */
   #offlineSince: readonly number[] | undefined;
@@ -60,7 +60,6 @@ export class UnreadOffsetTracker {
   /** Creates an offline reader that has read up to these offsets. */
   constructor(offsets: readonly number[], deps: LogPositionsDeps) {
     this.#deps = deps;
-    this.#shards = offsets.length;
     this.#scan = deps.places.nextScan;
     this.#offlineSince = offsets;
   }
@@ -78,14 +77,21 @@ export class UnreadOffsetTracker {
 
   /** Returns the offset from which the reader relies on the offline index. */
   offlineSince(shard: number): number | undefined {
-    return this.#offlineSince?.[shard];
+    return this.#offlineSince && (this.#offlineSince[shard] ?? 0);
+  }
+
+  /** Returns `offlineSince` for every shard, or no offsets if the reader is online. */
+  #sinceByShard(): readonly number[] {
+    const since = this.#offlineSince;
+    if (since === undefined) return [];
+    const ends = this.#deps.ends();
+    return since.length < ends.length ? ends.map((_, shard) => since[shard] ?? 0) : since;
   }
 
   /** Marks the reader as online, and copies its ranges from the offline index. */
   arrive(): void {
     this.#continueReading();
-    const since = this.#offlineSince;
-    if (since === undefined) return;
+    const since = this.#sinceByShard();
     this.#offlineSince = undefined;
     for (const [shard, offset] of since.entries())
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan))
@@ -108,9 +114,9 @@ export class UnreadOffsetTracker {
   }
 
   #continueReading(): void {
-    const since = this.#offlineSince;
     const offsets = this.#readTo;
-    if (since === undefined || offsets === undefined) return;
+    if (!this.isOffline || offsets === undefined) return;
+    const since = this.#sinceByShard();
     const ends = new Map(Array.from(offsets, ([shard, to]) => [shard, Math.min(to, this.#deps.endOf(shard))]));
     for (const [shard, to] of ends) this.takeOver({ shard, offset: since[shard] ?? to, to });
     this.#offlineSince = since.map((offset, shard) => Math.max(offset, ends.get(shard) ?? 0));
@@ -142,7 +148,7 @@ export class UnreadOffsetTracker {
   /** Yields all unread ranges. They may overlap. */
   *unreadRanges(): Generator<UnreadRange> {
     yield* this.unindexedRanges();
-    for (const [shard, offset] of this.#offlineSince?.entries() ?? [])
+    for (const [shard, offset] of this.#sinceByShard().entries())
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan))
         yield { shard, offset: from, to };
   }
@@ -151,7 +157,7 @@ export class UnreadOffsetTracker {
   waiting(): number {
     let records = 0;
     for (const ranges of this.#unread?.values() ?? []) for (const { from, to } of ranges.values()) records += to - from;
-    for (const [shard, offset] of this.#offlineSince?.entries() ?? []) {
+    for (const [shard, offset] of this.#sinceByShard().entries()) {
       let end = offset; // ranges of several filters may overlap
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan)) {
         records += Math.max(0, to - Math.max(from, end));
@@ -169,7 +175,7 @@ export class UnreadOffsetTracker {
         yield { shard, offset: from };
         break;
       }
-    for (const [shard, since] of this.#offlineSince?.entries() ?? [])
+    for (const [shard, since] of this.#sinceByShard().entries())
       for (const { from } of places.valuesFrom({ shard, offset: since }, this.#scan)) {
         yield { shard, offset: Math.max(from, since) };
         break;
@@ -205,7 +211,7 @@ export class UnreadOffsetTracker {
       if (this.#deps.retired.has(candidate)) return this.#firstIn(candidate);
       if (candidate < shard) shard = candidate;
     }
-    assert(shard < this.#shards, 'a lagging reader must have an unread range');
+    assert(Number.isFinite(shard), 'a lagging reader must have an unread range');
     return this.#firstIn(shard);
   }
 
@@ -218,13 +224,13 @@ export class UnreadOffsetTracker {
   /** Returns the lowest unread offset of each shard. */
   lowest(): number[] {
     this.#continueReading();
-    return Array.from({ length: this.#shards }, (_, shard) => this.#lowestIn(shard));
+    return this.#deps.ends().map((_, shard) => this.#lowestIn(shard));
   }
 
   #lowestIn(shard: number): number {
     const unread = this.#unread?.get(shard)?.first;
     if (unread !== undefined) return unread.from;
-    const since = this.#offlineSince?.[shard];
+    const since = this.offlineSince(shard);
     const indexed = since === undefined ? undefined : this.#deps.places.firstFrom({ shard, offset: since }, this.#scan);
     return indexed ?? Math.max(this.#deps.endOf(shard), since ?? 0);
   }

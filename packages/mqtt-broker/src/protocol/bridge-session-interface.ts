@@ -10,6 +10,8 @@ export interface BridgeSubscription {
   /** `draining`: no new messages are queued, but some are still unacknowledged. `drained`: all are acknowledged. */
   readonly state: 'active' | 'draining' | 'drained';
   readonly replay: BridgeReplay | undefined;
+  /** For a plain subscription, the offset from which it receives the messages of each shard. May be incomplete. */
+  readonly since?: ReadonlyMap<number, number>;
 }
 
 interface BridgeReplay {

@@ -14,6 +14,7 @@ import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import { type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
+import type { OpenShards } from '../log/opened-shard-types.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 
@@ -24,7 +25,7 @@ export interface BacklogScanDeps {
   readonly dispatcher: Dispatcher;
   readonly shares: ShareDispatcher;
   readonly offlineIndex: OfflineIndex;
-  readonly shards: number;
+  readonly shards: OpenShards;
   /** Called when a scan finishes or fails. Waiting sessions then proceed, or wait for the next scan. */
   readonly onFinished: () => void;
 }
@@ -73,7 +74,7 @@ export class BacklogScan {
 
   async #scanAll(): Promise<void> {
     const { clock, offlineIndex, shards, logger } = this.#deps;
-    for (let shard = 0; shard < shards && !this.#ended.signal.aborted; ) {
+    for (let shard = 0; shard < shards.ids.length && !this.#ended.signal.aborted; ) {
       const isAwaited = offlineIndex.beginScan();
       try {
         const part = offlineIndex.unscanned(shard);

@@ -173,7 +173,7 @@ export class IndexCheckpoints {
     const unread = isListed ? listed : [];
     const point = { positions: committed, committed, unread, checkpoint: isListed ? checkpoint : undefined };
     if (unread.length === 0 && record.imported === undefined) return point; // no second array per session
-    const positions = [...committed];
+    const positions = this.#deps.shards.starts.map((start, shard): number => committed[shard] ?? start);
     for (const { shard, to } of unread) positions[shard] = to;
     // The record lists the imported messages, so they need no scan.
     if (record.imported !== undefined) positions[0] = Math.max(positions[0] ?? 0, record.imported.end);
@@ -219,10 +219,10 @@ export class IndexCheckpoints {
 
   /** Schedules the scan for a reader, over the part of the log that the checkpoint does not cover. */
   #scanFrom(positions: readonly number[], checkpoint: IndexCheckpoint | undefined): void {
-    const { messages, cluster } = this.#deps;
+    const { messages, cluster, shards } = this.#deps;
     const ranges: UnreadRange[] = [];
     messages.dispatched.ends().forEach((to, shard) => {
-      const offset = Math.max(positions[shard] ?? to, checkpoint?.ends[shard] ?? 0);
+      const offset = Math.max(positions[shard] ?? shards.starts[shard] ?? 0, checkpoint?.ends[shard] ?? 0);
       if (offset < to) ranges.push({ shard, offset, to });
     });
     messages.offlineIndex.addUnscanned(ranges);

@@ -9,6 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { JoinedCluster } from '../cluster/cluster-handle.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
@@ -139,17 +140,12 @@ export class SessionServices {
   }
 
   #newBacklogScan(): BacklogScan {
-    const { clock, messages, shards } = this.deps;
+    const { clock, messages } = this.deps;
     const searched = new PortionedLoop<PersistentSessionDelivery>(clock, {
       items: () => this.deliveries(),
       visit: (delivery) => delivery.onSearched(),
     });
-    return new BacklogScan({
-      ...this.deps,
-      ...messages,
-      shards: shards.ids.length,
-      onFinished: () => searched.begin(),
-    });
+    return new BacklogScan({ ...this.deps, ...messages, onFinished: () => searched.begin() });
   }
 
   #newGroups(): GroupCoordinator {
@@ -268,17 +264,18 @@ export class SessionServices {
   /**
    * Returns the start offsets of a new subscription. They keep the subscription from receiving earlier messages, even
    * if the session or this broker lags. A session with QoS 0 subscriptions always needs start offsets. For such a
-   * session, a peer may forward a message at QoS 0 after this broker has already read it from the log.
+   * session, a peer may forward a message at QoS 0 after this broker has already read it from the log. A bridge
+   * always needs them, because they mark where a replay of the same filter must end.
    */
-  #sinceFor({ durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
+  #sinceFor({ clientId, durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
     if (durable === undefined) return FROM_NOW_ON;
     const { messages } = this.deps;
-    const isSentSome = subscriptionsAtQoS0 > 0;
+    const isNeeded = subscriptionsAtQoS0 > 0 || isBridge(clientId);
     const since = new Map<number, number>();
     // The cursors that a restart would load. They are never ahead of the current cursors.
     const places = messages.cursors.committedOf(durable) ?? beginnings;
     for (const [shard, end] of messages.dispatched.knownEnds().entries())
-      if (isSentSome || (places[shard] ?? end) < end) since.set(shard, end);
+      if (isNeeded || (places[shard] ?? 0) < end) since.set(shard, end);
     return since.size === 0 ? FROM_NOW_ON : since;
   }
 }

@@ -80,7 +80,7 @@ export class SessionFactory {
         : (session: Session) => new SessionRecordWriter(this.#deps, session, stored);
     const record = stored === undefined ? 'none' : 'kept';
     if (lifetime === 'transient') return new Session({ clientId, record, writer, lifetime, delivery: this.#transient });
-    assert(positions.length === this.#deps.shards.ids.length, 'a log reader must have a cursor in each shard');
+    assert(positions.length <= this.#deps.shards.ids.length, 'a cursor must be in a message shard');
     const deliveries = [...(recovered?.outbound.values() ?? [])];
     const found = { positions, unread, deliveries, done: recovered?.done ?? [] };
     const imported = stored?.record.imported;

@@ -106,7 +106,8 @@ export class SessionLogManager {
   }
 
   #recover(id: ShardId, ends: readonly number[], firstEpochOf: RecoveryDeps['firstEpochOf']): Promise<RecoveredLog> {
-    return recoverSessionLog(id, { ...this.#deps, messageShards: this.#deps.shards.ids, ends, firstEpochOf });
+    const messageShards = this.#deps.shards.ids.slice(0, ends.length); // a shard may have been added since
+    return recoverSessionLog(id, { ...this.#deps, messageShards, ends, firstEpochOf });
   }
 
   #nameOf(epoch: number): string {

@@ -130,6 +130,10 @@ export class CursorCommitter {
     return this.#trimmedTo.reduce((sum, from, shard) => sum + this.#deps.endOf(shard) - from, 0);
   }
 
+  addShard(start: number): void {
+    this.#trimmedTo.push(start);
+  }
+
   start(owners: CursorOwners): void {
     assert(this.#state === 'new', 'the committer must start only once');
     this.#owners = owners;
@@ -219,7 +223,7 @@ export class CursorCommitter {
 
   /** Sets the owner's committed cursors to those read from storage. */
   restored(owner: CursorOwner, cursors: readonly number[]): void {
-    assert(cursors.length === this.#trimmedTo.length, 'a commit must have a cursor for each shard');
+    assert(cursors.length <= this.#trimmedTo.length, 'a cursor must be in a message shard');
     owner.committedAt = cursors;
     owner.committed(cursors);
   }
@@ -264,7 +268,7 @@ export class CursorCommitter {
       if (before !== undefined) owner.committed(before); // a handshake below it may have completed
       return;
     }
-    const after = [...(before ?? shards.starts)];
+    const after = shards.starts.map((start, n) => before?.[n] ?? start);
     for (const n of changed) after[n] = at(now, n);
     // a cursor is an offset
     const offsets = changed.map((n) => ({ shard: at(shards.ids, n), offset: at(now, n) as Offset }));

@@ -3,13 +3,14 @@
 // Storage with relaxed durability (a stream with store=relaxed or memory) may lose its newest messages in a restart and
 // reuse their offsets. Before any message is written, every offset beyond the end of its shard is therefore lowered to
 // that end and persisted. Otherwise the session would skip the new messages.
+//
+// A shard that does not exist ends at 0, because a stream that is added later takes its number.
 
 import type { StoredAt } from '../log/message-position.js';
 import { truncateQueue } from './imported-queue.js';
 import type { SessionStore, StoredSession } from './session-store.js';
 
-/** More shards than any broker has. */
-const SHARDS_MAX = 2048;
+type SessionOffsets = Pick<StoredSession, 'record' | 'subscriptions'>;
 
 /**
  * Loads all stored sessions, with their offsets capped at `ends`, the log end offsets of the message shards. Errors:
@@ -42,11 +43,10 @@ export async function resetOffsetsFrom(
   store: SessionStore,
   onProgress?: (text: string) => void,
 ): Promise<void> {
-  const ends = Array.from({ length: SHARDS_MAX }, (_, n) => (n < shard ? Number.POSITIVE_INFINITY : 0));
-  await loadSessions(store, ends, onProgress);
+  await loadSessions(store, new Array<number>(shard).fill(Number.POSITIVE_INFINITY), onProgress);
 }
 
-export function refersToLostMessages({ record, subscriptions }: StoredSession, ends: readonly number[]): boolean {
+export function refersToLostMessages({ record, subscriptions }: SessionOffsets, ends: readonly number[]): boolean {
   if (record.beginnings.some((offset, shard) => isBeyond({ shard, offset }, ends))) return true;
   if (isBeyond({ shard: 0, offset: record.imported?.end ?? 0 }, ends)) return true;
   return subscriptions.some(
@@ -63,8 +63,15 @@ export async function capOffsets(
   store: Pick<SessionStore, 'write'>,
   { session, ends }: { readonly session: StoredSession; readonly ends: readonly number[] },
 ): Promise<StoredSession> {
-  const { clientId, record, subscriptions } = session;
-  const within = (shard: number, offset: number) => Math.min(offset, ends[shard] ?? offset);
+  const { clientId } = session;
+  const { record, subscriptions } = withOffsetsCapped(session, ends);
+  const changes = { born: record.born, record, subscriptions: new Map(subscriptions.map((one) => [one.number, one])) };
+  const revision = await store.write(clientId, changes, session.revision);
+  return { clientId, record, subscriptions, revision, subscriptionsAre: 'apart' };
+}
+
+export function withOffsetsCapped({ record, subscriptions }: SessionOffsets, ends: readonly number[]): SessionOffsets {
+  const within = (shard: number, offset: number) => Math.min(offset, ends[shard] ?? 0);
   const beginnings = record.beginnings.map((offset, shard) => within(shard, offset));
   const imported = record.imported && truncateQueue(record.imported, within(0, record.imported.end));
   const allWithin = (places: ReadonlyMap<number, number>) =>
@@ -74,16 +81,10 @@ export async function capOffsets(
     since: allWithin(subscription.since),
     earlier: subscription.earlier?.map((grant) => ({ ...grant, until: allWithin(grant.until) })),
   }));
-  const changes = {
-    born: record.born,
-    record: { ...record, beginnings, imported },
-    subscriptions: new Map(changed.map((subscription) => [subscription.number, subscription])),
-  };
-  const revision = await store.write(clientId, changes, session.revision);
-  return { clientId, record: changes.record, subscriptions: changed, revision, subscriptionsAre: 'apart' };
+  return { record: { ...record, beginnings, imported }, subscriptions: changed };
 }
 
 /** Returns whether a position is beyond the end of its shard. The log end offset itself is valid. */
 export function isBeyond({ shard, offset }: StoredAt, ends: readonly number[]): boolean {
-  return offset > (ends[shard] ?? offset);
+  return offset > (ends[shard] ?? 0);
 }

@@ -71,8 +71,8 @@ export class StreamConsumers {
 
   /**
    * Yields the matching messages in stream order, starting at `from`. Ends when the broker closes. Errors, thrown
-   * during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT if no stream covers the whole filter, StorageError, the
-   * signal's abort reason.
+   * during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT if no stream covers the whole filter (any more),
+   * StorageError, the signal's abort reason.
    */
   async *consume(
     topicFilter: string,
@@ -91,6 +91,8 @@ export class StreamConsumers {
       signal?.throwIfAborted();
       const end = endOf(shard);
       if (position >= end) {
+        if (position >= knownEndOf(shard) && streams.covering(topicFilter)?.shard !== shard)
+          throw new MqttError('STREAM_NOT_KEPT', `the stream of ${JSON.stringify(topicFilter)} was removed or changed`);
         await this.#more(shard, signal);
         continue;
       }
@@ -118,6 +120,10 @@ export class StreamConsumers {
   /** Ends all consumer loops. */
   close(): void {
     this.#state = 'closed';
+    this.wakeAll();
+  }
+
+  wakeAll(): void {
     for (const shard of [...this.#waiting.keys()]) this.onGrown(shard);
   }
 

@@ -23,8 +23,8 @@ export interface ReplayFields {
   /** The filter after `$replay/<start>/`. */
   readonly filter: string;
   readonly shard: number;
-  /** The total number of message shards. */
-  readonly shards: number;
+  /** All message shards. The list grows when a stream is added. */
+  readonly shards: readonly unknown[];
   readonly consumer: string;
   readonly onProgress: (replay: Replay) => void;
   /** Offsets of messages that the session itself resends or has resent, for this replay or for a share group. */
@@ -54,9 +54,13 @@ export class Replay implements AssignmentOwner, CursorOwner {
   state: 'open' | 'ended' = 'open';
   /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
   before: Replay | undefined;
+  /** Once another stream has taken over the filter, the offset up to which this replay must still read its shard. */
+  leavesAt: number | undefined;
+  /** The positions that the subscription reached in its earlier streams, by shard. */
+  earlier: ReadonlyMap<number, number> | undefined;
   /** Created on the first read. */
   reader: ShardReader | undefined;
-  readonly #shards: number;
+  readonly #shards: ReplayFields['shards'];
   readonly #onProgress: (replay: Replay) => void;
   readonly #unacknowledged = new Set<number>();
   readonly #resentOffsets: ReadonlySet<number>;
@@ -135,7 +139,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
 
   /** Returns one cursor per shard. The cursors of other shards are always 0. */
   cursors(): number[] {
-    const cursors = new Array<number>(this.#shards).fill(0);
+    const cursors = this.#shards.map(() => 0);
     let lowest = this.position ?? 0;
     for (const offset of this.#unacknowledged) if (offset < lowest) lowest = offset;
     cursors[this.shard] = lowest;

@@ -12,10 +12,11 @@
 //   - After a configuration change, a bridge receives its backlog in a fixed order. Bounded replays (ranges) come
 //     first, from oldest to newest. The messages queued for its plain subscriptions follow, and its other replays come
 //     last.
+//   - If another stream takes over the filter of a client's replay, the replay finishes the old stream first.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
@@ -63,12 +64,14 @@ export interface ReplayRequest {
 }
 
 const NONE: ReadonlySet<number> = new Set();
+const RETRY_MS = 1000;
 
 export class ReplaySubscriptions {
   readonly #deps: ReplaySubscriptionsDeps;
   readonly #bySession = new Map<Session, Map<string, Replay>>();
   readonly #byShard = new Map<number, Set<Replay>>();
   #size = 0;
+  #retry: Timer | undefined;
   #lastNumbered: { readonly of: OutgoingMessage; readonly numbered: OutgoingMessage } | undefined;
 
   constructor(deps: ReplaySubscriptionsDeps) {
@@ -90,8 +93,10 @@ export class ReplaySubscriptions {
     record?: SubscriptionRecord,
   ): number | undefined {
     const shard = rangeOf(start)?.shard ?? record?.shard;
-    if (shard === undefined) return this.#deps.streams.covering(filter)?.shard;
-    return isBridge(clientId) && shard < this.#deps.ids.length ? shard : undefined;
+    const { streams, ids } = this.#deps;
+    if (shard !== undefined) return isBridge(clientId) && shard < ids.length ? shard : undefined;
+    // An existing subscription may come from a peer that has already seen a change complete.
+    return (streams.covering(filter) ?? (record && streams.coveringNext(filter)))?.shard;
   }
 
   /**
@@ -118,6 +123,18 @@ export class ReplaySubscriptions {
 
   #consumerOf(clientId: string, { topicFilter }: SubscriptionRecord): string {
     return `mqtt/${this.#deps.tenant}/replays/${clientId}/${topicFilter}`;
+  }
+
+  /**
+   * Returns where the backlog of a plain subscription ends when it is downgraded. That is `ends`, unless a bridge has
+   * replaced the subscription with a replay. The replay then delivers the messages from its cursor on.
+   */
+  endsBefore(session: Session, filter: string, ends: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+    for (const replay of isBridge(session.clientId) ? (this.#bySession.get(session)?.values() ?? []) : [])
+      if (replay.filter === filter && replay.until === undefined && replay.position !== undefined)
+        if (replay.shard === this.#deps.streams.coveringThroughout(filter)?.shard)
+          return new Map(ends).set(replay.shard, at(replay.cursors(), replay.shard));
+    return ends;
   }
 
   of(session: Session, topicFilter: string): Replay | undefined {
@@ -266,8 +283,55 @@ export class ReplaySubscriptions {
     }
   }
 
+  /** Finds the replays whose filter now belongs to another stream. */
+  onStreamsChanged(): void {
+    const { storage, streams, ids, clock } = this.#deps;
+    for (const [shard, replays] of this.#byShard) {
+      const moved = [...replays].filter(
+        ({ record, filter }) => record.shard === undefined && (streams.covering(filter)?.shard ?? shard) !== shard,
+      );
+      if (moved.length === 0) continue;
+      // Ask storage, because this broker may not know of its peers' last appends yet.
+      storage.describeShard(at(ids, shard)).then(
+        ({ end }) => {
+          for (const replay of moved) replay.leavesAt = end;
+          for (const replay of moved) this.#moveIfFinished(replay);
+        },
+        () => {
+          this.#retry?.cancel();
+          this.#retry = clock.setTimer(RETRY_MS, () => this.onStreamsChanged());
+        },
+      );
+    }
+  }
+
+  #moveIfFinished(replay: Replay): void {
+    const { session, record, filter, shard, isAcknowledged, leavesAt } = replay;
+    const cursor = at(replay.cursors(), shard);
+    if (leavesAt === undefined || cursor < leavesAt) return;
+    replay.leavesAt = undefined;
+    void this.#deps.cursors.commit(replay).then(() => {
+      const to = this.#deps.streams.covering(filter)?.shard ?? shard;
+      if (replay.state === 'ended' || to === shard) return;
+      this.#drop(replay);
+      const next = this.#add(session, {
+        record,
+        filter,
+        shard: to,
+        isAcknowledged,
+        resentOffsets: NONE,
+        until: undefined,
+      });
+      next.earlier = new Map(replay.earlier).set(shard, cursor);
+      next.findPosition = () =>
+        this.#findPosition(next, { kind: 'offset', offset: next.earlier?.get(to) ?? 0 }, 'resume');
+      this.#pump(next);
+    });
+  }
+
   close(): void {
     for (const replays of this.#byShard.values()) for (const { reader } of replays) reader?.cancelRetry();
+    this.#retry?.cancel();
   }
 
   #add(
@@ -278,11 +342,12 @@ export class ReplaySubscriptions {
     const replay = new Replay({
       ...asked,
       session,
-      shards: this.#deps.ids.length,
+      shards: this.#deps.ids,
       consumer: this.#consumerOf(session.clientId, record),
       onProgress: (replay) => {
         if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, shard);
         if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);
+        if (replay.leavesAt !== undefined) this.#moveIfFinished(replay);
       },
     });
     this.#enter(replay);
@@ -369,8 +434,8 @@ export class ReplaySubscriptions {
       }
       // Storage has lost the cursor. A replay from `latest` then restarts where the log ended when the client
       // subscribed, not at the current end.
-      const offset = replay.record.since.get(shard) ?? replay.session.beginnings[shard];
-      if (start.kind === 'latest' && offset !== undefined)
+      const offset = replay.record.since.get(shard) ?? replay.session.beginnings[shard] ?? 0;
+      if (start.kind === 'latest')
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });
     }
     return await findReplayStart(start, { storage, shard: id, end });

@@ -417,7 +417,7 @@ export class Subscriptions {
       retainHandling,
       identifier,
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
-      earlier: target.kind === 'shared' || target.kind === 'replay' ? undefined : earlierOf(session, known, qos, ends),
+      earlier: earlierOf(session, { target, known, qos }, () => replays.endsBefore(session, target.filter, ends)),
       retained: isPending ? 'owed' : known?.retained,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
     };

@@ -16,7 +16,7 @@ export const topics = z
     ),
     streams: setting(
       z.array(z.string()).max(64).prefault([]),
-      'Streams, whose messages are stored for replay, such as "sensors keep=30d bytes=50GiB sensors/#". Each has a name, options, and a topic filter that overlaps no other stream. keep is the retention time (default 7 days), and bytes the size limit (default none). store is strict, relaxed (a crash may lose the last 100 ms), memory (lost on restart), or a storage such as s3. See docs/streams.md.',
+      'Streams, whose messages are stored for replay, such as "sensors keep=30d bytes=50GiB sensors/#". Each has a name, options, and a topic filter that overlaps no other stream. keep is the retention time (default 7 days), and bytes the size limit (default none). store is strict, relaxed (a crash may lose the last 100 ms), memory (lost on restart), or a storage such as s3. A reload applies changes. See docs/streams.md.',
     ),
     ...settingsOf(BROKER_OPTIONS['mqtt.topics']),
   })

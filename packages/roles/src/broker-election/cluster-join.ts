@@ -104,8 +104,8 @@ export class ClusterJoin implements AsyncDisposable {
   async check(signal: AbortSignal): Promise<StandbyReason | undefined> {
     if (this.#polling === undefined) {
       // Remove this node's previous instance from the broker list. That instance has stopped, because this process
-      // holds its data directory. The removal matters because new streams take effect only while the list is empty
-      // (shard-numbering.ts in mqtt-broker).
+      // holds its data directory. The removal matters because a stream change waits for every listed broker
+      // (stream-plan.ts in mqtt-broker).
       await this.#deps.meta.delete({ key: BROKER_KEYS.brokers + this.#node.config.node_id }, { signal });
       this.#polling = this.#poll();
     }

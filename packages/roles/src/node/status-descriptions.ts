@@ -1,6 +1,7 @@
 // Describes in one-line sentences how a broker stores messages and which clients it accepts. Pure.
 
 import { plannedCopies } from '@robustmq/journal-engine/client';
+import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import type { Config } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
@@ -87,6 +88,18 @@ export function describeProcesses(listeners: readonly ProcessNumbers[], nowMs: n
 export function describeUnreachable({ node, since }: Pick<UnreachableNode, 'node' | 'since'>, nowMs: number): string {
   const at = new Date(since);
   return `node ${node} unreachable since ${formatTime(at, nowMs)} (${formatAge(nowMs - at.getTime())})`;
+}
+
+/** Returns one line per active stream, and one for a pending change. */
+export function describeStreams({ active, pending, previousVersion }: StreamsStatus, nowMs: number): string[] {
+  const lines = active.map(({ name, topicFilter, sinceMs }) => {
+    const since = sinceMs === undefined ? '' : ` since ${formatTime(new Date(sinceMs), nowMs)}`;
+    return `${name} (${topicFilter}) is active${since}`;
+  });
+  const changes = pending?.changes.length ? ` (${pending.changes.join(', ')})` : '';
+  if (pending !== undefined) return [...lines, `a change is pending${changes}: ${pending.reason}`];
+  if (active.length === 0 || previousVersion.length === 0) return lines;
+  return [...lines, `previous version on ${listOf(previousVersion)}: it must be configured with the same streams`];
 }
 
 export function describeBackup({ last, failure }: BackupReport, nowMs: number): string {

@@ -1,5 +1,6 @@
 // Formats the output of `status`: the server state on the first line, then addresses, details and reasons. Pure.
 
+import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import type { BackupReport } from '../api-schemas/index.js';
@@ -12,6 +13,7 @@ import {
   describeBackupProblem,
   describeBrokers,
   describeProcesses,
+  describeStreams,
   describeUnreachable,
   type ServingBrokers,
 } from './status-descriptions.js';
@@ -43,6 +45,8 @@ export interface ServerStatus {
   /** Descriptions of how messages are stored and who may connect. */
   readonly messages?: string;
   readonly clients?: string;
+  /** Absent without a running broker, and in responses from earlier versions. */
+  readonly streams?: StreamsStatus;
   /** Absent until the node has read the metadata. */
   readonly backup?: BackupReport;
   /** Whether the HTTP server has a dashboard. */
@@ -61,6 +65,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
   const listeners = [mqtt, tls && `${tls} (TLS)`, ws && `${ws} (WebSocket)`, wss && `${wss} (WebSocket, TLS)`, quic];
   const count = connections === undefined ? undefined : `${connections} connected`;
   const web = http === undefined ? undefined : `http://${localAddress(http)}`;
+  const streams = status.streams === undefined ? [] : describeStreams(status.streams, nowMs);
   const shown: Row[] = [
     ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
     ['Data', messages === undefined ? dataPath : ''],
@@ -68,6 +73,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
+    ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
     ['Backup', status.backup === undefined ? '' : describeBackup(status.backup, nowMs)],
     ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],

@@ -21,6 +21,17 @@ export const bridgeStreams = (config: Config, hasQueues = false): readonly strin
 export const hasBridgeQueues = async (meta: MetaClient): Promise<boolean> =>
   (await new BridgeMetadataStore(meta).names().catch(() => [])).length > 0;
 
+/** Implements StartBrokerDeps.bridgesReading. It covers all bridges of the cluster. Errors: MetaError. */
+export async function bridgesReading(meta: MetaClient, shardOf: (filter: string) => number | undefined) {
+  const records = new BridgeMetadataStore(meta);
+  const reading: string[] = [];
+  for (const name of await records.names()) {
+    const { filters = [] } = (await records.get(name)) ?? {};
+    if (filters.some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter))) reading.push(name);
+  }
+  return reading;
+}
+
 /** Validates the bridge settings without connecting. Errors: CONFIG_INVALID. */
 export async function checkBridges(config: Config): Promise<void> {
   if (!hasBridges(config)) return;

@@ -37,7 +37,7 @@ import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { exampleCommands } from './banner-example-commands.js';
-import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
+import { bridgeStreams, bridgesReading, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { BrokerDrain } from './broker-drain.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
@@ -130,6 +130,7 @@ export async function startBrokerRole(
     metrics,
     beforeListening: (opened: RunningBroker) =>
       prepareBridges(node, opened, meta.client).then(() => startPlugins(node, opened)),
+    bridgesReading: bridgesReading.bind(undefined, meta.client),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const initialConfig = node.reread.config ?? config;
@@ -155,8 +156,7 @@ export async function startBrokerRole(
   if (listening !== undefined) node.facts.processes = () => listening.numbers;
   if (config.storage.type === 'journal') node.facts.replicas = cachedReplicaCounter(meta.client, clock);
   node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
-  const apply = (next: Config) =>
-    broker.reconfigure({ rules: next.mqtt.acl.rules, limits: optionsFromSettings(withReloaded(config, next)).limits });
+  const apply = (next: Config) => applyReloaded(broker, withReloaded(config, next), meta.client);
   node.reloadable.push({ settings: RELOADABLE, apply });
   const { config: last = config } = node.reread;
   if (last !== initialConfig)
@@ -168,6 +168,12 @@ export async function startBrokerRole(
     });
   const bridges = await startBridgeRole(node, broker, meta.client);
   return closingBridgesFirst(bridges, claim.join ? addClusterControls(node, broker) : broker);
+}
+
+async function applyReloaded(broker: RunningBroker, config: Config, meta: MetaClient): Promise<void> {
+  const { acl, topics } = config.mqtt;
+  await broker.reconfigure({ rules: acl.rules, limits: optionsFromSettings(config).limits });
+  await broker.streams.set([...topics.streams, ...bridgeStreams(config, await hasBridgeQueues(meta))]);
 }
 
 /** Adds the health checks and operator commands of a broker that has peers. */
@@ -260,14 +266,15 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
   };
 }
 
-const RELOADABLE = ['mqtt.acl.rules', ...CHANGEABLE_SETTINGS];
+const RELOADABLE = ['mqtt.acl.rules', 'mqtt.topics.streams', ...CHANGEABLE_SETTINGS];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
 function withReloaded(config: Config, { mqtt: next }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
-  return { ...config, mqtt: { ...mqtt, acl, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } } };
+  const topics = { ...mqtt.topics, streams: next.topics.streams };
+  return { ...config, mqtt: { ...mqtt, acl, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } } };
 }
 
 /**
@@ -276,10 +283,13 @@ function withReloaded(config: Config, { mqtt: next }: Config): Config {
  */
 async function validateReloaded(node: Node, next: Config): Promise<void> {
   const options = brokerOptions({ ...node, config: withReloaded(node.config, next), log: nullLogger });
-  const { auth: { acl = {} } = {}, limits = {} } = options;
+  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [] } = {} } = options;
   const problems = await checkBroker(
-    { auth: { acl }, limits },
-    { clock: node.clock, logger: nullLogger, storages: [] },
+    { auth: { acl }, limits, engine: { streams } },
+    {
+      ...{ clock: node.clock, logger: nullLogger, runningStreams: node.config.mqtt.topics.streams },
+      storages: [...otherStorages(node.config)],
+    },
   );
   if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
 }

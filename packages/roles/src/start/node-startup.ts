@@ -164,6 +164,7 @@ async function statusOf(node: Node): Promise<object> {
     activeBroker: facts.activeBroker,
     connections: facts.connections?.(),
     brokers: facts.brokers?.(),
+    streams: facts.broker?.streams.status,
     processes: facts.processes?.(),
     silentNodes,
     backup,

@@ -9,6 +9,7 @@ import { onAbort } from '@robustmq/stdx/on-abort';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { Route } from './sim-network.js';
+import type { StreamChanger } from './stream-changer.js';
 
 /** One instance of a process on a machine. */
 export interface BrokerLife {
@@ -33,6 +34,8 @@ export interface BrokerLife {
   readonly stop: AbortSignal;
   /** Whether the broker writes checkpoints of its offline index. Default: false. */
   readonly checkpoints?: boolean;
+  /** The configured streams, if they change during the simulation. */
+  readonly streams?: StreamChanger | undefined;
 }
 
 /** Where clients connect. */

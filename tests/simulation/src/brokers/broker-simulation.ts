@@ -22,6 +22,7 @@ import { sideBySide } from './side-by-side.js';
 import { type ClientPlan, SimClient, type SimClientDeps } from './sim-client.js';
 import { META, SimNetwork, STORAGE } from './sim-network.js';
 import { SimNode } from './sim-node.js';
+import { StreamChanger } from './stream-changer.js';
 
 export interface BrokerSimulationOptions {
   readonly seed: number;
@@ -65,6 +66,8 @@ const STEP_MS = 100;
 const LOST_FROM_SEED = 1_001;
 /** In each thousand seeds, brokers restore backlogs from index checkpoints from this seed on, and scan below it. */
 const CHECKPOINTS_FROM_SEED = 500;
+/** In each five hundred seeds, the streams of active-active brokers change from this seed on. */
+const STREAMS_FROM_SEED = 400;
 /** All clients must be served within this time after the last fault. */
 const HEALING_MS = 60_000;
 /** The mean packet delay during race scenarios, which varies the arrival order. */
@@ -90,13 +93,14 @@ class BrokerSimulation {
   readonly #history: History;
   readonly #clients: readonly SimClient[];
   readonly #clientDeps: SimClientDeps;
+  readonly #streams: StreamChanger | undefined;
   #phase: 'chaos' | 'healing' | 'verdict' = 'chaos';
   #violation: string | undefined;
 
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
-    const program: BrokerProgram = (life) => PROGRAMS[serving]({ ...life, checkpoints });
+    const program: BrokerProgram = (life) => PROGRAMS[serving]({ ...life, checkpoints, streams: this.#streams });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');
@@ -123,13 +127,16 @@ class BrokerSimulation {
       meanMs: setup.pick([1_500, 5_000, 12_000]),
       ...{ serving, machines },
     });
+    const hasStreams = serving === 'together' && seed % 500 >= STREAMS_FROM_SEED;
+    if (hasStreams)
+      this.#streams = new StreamChanger({ world, say, nodes: this.#nodes, prng: this.#prng.fork('streams') });
     const violate = (what: string) => this.#violate(what);
     const calmSinceMs = () => this.#nemesis.calmSinceMs;
     const willsWaitUntilMs = (atMs: number) => this.#storage.willsWaitUntilMs(atMs);
     const ordered = serving === 'together' ? 'connection' : 'publisher';
     const heardAgainMs = (atMs: number) => (serving === 'together' ? this.#nemesis.heardAgainMs(atMs) : atMs);
     const hasEnded = (process: string) => find(process) === undefined;
-    const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered } as const;
+    const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered, hasStreams } as const;
     this.#history = new History({ nowMs: () => world.nowMs, violate, ...judging });
     this.#clientDeps = {
       ...{ world, network: this.#network, history: this.#history, violate, say },
@@ -146,15 +153,18 @@ class BrokerSimulation {
     for (const client of this.#clients) client.start();
     await this.#pass(3_000);
     this.#nemesis.start();
+    this.#streams?.start();
     await this.#pass(this.#options.seconds * 1000);
     this.#phase = 'healing';
     this.#nemesis.heal();
+    this.#streams?.heal();
     for (const client of this.#clients) client.settle();
     await this.#settle();
     this.#phase = 'verdict';
     await this.#judge();
     if (this.#options.serving === 'together') {
       await this.#judgeLeftovers();
+      await this.#judgeStreams();
       if (this.#violation === undefined) await this.#meet();
     }
     return this.#report();
@@ -267,6 +277,17 @@ class BrokerSimulation {
       this.#prng.fork(clientId),
     );
     return { client, retained };
+  }
+
+  async #judgeStreams(): Promise<void> {
+    if (this.#streams === undefined || this.#violation !== undefined) return;
+    await this.#pass(QUIET_MS);
+    let isJudged = false;
+    void this.#streams
+      .judge([...this.#history.messages.values()])
+      .catch((error: unknown) => this.#violate(describe(error)))
+      .then(() => (isJudged = true));
+    while (!isJudged && this.#violation === undefined) await this.#pass(STEP_MS);
   }
 
   /** Checks that stopped brokers of an active-active cluster have left no state behind. */

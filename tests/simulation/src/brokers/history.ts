@@ -101,6 +101,8 @@ export interface HistoryDeps {
   readonly hasEnded: (process: string) => boolean;
   /** The scope of the order guarantee for messages that are not stored. */
   readonly ordered: 'publisher' | 'connection';
+  /** Whether topics are in different shards, between which there is no order. */
+  readonly hasStreams?: boolean;
 }
 
 export class History {
@@ -175,7 +177,7 @@ export class History {
     }
     message.arrivedMs ??= this.#nowMs();
     this.#checkTimes(message, arrival);
-    if (before > 0 || group || message.delaySeconds > 0) return;
+    if (before > 0 || group || message.delaySeconds > 0 || this.#deps.hasStreams) return;
     this.#checkOrder(message, arrival);
     if (qos > 0) this.#checkEarlier(message, arrival);
   }

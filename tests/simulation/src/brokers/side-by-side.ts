@@ -36,20 +36,26 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const ended = aborted(lost.signal);
   const stopped = aborted(life.stop);
   const start = async () => {
-    const started = await startBroker(optionsOf(life), {
-      cluster: place,
-      storage,
-      meta,
-      sessions: meta,
-      clock,
-      prng,
-      logger,
-    });
+    const options = optionsOf(life);
+    const engine = { ...options.engine, streams: life.streams?.of(node) ?? [] };
+    const started = await startBroker(
+      { ...options, engine },
+      {
+        cluster: place,
+        storage,
+        meta,
+        sessions: meta,
+        clock,
+        prng,
+        logger,
+      },
+    );
     closeWhenLost({ lost: lost.signal }, started, logger);
     return started;
   };
   const broker = await Promise.race([start(), ended, stopped]);
   if (broker === undefined) return;
+  life.streams?.onStarted(life, broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([ended, stopped]);
   if (lost.signal.aborted) return;

@@ -36,8 +36,10 @@ export class CatchUp {
   /** Resolves when this broker has dispatched up to `ends`. Errors: SESSION_ELSEWHERE if storage takes too long. */
   async to(ends: readonly number[]): Promise<void> {
     const { clock, messages } = this.#deps;
-    for (const [shard, end] of ends.entries()) messages.path.onGrown(shard, end);
-    const isReached = () => ends.every((end, shard) => messages.dispatched.endOf(shard) >= end);
+    const { dispatched, path } = messages;
+    // A peer may have opened a new shard before this broker.
+    for (const shard of dispatched.ends().keys()) path.onGrown(shard, ends[shard] ?? 0);
+    const isReached = () => ends.every((end, shard) => (dispatched.ends()[shard] ?? 0) >= end);
     await waitUntil(clock, isReached, 'this node is lagging behind the message log');
   }
 }

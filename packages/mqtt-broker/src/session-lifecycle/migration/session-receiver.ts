@@ -17,6 +17,7 @@ import type { TransferredSession } from '../../cluster/session-transfer-format.j
 import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
 import { pending } from '../../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
+import { refersToLostMessages, withOffsetsCapped } from '../../session/load-sessions.js';
 import type { Qos2SessionLog } from '../../session/qos2-session-log.js';
 import type { Session } from '../../session/session.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
@@ -70,15 +71,19 @@ export class SessionReceiver {
     moved: TransferredSession,
   ): Promise<{ readonly session: Session; readonly announced: Promise<void> }> {
     const { messages, registry, lowWatermarks, metaTimeout } = this.#deps;
-    const { record, subscriptions, ends: endsThere, received } = moved;
+    const { ends: endsThere, received } = moved;
     await this.#deps.catchUp.to(endsThere);
     const positions = messages.dispatched.ends();
     assert(
       endsThere.every((end, shard) => (positions[shard] ?? 0) >= end),
       'messages dispatched by the peer must not be repeated',
     );
-    const since = positions.map((to, shard) => ({ shard, offset: endsThere[shard] ?? to, to }));
+    const since = positions.map((to, shard) => ({ shard, offset: endsThere[shard] ?? 0, to }));
     const unread = [...moved.unread, ...since];
+    // A peer of an earlier version may pass on offsets in removed shards, whose numbers new streams will reuse.
+    const open = positions.map(() => Number.POSITIVE_INFINITY);
+    const isStale = refersToLostMessages(moved, open);
+    const { record, subscriptions } = isStale ? withOffsetsCapped(moved, open) : moved;
     const stored = {
       clientId,
       record,
@@ -92,6 +97,7 @@ export class SessionReceiver {
     if (session.durable !== undefined) this.#deps.checkpoints.onArrived();
     // These subscription records may not be stored yet.
     session.restoreUnsaved(new Map(pending(session).map(({ record }) => [record.number, record])));
+    if (isStale) session.restoreUnsaved(session.allUnsaved());
     for (const packetId of received)
       session.incoming.set(packetId, { kind: 'received', at: recovered.inbound.get(packetId) });
     for (const [packetId, content] of moved.contents) session.incoming.recordContent(packetId, content);

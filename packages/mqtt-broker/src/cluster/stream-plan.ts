@@ -1,0 +1,110 @@
+// The streams in effect, and the steps by which running brokers change them. The plan is one metadata key:
+//
+//   mqtt/<tenant>/streams    {"step":7,"active":{"streams":[…],"storages":[…]},"change":{"stage":"prepare","to":{…}}}
+//
+// Brokers route by the plan, not by their own configuration. Each broker reports in its list entry which streams it is
+// configured with, and which step it has completed. Any broker writes the next step, by compare-and-swap.
+//
+// Invariants:
+//   - A change begins only if all listed brokers are configured with the same streams.
+//   - No broker appends to a new shard before all brokers read it, and no stream loses a topic before the bridges have
+//     stopped relying on it. The stage `prepare` ensures both.
+//   - A stream is `active` only after all brokers append to it. The stage `switch` ensures that.
+//   - A change can be cancelled during `prepare`. After that it runs to completion.
+
+import { createHash } from 'node:crypto';
+import type { StreamSet } from '../log/open-message-shards.js';
+import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../log/stream-config-parser.js';
+import { labelOf } from '../log/stream-shard-assignment.js';
+import { holderOf } from '../log/stream-shards.js';
+import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
+import type { StreamReport } from './broker-list.js';
+
+export interface ActiveStream extends ResolvedStreamPolicy {
+  /** Since when the stream has stored every message of its filter. Unknown if an earlier version started it. */
+  readonly sinceMs?: number | undefined;
+}
+
+export interface StreamPlan {
+  /** Increases with every write. */
+  readonly step: number;
+  readonly active: { readonly streams: readonly ActiveStream[]; readonly storages: readonly string[] };
+  readonly change?: { readonly stage: 'prepare' | 'switch'; readonly to: StreamSet } | undefined;
+}
+
+/** The plan while the key does not exist. */
+export const NO_STREAMS: StreamPlan = { step: 0, active: { streams: [], storages: [] } };
+
+export const planKey = (tenant: string): string => `mqtt/${tenant}/streams`;
+
+/** Returns a text that is equal for streams with equal settings. */
+export const settingsOf = ({ name, topicFilter, retentionMs, retentionBytes, store }: ResolvedStreamPolicy): string =>
+  JSON.stringify([name, topicFilter, retentionMs, retentionBytes, store]);
+
+export function digestOf({ streams, storages }: StreamSet): string {
+  if (streams.length + storages.length === 0) return '';
+  return createHash('sha256')
+    .update(JSON.stringify([streams.map(settingsOf), storages]))
+    .digest('base64url');
+}
+
+/** Returns the sets by which a broker maps topics to shards. */
+export function routingOf({ active, change }: StreamPlan): Record<'active' | 'written' | 'next', StreamSet> {
+  return { active, written: change?.stage === 'switch' ? change.to : active, next: change?.to ?? active };
+}
+
+/** Returns the plan in which these streams are active. A stream whose shard and filter are unchanged keeps its time. */
+export function activated({ step, active }: StreamPlan, { streams, storages }: StreamSet, nowMs?: number): StreamPlan {
+  const identity = (stream: ResolvedStreamPolicy) => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
+  const dated = streams.map((stream) => {
+    const before = active.streams.find((one) => identity(one) === identity(stream));
+    return { ...stream, sinceMs: before === undefined ? nowMs : before.sinceMs };
+  });
+  return { step: step + 1, active: { streams: dated, storages } };
+}
+
+/**
+ * Returns the next step, or undefined if none is due. `reports` has an entry for each listed broker, which is undefined
+ * for an earlier version. `wanted` is the configuration of the calling broker.
+ */
+export function nextStep(
+  plan: StreamPlan,
+  { wanted, reports }: { readonly wanted: StreamSet; readonly reports: readonly (StreamReport | undefined)[] },
+  nowMs: number,
+): StreamPlan | undefined {
+  const { active, change } = plan;
+  const step = plan.step + 1;
+  const target = digestOf(change?.to ?? wanted);
+  const isWantedByAll = reports.every((report) => report?.wanted === target);
+  if (change === undefined) {
+    const isDue = isWantedByAll && target !== digestOf(active);
+    return isDue ? { step, active, change: { stage: 'prepare', to: wanted } } : undefined;
+  }
+  if (change.stage === 'prepare' && !isWantedByAll) return { step, active };
+  if (!reports.every((report) => report?.step === plan.step)) return undefined;
+  if (change.stage === 'prepare') return { step, active, change: { ...change, stage: 'switch' } };
+  return activated(plan, change.to, nowMs);
+}
+
+export const encodePlan = (plan: StreamPlan): Buffer => Buffer.from(JSON.stringify(plan));
+
+/** Errors: TypeError, SyntaxError, INVALID_OPTION. */
+export function decodePlan(bytes: Buffer | undefined): StreamPlan {
+  if (bytes === undefined) return NO_STREAMS;
+  const fields = object(JSON.parse(bytes.toString('utf8')), 'stream plan');
+  const change = fields['change'] === undefined ? undefined : object(fields['change'], 'change');
+  return {
+    step: wholeNumber(fields['step'], 'step'),
+    active: decodeSet(fields['active']),
+    change: change && { stage: change['stage'] === 'switch' ? 'switch' : 'prepare', to: decodeSet(change['to']) },
+  };
+}
+
+function decodeSet(written: unknown): StreamPlan['active'] {
+  const { streams, storages } = object(written, 'set of streams');
+  const given = list(streams, 'streams') as readonly ActiveStream[]; // validated by resolveStreamPolicies()
+  return {
+    streams: resolveStreamPolicies(given).map((policy, n) => ({ ...policy, sinceMs: given[n]?.sinceMs })),
+    storages: list(storages, 'storages').map((name) => text(name, 'a storage')),
+  };
+}

@@ -1,0 +1,116 @@
+// Opens the message shards at startup, determines the streams in effect, and joins the cluster.
+//
+// A broker follows the stored plan (stream-plan.ts) if a listed peer does. Otherwise its own configuration becomes the
+// plan, except for streams that cannot get a slot because brokers of an earlier version are running.
+
+import { type Compare, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { ShardStorage } from '@robustmq/storage-adapter';
+import { BROKER_KEYS, decodeBroker } from '../cluster/broker-list.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { ShardLayout } from '../cluster/shard-numbering.js';
+import {
+  activated,
+  decodePlan,
+  digestOf,
+  encodePlan,
+  NO_STREAMS,
+  planKey,
+  routingOf,
+  type StreamPlan,
+} from '../cluster/stream-plan.js';
+import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import {
+  holdersOf,
+  type MessageShards,
+  openMessageShards,
+  type StreamSet,
+  streamSetOf,
+} from '../log/open-message-shards.js';
+import { checkStorages } from '../log/stream-shard-assignment.js';
+import { resetOffsetsFrom } from '../session/load-sessions.js';
+import { SessionStore } from '../session/session-store.js';
+
+export interface JoinDeps {
+  readonly storage: ShardStorage;
+  readonly otherStorages: readonly string[];
+  readonly meta: MetaClient;
+  readonly sessions?: MetaClient;
+  readonly others: ClusterFacade;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly onProgress?: ((text: string) => void) | undefined;
+}
+
+export interface JoinedShards {
+  readonly shards: MessageShards;
+  readonly layout: ShardLayout;
+  readonly plan: StreamPlan;
+}
+
+/** Errors: StorageError, MetaError, INVALID_OPTION. */
+export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: JoinDeps): Promise<JoinedShards> {
+  const { meta, others, clock, logger } = deps;
+  const kept = new SessionStore(deps.sessions ?? meta, options.tenant, { clock, logger });
+  const layout = new ShardLayout(others.meta, options.tenant, {
+    beforeNewSlots: (shard) => resetOffsetsFrom(shard, kept, deps.onProgress),
+  });
+  checkStorages(holdersOf(streamSetOf(options), options), deps.otherStorages);
+  const report = { wanted: digestOf(streamSetOf(options)), step: 0 };
+  for (;;) {
+    const opened = await (others.admitsPeers ? openShared : openAlone)(options, { ...deps, agreement: layout });
+    // The join fails if the layout or the plan has changed, as when another starting broker was assigned a slot. In
+    // that case, open the shards again.
+    if (opened === undefined || (await others.join([layout.isUnchanged, ...opened.expected], report)) === undefined)
+      continue;
+    opened.shards.route(routingOf(opened.plan));
+    return { shards: opened.shards, plan: opened.plan, layout };
+  }
+}
+
+type OpenDeps = JoinDeps & { readonly agreement: ShardLayout };
+type Opened = Omit<JoinedShards, 'layout'> & { readonly expected: readonly Compare[] };
+
+/** A standalone broker stores its plan only to remember since when each stream is active. */
+async function openAlone(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened> {
+  const { meta, clock } = deps;
+  const key = planKey(options.tenant);
+  const shards = await openMessageShards(options, deps);
+  const stored = shards.ids.length === shards.spread ? NO_STREAMS : decodePlan((await meta.get(key))?.value);
+  const plan = ownPlan(stored, streamSetOf(options), { shards, clock });
+  if (plan !== stored) meta.put(key, encodePlan(plan)).catch(() => {}); // a full disk must not prevent startup
+  return { shards, plan, expected: [] };
+}
+
+/** Returns undefined if another starting broker interfered. */
+async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened | undefined> {
+  const { meta, clock } = deps;
+  const key = planKey(options.tenant);
+  const [kv, newest] = await Promise.all([meta.get(key), meta.get(BROKER_KEYS.newest)]);
+  const { kvs } = await meta.range({ prefix: BROKER_KEYS.brokers });
+  const isFollowed = kvs.some(({ value }) => decodeBroker(0, value)?.streams !== undefined);
+  const stored = decodePlan(kv?.value);
+  const shards = await openMessageShards(options, { ...deps, set: isFollowed ? routingOf(stored).written : undefined });
+  const plan = isFollowed ? stored : ownPlan(stored, shards.opened(streamSetOf(options)), { shards, clock });
+  if (plan === stored) return { shards, plan, expected: [unchanged(key, kv)] };
+  const { succeeded, revision } = await meta.transact({
+    when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest)],
+    then: [{ put: { key, value: encodePlan(plan) } }],
+  });
+  return succeeded
+    ? { shards, plan, expected: [{ key, target: 'modRevision', is: 'equal', than: revision }] }
+    : undefined;
+}
+
+/** Returns the plan in which `own` is active. That is the stored plan if nothing differs. */
+function ownPlan(
+  stored: StreamPlan,
+  own: StreamSet,
+  { shards, clock }: { readonly shards: MessageShards; readonly clock: Clock },
+): StreamPlan {
+  if (stored.change === undefined && digestOf(stored.active) === digestOf(own)) return stored;
+  // Without a plan, a slot with messages dates from an earlier version, which did not record when a stream began.
+  const isOlder = stored === NO_STREAMS && shards.ends.some((end, n) => n >= shards.spread && end !== shards.starts[n]);
+  return activated(stored, own, isOlder ? undefined : Math.floor(clock.wallTime()));
+}
