@@ -188,6 +188,7 @@ module.exports = {
       'will',
       'delayed',
       'streams',
+      'silence',
       'engine-api',
       'subscribe',
       'pipeline',

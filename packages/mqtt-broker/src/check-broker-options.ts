@@ -33,13 +33,14 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
     }
   };
   const { rewrite = [], autoSubscribe = [], engine = {}, ...rest } = options;
-  const { streams = [], storageRules = [], ...others } = engine;
+  const { streams = [], storageRules = [], watch = [], ...others } = engine;
   await check(() => resolveBrokerOptions({ ...rest, engine: others }));
   for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
   for (const rule of storageRules) await check(() => checkStorages({ storageRules: [rule] }, deps.storages));
   for (const stream of streams) await check(() => checkStorages({ streams: [stream] }, deps.storages));
-  // The stream count and overlaps between streams can only be checked on the complete options.
+  for (const entry of watch) await check(() => resolveBrokerOptions({ engine: { watch: [entry] } }));
+  // Counts and overlaps can only be checked on the complete options.
   if (problems.length === 0)
     await check(() => {
       for (const warning of resolveBrokerOptions(options).warnings) deps.logger.warn(warning);

@@ -38,6 +38,7 @@ export { type ImportOptions, type PlannedImport, planImport } from './plan-impor
 export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js';
 export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
+export type { SilenceAlarm, SilenceReport, SilentTopic } from './silence/silence-report.js';
 export { type StartBrokerDeps, startBroker } from './start-broker.js';
 export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
 export type { AttachOptions, WebServer } from './transport/attach-websocket.js';

@@ -138,7 +138,7 @@ const anyOf = (names: readonly string[]) => Object.fromEntries(names.map((name) 
 /** null disables a hook. */
 const HOOK: Kind = { ...FUNCTION, isLegal: (value) => value === null || FUNCTION.isLegal(value) };
 
-const ENGINE = { ...anyOf(ENGINE_OPTIONS), streams: LIST, storageRules: LIST };
+const ENGINE = { ...anyOf(ENGINE_OPTIONS), streams: LIST, storageRules: LIST, watch: LIST };
 
 const HOOKS: KindsOf<BrokerHooks> = {
   authenticators: listOf(having('authenticate')),

@@ -20,7 +20,7 @@ import { type AclRule, appliesToUser, type PlainNames, parseConfiguredRule, plai
 import { RuleIndex } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
-import { isOwnState, isReserved } from './reserved-topics.js';
+import { isAlarm, isOwnState, isReserved } from './reserved-topics.js';
 import { whyNoLevel } from './topic-placeholders.js';
 
 /** Maximum cached verdicts per client. Most publishers use few topics; the others cause cache misses. */
@@ -256,6 +256,7 @@ const hasWildcard = (topicFilter: string): boolean => /[+#]/.test(topicFilter);
 
 /** Returns whether a deny rule with a first-level wildcard applies to a topic or filter that starts with `$`. */
 function closesHidden(filter: string, topic: string): boolean {
-  if (!topic.startsWith('$') || isReserved(topic)) return false;
+  // Alarms reveal topic names and client ids.
+  if (!topic.startsWith('$') || (isReserved(topic) && !isAlarm(topic))) return false;
   return (filter.startsWith('+') || filter.startsWith('#')) && overlaps(filter, topic.slice(1));
 }

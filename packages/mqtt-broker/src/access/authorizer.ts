@@ -2,7 +2,7 @@
 
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
-import { isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
+import { isAlarm, isOwnState, isRefusedMessage, isReserved } from './reserved-topics.js';
 import { isThenable } from './safe-callbacks.js';
 
 /** The client information that is passed to an authorizer. */
@@ -49,9 +49,10 @@ export const reservedTopicsAuthorizer: Authorizer = {
   maySubscribe: () => 'allow', // the filter parser rejects invalid uses of reserved prefixes
 };
 
-/** The only authorizer that applies to this broker's bridges. */
+/** The only authorizer that applies to this broker's bridges. They may bring in the alarms of another server. */
 export const bridgeAuthorizer: Authorizer = {
-  mayPublish: (_, topicName) => (isReserved(topicName) && !isRefusedMessage(topicName) ? 'deny' : 'allow'),
+  mayPublish: (_, topicName) =>
+    isReserved(topicName) && !isRefusedMessage(topicName) && !isAlarm(topicName) ? 'deny' : 'allow',
   maySubscribe: () => 'allow',
 };
 

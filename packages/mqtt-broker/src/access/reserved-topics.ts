@@ -1,14 +1,17 @@
 // Topics that are reserved for the broker. Any other topic that starts with `$` is an ordinary topic, except that
 // first-level wildcards do not match it [MQTT-4.7.2-1].
 
-/** Reserved first levels: broker statistics, prefixes that are stripped from topics and filters, and bridge topics. */
+/** Reserved first levels: statistics, prefixes that are stripped from topics and filters, bridge topics and alarms. */
 const RESERVED: ReadonlySet<string> = new Set([
   ...['$SYS', '$share', '$queue', '$exclusive', '$replay', '$delayed'],
-  ...['$bridge', '$refused'],
+  ...['$bridge', '$refused', '$silent'],
 ]);
 
 /** Returns whether this is a dead-letter topic, where bridges publish messages that their target rejected. */
 export const isRefusedMessage = (topicName: string): boolean => topicName.startsWith('$refused/');
+
+/** Returns whether this is the alarm of a silent topic, or a filter for such alarms. */
+export const isAlarm = (topic: string): boolean => topic === '$silent' || topic.startsWith('$silent/');
 
 const DOLLAR = 0x24;
 

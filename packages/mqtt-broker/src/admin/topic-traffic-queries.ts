@@ -31,6 +31,7 @@ import {
 } from '../publish/dispatch-dry-run.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import type { RetainedStore } from '../retained/retained-store.js';
+import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import { type ClientDetails, ClientReports, type ClientsQuery } from './client-status-queries.js';
@@ -39,6 +40,7 @@ import { RetainedReports } from './retained-list-and-delete.js';
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly clock: Clock;
   readonly live: LiveTopics;
+  readonly silence: SilenceWatch;
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
   readonly reached: LimitViolationReporter;
@@ -177,6 +179,11 @@ export class EngineQueries {
   close(): void {
     this.#deps.live.close();
     this.traces.close();
+  }
+
+  /** Topics that have stopped. */
+  get silence(): Pick<SilenceWatch, 'report' | 'forget' | 'configure'> {
+    return this.#deps.silence;
   }
 
   /** Packet traces of this broker's clients. */

@@ -85,6 +85,8 @@ export interface PeerHandlers {
   publisher(clientId: string): PausablePublisher | undefined;
   /** Called with a share group frame from a peer. Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
   onGroupFrame(frame: BrokerFrame, from: PeerConnection): void;
+  /** Called with a poll for published topics, or its response. Errors: TypeError, SyntaxError. */
+  onActivityFrame(content: Buffer, from: PeerConnection): void;
   /** Called when the membership changes. */
   onChange(): void;
   /** Called several times per second, because an unreachable peer may have become reachable. */
@@ -505,6 +507,7 @@ export class ClusterFacade {
     else if (type === FrameType.isRetained) this.#retainedBarrier.respond(content, from, this.#engine?.retaining());
     else if (type === FrameType.areRetained) this.#retainedBarrier.onResponse(content, from);
     else if (type === FrameType.readings) this.readings.onTold(content, from);
+    else if (type === FrameType.activity) this.#engine?.onActivityFrame(content, from);
     else if (type === FrameType.removed) this.#joined.removed();
     else if (type === FrameType.wait || type === FrameType.goOn) this.#onRemoteQueue(frame, from);
     else if (GROUP_FRAMES.includes(type)) this.#engine?.onGroupFrame(frame, from);

@@ -14,6 +14,7 @@
 //   9  wait        client id                               remote-backpressure.ts
 //   10 go on       client id                               remote-backpressure.ts
 //   11 piece, 12 taken, 13 behind, 14 unused               payload-chunking.ts
+//   15 activity    JSON                                    silence/activity-polls.ts
 //   16 stored      u32 shard, u64 offset, then like 5      QoS 1 or 2 message stored at that position
 //   17 filter      u8 change, u8 kind, text                peer-routing-table.ts
 //   18 question, 19 reply, 20 outcome: JSON                session-takeover.ts
@@ -46,6 +47,7 @@ export const FrameType = {
   taken: 12,
   behind: 13,
   unused: 14,
+  activity: 15,
   stored: 16,
   filter: 17,
   question: 18,

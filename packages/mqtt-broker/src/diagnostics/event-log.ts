@@ -14,7 +14,16 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import { Traces } from './packet-traces.js';
 import { TopK } from './top-k.js';
 
-export const EVENT_KINDS = ['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit'] as const;
+export const EVENT_KINDS = [
+  'connected',
+  'left',
+  'closed',
+  'taken over',
+  'refused',
+  'dropped',
+  'limit',
+  'silent',
+] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 
 /** Limits for all kinds combined. */

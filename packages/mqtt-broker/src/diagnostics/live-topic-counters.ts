@@ -46,6 +46,8 @@ const IDLE_MS = 3_000;
  */
 export interface CountedTopic {
   counted?: TopicSlot | undefined;
+  /** The last second in which the topic was passed to the watch() callback. */
+  second?: number;
 }
 
 /** The node and counters for the messages of a topic. */
@@ -98,6 +100,10 @@ export class LiveTopics {
   /** Undefined if no topic is followed. */
   #followed: ReadonlySet<string> | undefined;
   #onFollowed: (message: Message) => void = () => {};
+  #onFirstOfSecond: ((message: Message) => void) | undefined;
+  #second = 1;
+  /** Whether a viewer or follow() needs every message. */
+  #seesAll = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -110,7 +116,26 @@ export class LiveTopics {
   follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
     this.#followed = topicNames.size > 0 ? topicNames : undefined;
     this.#onFollowed = onMessage;
-    this.isOn = this.#counting !== undefined || this.#followed !== undefined;
+    this.#updateSwitches();
+  }
+
+  /**
+   * Calls `onMessage` for the first message of each topic after each nextSecond(), and possibly for later ones. Other
+   * messages cost one comparison, at any message rate. Replaces the previous registration.
+   */
+  watch(onMessage: ((message: Message) => void) | undefined): void {
+    this.#onFirstOfSecond = onMessage;
+    this.nextSecond();
+    this.#updateSwitches();
+  }
+
+  nextSecond(): void {
+    this.#second++;
+  }
+
+  #updateSwitches(): void {
+    this.#seesAll = this.#counting !== undefined || this.#followed !== undefined;
+    this.isOn = this.#seesAll || this.#onFirstOfSecond !== undefined;
   }
 
   /** Starts counting, or extends it to a minute from now. The state is `begun` if counting was off. */
@@ -126,7 +151,7 @@ export class LiveTopics {
       ...{ round: 1, bytes: 0, topics: 0, moreBranches: 0, sampleRatio: 1 },
       uncounted: new DistinctCount(),
     };
-    this.isOn = true;
+    this.#updateSwitches();
     this.#nextRound();
     return { counting: this.#counting, state: 'begun' };
   }
@@ -153,6 +178,14 @@ export class LiveTopics {
    * displayed value is copied once per topic and event-loop iteration, not per message.
    */
   count(message: Message, kept: CountedTopic): void {
+    if (kept.second !== this.#second) {
+      kept.second = this.#second;
+      this.#onFirstOfSecond?.(message);
+    }
+    if (this.#seesAll) this.#count(message, kept);
+  }
+
+  #count(message: Message, kept: CountedTopic): void {
     if (this.#followed?.has(message.topicName)) this.#onFollowed(message);
     // On a busy broker most messages are skipped here by sampling.
     const counting = this.#counting;
@@ -288,9 +321,9 @@ export class LiveTopics {
   }
 
   #end(): void {
-    this.isOn = this.#followed !== undefined;
     this.#timer?.cancel();
     this.#counting = undefined;
+    this.#updateSwitches();
     this.#touched = [];
     this.#unread = [];
     this.#open.clear();

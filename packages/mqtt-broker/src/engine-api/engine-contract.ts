@@ -29,6 +29,7 @@ import type {
 } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { AckNumbers } from '../publish/ack-latency.js';
+import type { SilenceCounts } from '../silence/silence-report.js';
 import type { ConsumeOptions, StreamMessage } from '../streams/in-process-consumers.js';
 
 export interface AttachRequest {
@@ -136,6 +137,7 @@ export interface EngineStats {
   readonly delayedMessages: number;
   readonly delayedBytes: number;
   readonly delayedFired: number;
+  readonly silence: SilenceCounts;
   /** Bytes queued in memory for clients without a persistent session. */
   readonly queuedBytes: number;
   /** How often backpressure paused a publisher, by cause. */

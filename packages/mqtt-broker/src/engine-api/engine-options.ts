@@ -5,6 +5,7 @@ import { resolveStorageRules, type StorageRule } from '../log/storage-routing-ru
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
+import { resolveWatchRules, type WatchRule } from '../silence/watch-rules.js';
 
 export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   /**
@@ -22,9 +23,15 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
    * (log/storage-routing-rules.ts). Pass the storages to startBroker(). Default: none.
    */
   readonly storageRules?: readonly (StorageRule | string)[];
+  /**
+   * Topics that raise an alarm below `$silent/` when they stop: `sensors/#` learns each topic's limit, and
+   * `freezer/# silent=10m` sets it. An empty list turns the feature off. Default: `['#']`.
+   */
+  readonly watch?: readonly string[];
 }
 
-export type ResolvedEngineOptions = Readonly<Required<Omit<EngineOptions, 'streams' | 'storageRules'>>> & {
+export type ResolvedEngineOptions = Readonly<Required<Omit<EngineOptions, 'streams' | 'storageRules' | 'watch'>>> & {
+  readonly watch: readonly WatchRule[];
   readonly storageRules: readonly StorageRule[];
   readonly streams: readonly ResolvedStreamPolicy[];
 };
@@ -33,6 +40,7 @@ const DEFAULTS = {
   tenant: 'default',
   streams: [],
   storageRules: [],
+  watch: ['#'],
 } as const satisfies { readonly [Name in Exclude<keyof EngineOptions, keyof typeof SESSION_OPTIONS>]: unknown };
 
 export const ENGINE_OPTIONS: readonly string[] = [...Object.keys(SESSION_OPTIONS), ...Object.keys(DEFAULTS)];
@@ -48,5 +56,6 @@ export function resolveEngineOptions(given: EngineOptions, warn?: Warn): Resolve
     tenant,
     streams: resolveStreamPolicies(streams, warn),
     storageRules: resolveStorageRules(storageRules, warn),
+    watch: resolveWatchRules(given.watch ?? DEFAULTS.watch, warn),
   };
 }

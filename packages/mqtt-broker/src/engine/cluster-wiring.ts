@@ -113,7 +113,9 @@ export class ClusterWiring {
       retaining: () => messages.retained.pendingWrites(),
       publisher: (clientId) => sessions.registry.get(clientId)?.link,
       onGroupFrame: (frame, from) => sessions.groups.onFrame(frame, from),
+      onActivityFrame: (content, from) => messages.silence.onFrame(content, from),
       onChange: () => {
+        messages.silence.onBrokersChanged();
         sessions.groups.onBrokersChanged();
         sessions.adoption.check();
         messages.delayed.reschedule();
@@ -134,6 +136,7 @@ export class ClusterWiring {
     });
     if (this.#state === 'closed') return;
     await others.serve();
+    messages.silence.start();
     messages.delayed.start((clientId, packetId, at) => sessions.storeIncoming(clientId, packetId, at), duty);
   }
 

@@ -201,6 +201,7 @@ class Engine implements ObservedEngine {
       payloadBytesDelivered: stats.deliveredBytes,
       messagesStored: path.stored,
       lossesUnconfirmed: this.#losses.unconfirmed,
+      silence: this.#messages.silence.counts,
       messagesKept,
       messageBytesKept: path.stored === 0 ? 0 : Math.round((messagesKept * path.storedBytes) / path.stored),
       acks: path.acks.numbers,
@@ -268,6 +269,7 @@ class Engine implements ObservedEngine {
     // wills that are queued behind them.
     void this.#messages.whenIdle();
     await this.#sessions.closeLinks();
+    await this.#messages.silence.close();
     await this.#messages.delayed.close();
     await this.#messages.whenIdle();
     await this.#sessions.close();

@@ -38,6 +38,7 @@ import { SubscriptionIndex } from '../routing/subscription-index.js';
 import { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import { SilenceWatch } from '../silence/silence-watch.js';
 import { StreamConsumers } from '../streams/in-process-consumers.js';
 import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
@@ -84,9 +85,12 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
   });
   const { tenant } = options;
   const delayed = new DelayedPublisher({ ...deps, ...delivery, tenant, store: delayedStore, publishPath: path });
+  const publish = path.publishLocal.bind(path);
+  const watching = { ...deps, tenant, live, publish, others: deps.cluster.others, events: deps.reached.events };
   return {
     ...log,
     ...delivery,
+    silence: new SilenceWatch(watching, options.watch),
     retained,
     live,
     path,

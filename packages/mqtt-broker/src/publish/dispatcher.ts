@@ -60,6 +60,7 @@ export class Audience implements CountedTopic {
   offsetLists: readonly FilterOffsets[] | undefined;
   batches: WideBatches | undefined;
   counted: CountedTopic['counted'];
+  second = 0;
 
   constructor(shard: number, kind: AudienceKind, peers: SubscribedPeers | undefined) {
     assert(shard >= 0, 'a topic must have a message shard');

@@ -18,6 +18,10 @@ export const topics = z
       z.array(z.string()).max(64).prefault([]),
       'Streams, whose messages are stored for replay, such as "sensors keep=30d bytes=50GiB sensors/#". Each has a name, options, and a topic filter that overlaps no other stream. keep is the retention time (default 7 days), and bytes the size limit (default none). store is strict, relaxed (a crash may lose the last 100 ms), memory (lost on restart), or a storage such as s3. A reload applies changes. See docs/streams.md.',
     ),
+    watch: setting(
+      z.array(z.string()).max(256).prefault(['#']),
+      'Topics that raise an alarm below $silent/ when they stop. "sensors/#" learns the limit of each topic, and "freezer/# silent=10m" sets it (1s to 30d). Filters must not overlap, except that a plain "#" stands for all other topics. An empty list turns the feature off.',
+    ),
     ...settingsOf(BROKER_OPTIONS['mqtt.topics']),
   })
   .prefault({});

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { atMs, missing, next, PAGE, topicFilter } from './common-fields.js';
 
-export const EventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
+export const EventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit', 'silent']);
 export type EventKind = z.infer<typeof EventKind>;
 
 export const ApiEvent = z.object({

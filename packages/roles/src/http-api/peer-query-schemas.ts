@@ -52,7 +52,7 @@ const clientRow = z.object({
   out: z.number().optional(),
 });
 
-const eventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
+const eventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit', 'silent']);
 
 const brokerEvent = z.object({
   number: z.number(),

@@ -132,6 +132,8 @@ export function describeEvent(event: BrokerEvent): string {
     }
     case 'limit':
       return `${who} reached a limit: ${reason.replaceAll('_', ' ')}${times}.`;
+    case 'silent':
+      return `${topic ?? 'A topic'} of ${who} is silent: ${reason}${times}.`;
   }
 }
 

@@ -173,6 +173,7 @@ export async function startBrokerRole(
 async function applyReloaded(broker: RunningBroker, config: Config, meta: MetaClient): Promise<void> {
   const { acl, topics } = config.mqtt;
   await broker.reconfigure({ rules: acl.rules, limits: optionsFromSettings(config).limits });
+  broker.insight.silence.configure(topics.watch);
   await broker.streams.set([...topics.streams, ...bridgeStreams(config, await hasBridgeQueues(meta))]);
 }
 
@@ -262,18 +263,19 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
       ...engine,
       streams: [...topics.streams, ...bridgeStreams(node.config, hasQueues)],
       storageRules: rulesOf(node.config),
+      watch: topics.watch,
     },
   };
 }
 
-const RELOADABLE = ['mqtt.acl.rules', 'mqtt.topics.streams', ...CHANGEABLE_SETTINGS];
+const RELOADABLE = ['mqtt.acl.rules', 'mqtt.topics.streams', 'mqtt.topics.watch', ...CHANGEABLE_SETTINGS];
 
 /** Applies the RELOADABLE settings of a reloaded file; the others take effect at the next start. */
 function withReloaded(config: Config, { mqtt: next }: Config): Config {
   const changed = Object.entries(next.limits).filter(([name]) => RELOADABLE.includes(`mqtt.limits.${name}`));
   const { mqtt } = config;
   const acl = { ...mqtt.acl, rules: next.acl.rules };
-  const topics = { ...mqtt.topics, streams: next.topics.streams };
+  const topics = { ...mqtt.topics, streams: next.topics.streams, watch: next.topics.watch };
   return { ...config, mqtt: { ...mqtt, acl, topics, limits: { ...mqtt.limits, ...Object.fromEntries(changed) } } };
 }
 
@@ -283,9 +285,9 @@ function withReloaded(config: Config, { mqtt: next }: Config): Config {
  */
 async function validateReloaded(node: Node, next: Config): Promise<void> {
   const options = brokerOptions({ ...node, config: withReloaded(node.config, next), log: nullLogger });
-  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [] } = {} } = options;
+  const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [], watch = [] } = {} } = options;
   const problems = await checkBroker(
-    { auth: { acl }, limits, engine: { streams } },
+    { auth: { acl }, limits, engine: { streams, watch } },
     {
       ...{ clock: node.clock, logger: nullLogger, runningStreams: node.config.mqtt.topics.streams },
       storages: [...otherStorages(node.config)],

@@ -7,6 +7,7 @@ import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
 const OPTIONS = {
   sysIntervalMs: 0,
   engine: {
+    watch: [], // silent topics have their own simulation
     sessionLogEntriesMax: 100,
     trimIntervalMs: 2_000,
     cursorCommitIntervalMs: 500,

@@ -1,0 +1,56 @@
+// What operators see of silent topics.
+
+export interface SilentTopic {
+  readonly topic: string;
+  /** In epoch milliseconds. */
+  readonly lastPublishedAtMs: number;
+  /** Time since the last message, excluding broker downtime. */
+  readonly silentMs: number;
+  readonly limitMs: number;
+  readonly limitSource: 'learned' | 'configured';
+  /** The usual interval between messages, or undefined if the topic has none. */
+  readonly intervalMs: number | undefined;
+  /** The longest gap of the last seven days, or 0 if none was observed. */
+  readonly longestGapMs: number;
+}
+
+/** Topics of one client that stopped together. */
+export interface SilenceAlarm {
+  /** The client that last published the topics. Empty for the embedding application and the HTTP API. */
+  readonly clientId: string;
+  /** The topic of the retained alarm. Undefined while the first silent topic is back and the others are not. */
+  readonly alarmTopic: string | undefined;
+  /** At most 100, starting with the topic that raised the alarm. */
+  readonly topics: readonly SilentTopic[];
+  readonly topicCount: number;
+}
+
+export interface SilenceCounts {
+  /** Topics that have a limit, including the silent ones. */
+  readonly watched: number;
+  /** Topics without a limit: too new, irregular, or with a gap above a day. */
+  readonly learning: number;
+  readonly silent: number;
+  /** Estimated number of topics that were published in the last one to two days and did not fit in the table. */
+  readonly omitted: number;
+  /** Publishers whose topics cannot raise an alarm, because their node exceeded 20,000 distinct topics a second. */
+  readonly omittedPublishers: number;
+}
+
+/** In a cluster, one broker watches the topics of all nodes. The others report `standby`, with no topics. */
+export interface SilenceReport extends SilenceCounts {
+  /** `paused`: no alarm is raised until the nodes in `waitingFor` respond. */
+  readonly state: 'off' | 'loading' | 'watching' | 'paused' | 'standby';
+  /** With `standby`, this is the watching node if it does not poll this one. */
+  readonly waitingFor: readonly { readonly node: number; readonly reason: 'unreachable' | 'too old' }[];
+  /** The remaining time that clients have to reconnect after a start. */
+  readonly graceMs: number;
+  /** Newest first. */
+  readonly alarms: readonly SilenceAlarm[];
+  readonly alarmCount: number;
+}
+
+export interface SilenceQuery {
+  /** The maximum number of alarms. */
+  readonly limit: number;
+}

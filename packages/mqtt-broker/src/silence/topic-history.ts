@@ -1,0 +1,134 @@
+// Learns how long one topic may be silent. Times are whole seconds of broker uptime, so that neither downtime nor a
+// change of the wall clock counts as silence.
+//
+// The limit is twice the longest gap of the last seven days. It applies only to a topic that is driven by a timer:
+//   - It has been published for a day, so a pause at night is known.
+//   - One interval recurs. This excludes event-driven topics.
+//   - That interval fills a quarter of the time. This excludes bursts.
+//   - No gap exceeded a day.
+
+export const DAY = 86_400;
+/** The time that clients have to reconnect after an interruption, such as a restart. */
+export const GRACE = 600;
+/** In place of a configured limit. */
+export const LEARNED = 0;
+
+/** Shorter silences are common in healthy networks. */
+const LEARNED_LIMIT_MIN = 20;
+/** A gap that equals the usual interval gains two votes, and any other gap loses one. */
+const VOTES = { needed: 10, max: 64 } as const;
+const BALANCE_MAX = 3 * DAY;
+const GAP_BITS = 17n;
+const GAP_MAX = 2 ** Number(GAP_BITS) - 1;
+const WEEK_BITS = 7 * Number(GAP_BITS);
+
+/** The origin and time of a message. */
+export interface Publication {
+  readonly client: string;
+  readonly node: number;
+  readonly now: number;
+  /** In epoch seconds. Only displayed. */
+  readonly wall: number;
+}
+
+/** The stored form of a history. Its times are ages, because the uptime clock restarts with the broker. */
+export type HistoryRow = readonly [client: string, earlierDays: string, ...numbers: number[]];
+
+export class TopicHistory {
+  client: string;
+  node: number;
+  first: number;
+  last: number;
+  wall: number;
+  /** The configured limit, or LEARNED. */
+  configured = LEARNED;
+  /** The longest gap of today and the seven days before. Days are counted from `first`. */
+  longest = 0;
+  #today = 0;
+  /** The longest gap of each earlier day. A bigint takes a quarter of the memory of an array. */
+  #earlierDays = 0n;
+  /** The candidate for the usual interval, elected by a streaming majority vote. */
+  #usual = 0;
+  #votes = 0;
+  /** Three times the time spent at the usual interval, minus the time spent in longer gaps. */
+  #balance = 0;
+
+  constructor({ client, node, now, wall }: Publication) {
+    this.client = client;
+    this.node = node;
+    this.first = now;
+    this.last = now;
+    this.wall = wall;
+  }
+
+  /** Undefined if the topic cannot raise an alarm. */
+  get limit(): number | undefined {
+    if (this.configured !== LEARNED) return this.configured;
+    const isRegular = this.#votes >= VOTES.needed && this.#balance > 0;
+    if (!isRegular || this.last - this.first < DAY || this.longest > DAY) return undefined;
+    return Math.max(LEARNED_LIMIT_MIN, 2 * this.longest);
+  }
+
+  get interval(): number | undefined {
+    return this.#votes >= VOTES.needed ? this.#usual : undefined;
+  }
+
+  /** `interruptedAt` is the last time at which messages of this topic may have been missed. */
+  record({ client, node, now, wall }: Publication, interruptedAt: number): void {
+    const gap = now - this.last;
+    const days = Math.floor((now - this.first) / DAY) - Math.floor((this.last - this.first) / DAY);
+    const before = this.longest;
+    if (days > 0) this.#rotate(days);
+    if (this.last >= interruptedAt) this.#observe(gap);
+    // A message that was missed in the interruption explains up to twice the longest gap.
+    else this.#noteGap(gap - GRACE > 2 * before ? gap - GRACE : Math.min(gap - GRACE, before));
+    this.client = client;
+    this.node = node;
+    this.last = now;
+    this.wall = wall;
+  }
+
+  #observe(gap: number): void {
+    if (gap <= 0) return;
+    this.#noteGap(gap);
+    if (this.#votes === 0) this.#usual = gap;
+    const isUsual = Math.abs(gap - this.#usual) <= 1 + this.#usual / 4;
+    this.#votes = isUsual ? Math.min(this.#votes + 2, VOTES.max) : this.#votes - 1;
+    const change = gap <= 3 * (this.#usual + 1) ? 3 * gap : 0 - gap;
+    this.#balance = Math.max(-BALANCE_MAX, Math.min(this.#balance + change, BALANCE_MAX));
+  }
+
+  #noteGap(gap: number): void {
+    this.#today = Math.max(this.#today, Math.min(gap, GAP_MAX));
+    this.longest = Math.max(this.longest, this.#today);
+  }
+
+  #rotate(days: number): void {
+    const all = (this.#earlierDays << GAP_BITS) | BigInt(this.#today);
+    this.#earlierDays = BigInt.asUintN(WEEK_BITS, all << (GAP_BITS * BigInt(Math.min(days, 8) - 1)));
+    this.#today = 0;
+    this.longest = 0;
+    for (let rest = this.#earlierDays; rest > 0n; rest >>= GAP_BITS)
+      this.longest = Math.max(this.longest, Number(rest & BigInt(GAP_MAX)));
+  }
+
+  toRow(now: number): HistoryRow {
+    const times = [this.node, now - this.last, this.last - this.first, this.wall];
+    const learned = [this.longest, this.#today, this.#usual, this.#votes, this.#balance];
+    return [this.client, this.#earlierDays.toString(16), ...times, ...learned];
+  }
+
+  /** The topic was last published before `now`, even if its stored age is 0. */
+  static fromRow([client, earlierDays, ...numbers]: HistoryRow, now: number): TopicHistory {
+    const [node = 0, age = 0, span = 0, wall = 0, longest = 0, today = 0, usual = 0, votes = 0, balance = 0] = numbers;
+    const history = new TopicHistory({ client, node, now: now - age - 1, wall });
+    history.first -= span;
+    history.longest = longest;
+    history.#today = today;
+    history.#earlierDays = BigInt(`0x${earlierDays}`);
+    history.#usual = usual;
+    history.#votes = votes;
+    history.#balance = balance;
+    return history;
+  }
+}
