@@ -6,9 +6,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/permission-recheck.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
-import { createEngine } from '../src/engine/engine.js';
+import { createEngine, type ObservedEngine } from '../src/engine/engine.js';
 import type { BridgesReading } from '../src/engine/stream-changes.js';
-import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
@@ -20,7 +19,7 @@ import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 /** One broker instance. */
 export interface Life {
   readonly node: number;
-  readonly engine: SessionEngine;
+  readonly engine: ObservedEngine;
   readonly others: ClusterFacade;
   readonly storage: KillableStorage;
   readonly meta: KillableMeta;

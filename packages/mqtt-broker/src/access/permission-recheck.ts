@@ -22,8 +22,8 @@ import {
 import { isBridge } from './bridge-client-id.js';
 import { isThenable } from './safe-callbacks.js';
 
-/** Placeholder address and protocol version for a publisher that may be offline when its message becomes due. */
-const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+/** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
+export const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
 
 /** Rechecks permissions that may have been revoked since they were granted. */
 export interface CurrentPermissions {

@@ -36,6 +36,7 @@ import { comparePermissions, type PermissionChanges, type PermissionComparison }
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import { type ClientDetails, ClientReports, type ClientsQuery } from './client-status-queries.js';
 import { RetainedReports } from './retained-list-and-delete.js';
+import type { RewindOptions, RewindResult } from './rewind-types.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly clock: Clock;
@@ -45,6 +46,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly dispatcher: Dispatcher;
   readonly reached: LimitViolationReporter;
   readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
+  readonly rewindClient: (clientId: string, options: RewindOptions) => Promise<RewindResult>;
 }
 
 export interface TopicReportRow {
@@ -157,6 +159,16 @@ export class EngineQueries {
    */
   endClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
     return this.#deps.endClient(clientId, what);
+  }
+
+  /**
+   * Delivers the messages of streams to a persistent session again, as if its client had been offline since `from`. A
+   * connected client is disconnected, without its will, and receives the messages when it reconnects. Resolves when the
+   * rewind is durable. Only the broker that owns the session can rewind it. Errors: INVALID_OPTION, StorageError,
+   * MetaError. After an error the session is not rewound, unless the broker fails before it can undo a metadata write.
+   */
+  rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
+    return this.#deps.rewindClient(clientId, options);
   }
 
   /** Reports which clients of this broker would gain or lose a permission. */

@@ -19,6 +19,7 @@ import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { Assignment, SubscriptionGrant } from './delivery-interfaces.js';
+import { PacketIdState, type PacketIdTable } from './packet-id-table.js';
 import {
   type DeliverySource,
   fromLoggedPosition,
@@ -248,6 +249,25 @@ export class DurableInflight {
     assert(this.assignedBytes >= 0, 'assigned bytes must not be negative');
     assert(this.#entries.size > 0 || this.assignedBytes === 0, 'assigned messages must be in flight');
     return entry;
+  }
+
+  /**
+   * Forgets the session's own deliveries from a position on, so that they are read and sent again. A QoS 2 handshake is
+   * detached from its message and ends with PUBREL. Its packet id stays in use until then, because the client would
+   * treat a PUBLISH with that id as a duplicate, and its PUBCOMP must not mark the message as received.
+   */
+  rewind(from: StoredAt, ids: PacketIdTable): void {
+    this.#done.dropFrom(from);
+    this.#restored.dropFrom(from);
+    for (const entry of [...this.#entries.values()]) {
+      const { packetId, qos, source, at } = entry;
+      if (source !== 'own' || at?.shard !== from.shard || at.offset < from.offset) continue;
+      ids.release(packetId);
+      this.#entries.delete(packetId);
+      if (qos === 1) continue;
+      ids.occupy(packetId, PacketIdState.released);
+      this.#entries.set(packetId, { ...entry, source: 'other', at: undefined, stage: 'released', step: 'fine' });
+    }
   }
 
   clear(): void {

@@ -171,6 +171,13 @@ export class PersistentSessionDelivery
     this.#positions.readBelow(offsets);
   }
 
+  /** Queues everything from this position on again. The client must be offline, and no log step may be pending. */
+  rewind(from: StoredAt): void {
+    assert(this.#link === undefined, 'a rewound session must be disconnected');
+    this.#positions.rewind(from);
+    this.#flight?.inflight.rewind(from, this.#flight.window.ids);
+  }
+
   needed(): number[] {
     const lowest = this.cursors();
     this.#flight?.inflight.lower(lowest, 'group'); // the session log refers to these offsets

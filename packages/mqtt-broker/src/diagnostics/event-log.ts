@@ -23,6 +23,7 @@ export const EVENT_KINDS = [
   'dropped',
   'limit',
   'silent',
+  'rewound',
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 

@@ -2,6 +2,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
+import { rewindClient } from '../admin/rewind-client.js';
+import type { RewindOptions, RewindResult } from '../admin/rewind-types.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
@@ -91,7 +93,7 @@ export class EngineSessions {
     const { messages, sessionLog, onProgress } = this.#deps;
     const { groups, handshakes, backlogScan: search, unreleased, checkpoints } = this.#services;
     if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
-    if (places === 'lowered') await sessionLog.snapshot(this.#logEnds(), handshakes.states());
+    if (places === 'lowered') await sessionLog.snapshot(this.#services.logEnds(), handshakes.states());
     await this.#takeFromMany();
     await this.registry.startTimers(onProgress);
     messages.cursors.start({
@@ -215,6 +217,12 @@ export class EngineSessions {
     this.#services.recheck.begin();
   }
 
+  /** See EngineQueries.rewindClient(). */
+  rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
+    const { registry, metaTimeout } = this;
+    return rewindClient(clientId, options, { registry, metaTimeout, services: this.#services });
+  }
+
   /** Implements StoreIncoming of delayed-publisher.ts. Rejects if the packet id cannot be stored. */
   async storeIncoming(clientId: string, packetId: number, at: StoredAt): Promise<void> {
     const session = this.registry.get(clientId);
@@ -224,11 +232,6 @@ export class EngineSessions {
   async #snapshotIfDue(entriesMax?: number): Promise<void> {
     const { messages, sessionLog } = this.#deps;
     if (messages.hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
-    await sessionLog.snapshotIfDue(this.#logEnds(), () => this.#services.handshakes.states(), entriesMax);
-  }
-
-  #logEnds() {
-    const { path, delayedStore } = this.#deps.messages;
-    return { ends: path.settledEnds(), delayedEnd: delayedStore.end };
+    await sessionLog.snapshotIfDue(this.#services.logEnds(), () => this.#services.handshakes.states(), entriesMax);
   }
 }

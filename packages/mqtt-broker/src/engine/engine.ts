@@ -131,6 +131,7 @@ export async function createEngine(
   const { registry } = sessions;
   const insight = new EngineQueries({
     ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
+    rewindClient: (clientId, rewind) => sessions.rewindClient(clientId, rewind),
     ...messages,
     streams: shards.streams,
   });

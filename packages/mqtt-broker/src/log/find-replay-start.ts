@@ -1,12 +1,12 @@
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
-import type { ReplayStart } from '../protocol/replay-position-parser.js';
+import type { FixedPosition } from '../protocol/replay-position-parser.js';
 
 /**
  * Returns the offset at which a replay starts. The result lies between the log start and `end`, which is the offset
  * after the last published message. Errors: StorageError.
  */
 export async function findReplayStart(
-  start: ReplayStart,
+  start: FixedPosition,
   { storage, shard, end }: { readonly storage: ShardStorage; readonly shard: ShardId; readonly end: () => number },
 ): Promise<number> {
   if (start.kind === 'latest') return end();

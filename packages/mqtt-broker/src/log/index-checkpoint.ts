@@ -6,7 +6,7 @@
 //     filters.
 //
 // Like a committed cursor, this remains true whatever happens later: acknowledgements are final, and a new subscription
-// receives no earlier messages. So a checkpoint never expires, and nothing has to invalidate it.
+// receives no earlier messages. So a checkpoint never expires. A rewound session looks up its entry by a new name.
 //
 // The body is a sequence of entries:
 //

@@ -41,6 +41,11 @@ export class OffsetSets {
     if (offsets.size === 0) this.#sets?.delete(shard);
   }
 
+  /** Removes the offsets of a shard from this position on. */
+  dropFrom({ shard, offset: from }: StoredAt): void {
+    for (const offset of this.#sets?.get(shard) ?? []) if (offset >= from) this.delete({ shard, offset });
+  }
+
   *values(): Generator<StoredAt> {
     for (const [shard, offsets] of this.#sets ?? []) for (const offset of offsets) yield { shard, offset };
   }

@@ -57,6 +57,11 @@ export class StreamShards {
     return stream?.shard === this.coveringNext(topicFilter)?.shard ? stream : undefined;
   }
 
+  /** Returns the streams that contain a topic that the filter can match. */
+  overlapping(topicFilter: string): Stream[] {
+    return this.#streams.filter((stream) => overlaps(stream.topicFilter, topicFilter));
+  }
+
   /** Returns whether the shard belongs to a configured stream that does not overlap the filter. */
   excludes(shard: number, filter: string): boolean {
     return this.#streams.some((stream) => stream.shard === shard && !overlaps(stream.topicFilter, filter));

@@ -191,6 +191,14 @@ export class UnreadOffsetTracker {
     else ranges.merge([{ from: offset, to }]);
   }
 
+  /** Marks everything from this position on as unread. The offline index lacks what the reader has already read. */
+  rewind(from: StoredAt): void {
+    assert(this.isOffline, 'a rewound reader must be offline');
+    this.arrive();
+    this.leave();
+    this.takeOver({ ...from, to: this.#deps.endOf(from.shard) });
+  }
+
   /** Marks a message as unread because the reader cannot accept it now. */
   markUnread({ shard, offset }: StoredAt): void {
     this.#open(shard).add(offset);

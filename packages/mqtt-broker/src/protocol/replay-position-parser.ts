@@ -4,6 +4,7 @@
 //   earliest                     the oldest stored message
 //   1764000000000                a time in epoch milliseconds
 //   2026-11-24T18:00:00Z         a time in ISO 8601 format
+//   2h, 14:00, yesterday         any other time that @robustmq/stdx/time-parser accepts, in UTC
 //   offset-4711                  the message at this offset, as reported by a replay
 //   latest                       messages published from now on
 //   range-1-4711-5000            only offsets 4711 to 4999 of message shard 1 (for this broker's bridges only)
@@ -11,12 +12,17 @@
 // The suffix `,acknowledged`, as in `latest,acknowledged`, upgrades QoS 0 messages to QoS 1 if the subscription has at
 // least QoS 1. A message is then redelivered if the client exits before processing it.
 
+import { EPOCH_MS_MIN, parseTime } from '@robustmq/stdx/time-parser';
+
 export type ReplayStart = ReplayPosition & {
   /** Whether QoS 0 messages are delivered at QoS 1. */
   readonly isAcknowledged?: true;
 };
 
-type ReplayPosition =
+/** `expression` depends on the time at which the replay starts. */
+type ReplayPosition = FixedPosition | { readonly kind: 'expression'; readonly text: string };
+
+export type FixedPosition =
   | { readonly kind: 'earliest' }
   | { readonly kind: 'latest' }
   | { readonly kind: 'time'; readonly timestampMs: number }
@@ -38,15 +44,22 @@ export function parseReplayStart(text: string): ReplayStart | undefined {
   return place && { ...place, isAcknowledged: true };
 }
 
-/** Read as milliseconds, this is March 1973. Read as seconds, it is the year 5138. */
-const TIME_MS_MIN = 1e11;
+/** Returns the position at which a replay starts now. A future time means the next message. */
+export function resolveReplayStart(start: ReplayStart, nowMs: number): FixedPosition {
+  if (start.kind !== 'expression') return start;
+  const point = parseTime(start.text, { nowMs, timeZone: 'UTC' });
+  return point.kind === 'invalid' ? { kind: 'latest' } : point;
+}
+
+/** No valid time is in the future at this moment. */
+const END_OF_TIME = { nowMs: Date.UTC(9999, 11, 31, 23, 59, 59, 999), timeZone: 'UTC' } as const;
 
 /**
  * Returns an error message if a new subscription's start time is implausible. This is separate from parsing, because
  * stored subscriptions must still parse.
  */
 export function whyImplausible(start: ReplayStart): string | undefined {
-  if (start.kind !== 'time' || start.timestampMs <= 0 || start.timestampMs >= TIME_MS_MIN) return undefined;
+  if (start.kind !== 'time' || start.timestampMs <= 0 || start.timestampMs >= EPOCH_MS_MIN) return undefined;
   const { timestampMs: number } = start;
   return `a replay begins at a time in milliseconds: write ${number}000 for seconds, or offset-${number} for an offset`;
 }
@@ -61,7 +74,9 @@ function parsePosition(text: string): ReplayPosition | undefined {
   if (Number.isSafeInteger(Number(until)))
     return { kind: 'offset', offset: Number(from), range: { shard: Number(shard), until: Number(until) } };
   if (/^\d{1,15}$/.test(text)) return { kind: 'time', timestampMs: Number(text) };
-  if (!/^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,3})?)?Z$/.test(text)) return undefined;
-  const timestampMs = Date.parse(text);
-  return Number.isNaN(timestampMs) ? undefined : { kind: 'time', timestampMs };
+  // Date.parse() is more lenient than parseTime(), and stored subscriptions must still parse.
+  const timestampMs = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,3})?)?Z$/.test(text) ? Date.parse(text) : Number.NaN;
+  if (!Number.isNaN(timestampMs)) return { kind: 'time', timestampMs };
+  // In a topic filter, `+` is a wildcard.
+  return !text.includes('+') && parseTime(text, END_OF_TIME).kind === 'time' ? { kind: 'expression', text } : undefined;
 }

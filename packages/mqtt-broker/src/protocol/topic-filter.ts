@@ -72,7 +72,7 @@ function parseReplay(text: string, limits: TopicLimits): SubscriptionTarget | In
   const start = end < 0 ? undefined : parseReplayStart(text.slice(REPLAY.length, end));
   if (start === undefined)
     return invalidFilter(
-      'a replay begins at `earliest`, `latest`, `offset-<n>`, milliseconds since 1970 or a UTC time such as 2026-11-24T18:00:00Z, and needs a filter',
+      'a replay begins at `earliest`, `latest`, `offset-<n>`, milliseconds since 1970, a duration such as 2h or a UTC time such as 2026-11-24T18:00:00Z, and needs a filter',
       'limit',
     );
   const filter = text.slice(end + 1);

@@ -206,7 +206,7 @@ export class IndexCheckpoints {
     this.#scanFrom(cursors, undefined);
   }
 
-  /** Called when a reader has come from another broker, because this broker's checkpoint does not list it. */
+  /** Called for a reader that this broker's checkpoint does not list: it came from another broker, or was rewound. */
   onArrived(): void {
     this.#staleRecords = this.#deps.messages.cursors.storedMessages;
   }
@@ -313,7 +313,7 @@ export class IndexCheckpoints {
   }
 }
 
-/** Identifies a session on one broker. A new session of the same client gets another name. */
-function nameOf(clientId: string, { holder, born }: Pick<SessionRecord, 'holder' | 'born'>): string {
-  return `${holder?.since ?? born}/${clientId}`;
+/** Identifies a session on one broker. A new session of the same client gets another name, as does a rewound one. */
+function nameOf(clientId: string, { holder, born, rewind }: Pick<SessionRecord, 'holder' | 'born' | 'rewind'>): string {
+  return `${holder?.since ?? born}${rewind === undefined ? '' : `@${rewind.atMs}`}/${clientId}`;
 }

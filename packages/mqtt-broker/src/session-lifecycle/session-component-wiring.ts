@@ -22,6 +22,7 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import type { MessageShards } from '../log/open-message-shards.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
+import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { SessionStore } from '../session/session-store.js';
@@ -111,7 +112,7 @@ export class SessionServices {
     this.subscriptions = new Subscriptions({
       ...deps,
       ...messages,
-      sinceFor: (session) => this.#sinceFor(session),
+      sinceFor: (session, requests) => this.#sinceFor(session, requests),
       groups: this.groups,
       announcer: others.announcer,
       exclusive: this.exclusive,
@@ -170,6 +171,12 @@ export class SessionServices {
   /** Yields the deliveries of all persistent sessions. */
   *deliveries(): Generator<PersistentSessionDelivery> {
     for (const { durable } of this.sessions.values()) if (durable !== undefined) yield durable;
+  }
+
+  /** Returns the offsets up to which a snapshot of the session log covers this broker's appends. */
+  logEnds(): { readonly ends: readonly number[]; readonly delayedEnd: number } {
+    const { path, delayedStore } = this.deps.messages;
+    return { ends: path.settledEnds(), delayedEnd: delayedStore.end };
   }
 
   /** Called when a session has free capacity or a connection again. */
@@ -265,17 +272,27 @@ export class SessionServices {
    * Returns the start offsets of a new subscription. They keep the subscription from receiving earlier messages, even
    * if the session or this broker lags. A session with QoS 0 subscriptions always needs start offsets. For such a
    * session, a peer may forward a message at QoS 0 after this broker has already read it from the log. A bridge
-   * always needs them, because they mark where a replay of the same filter must end.
+   * always needs them, because they mark where a replay of the same filter must end. In a stream, they also limit a
+   * rewind.
    */
-  #sinceFor({ clientId, durable, beginnings, subscriptionsAtQoS0 }: Session): ReadonlyMap<number, number> {
+  #sinceFor(
+    { clientId, durable, beginnings, subscriptionsAtQoS0 }: Session,
+    requests: readonly SubscriptionRequest[],
+  ): ReadonlyMap<number, number> {
     if (durable === undefined) return FROM_NOW_ON;
-    const { messages } = this.deps;
+    const { messages, shards } = this.deps;
     const isNeeded = subscriptionsAtQoS0 > 0 || isBridge(clientId);
     const since = new Map<number, number>();
     // The cursors that a restart would load. They are never ahead of the current cursors.
     const places = messages.cursors.committedOf(durable) ?? beginnings;
-    for (const [shard, end] of messages.dispatched.knownEnds().entries())
-      if (isNeeded || (places[shard] ?? 0) < end) since.set(shard, end);
+    for (const [shard, end] of messages.dispatched.knownEnds().entries()) {
+      const lowest = shards.trimmed.has(shard) ? places : beginnings; // a rewind lowers the cursor in a stream
+      if (isNeeded || (lowest[shard] ?? 0) < end) since.set(shard, end);
+    }
+    // Without an entry, a rewind could not tell this subscription from one that an earlier version stored.
+    for (const { topicFilter } of shards.streams.isEmpty ? [] : requests)
+      for (const { shard } of shards.streams.overlapping(topicFilter.replace(/^\$exclusive\//, '')))
+        since.set(shard, messages.dispatched.knownEndOf(shard));
     return since.size === 0 ? FROM_NOW_ON : since;
   }
 }

@@ -40,8 +40,9 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
  */
 export function isSame(
   before: SessionRecord | undefined,
-  { username, expirySeconds, will, lateWills }: Session,
+  { username, expirySeconds, will, lateWills, rewind }: Session,
 ): boolean {
+  if (rewind?.pending !== undefined) return false;
   const hasNoWill = will === undefined && lateWills === before?.lateWills;
   return hasNoWill && before?.username === username && before?.expirySeconds === expirySeconds;
 }

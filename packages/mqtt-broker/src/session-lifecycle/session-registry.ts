@@ -44,11 +44,9 @@ import { SessionEpochs } from './session-epochs.js';
 import { SessionFactory } from './session-factory.js';
 import { deleteRecord, isOver, isSame, lifetimeOf, type NewOwner, saveIfStored } from './session-lifetime-rules.js';
 import { type LinkOwner, type SessionLinkDeps, SessionPacketHandler } from './session-packet-handler.js';
+import { completeRewind } from './session-rewind.js';
 
-/**
- * Number of sessions that are taken offline concurrently at startup. Each needs a metadata write, and after a crash
- * every connected client is affected.
- */
+/** Sessions taken offline concurrently at startup. After a crash, each connected client needs a metadata write. */
 const STARTUP_CONCURRENCY = 256;
 /** Retry delay for ending a session whose record could not be deleted. */
 const END_RETRY_MS = 5000;
@@ -178,6 +176,12 @@ export class SessionRegistry implements LinkOwner {
   /** Schedules a deferred write that marks the client as offline. Until then the record shows it as connected. */
   deferOfflineWrite(session: Session): void {
     if (this.#state === 'open') this.#offlineWrites.add(session, writeDelayFor(session.expirySeconds));
+  }
+
+  /** Writes the record of an offline session now, in place of a deferred write. Errors: SESSION_FENCED, MetaError. */
+  saveOffline(session: Session): Promise<void> {
+    this.#offlineWrites.withdraw(session);
+    return session.writer.save();
   }
 
   /** Registers a session loaded at startup. Its subscriptions are active, but its timers are not set yet. */
@@ -346,12 +350,8 @@ export class SessionRegistry implements LinkOwner {
     const { port, connect } = request;
     const { clientId, cleanStart } = connect;
     checkIsNewest(this.#sessions.get(clientId), request);
-    const next = resumeOrDiscard(
-      this.get(clientId),
-      { cleanStart, username: port.username },
-      this.#wills,
-      this.#refusals,
-    );
+    const client = { cleanStart, username: port.username };
+    const next = resumeOrDiscard(this.get(clientId), client, this.#wills, this.#refusals);
     const isLocal = this.#sessions.get(clientId)?.link !== undefined;
     if (isLocal) await this.#takeOver({ clientId, username: port.username, address: addressOf(port.peer) });
     const found = this.#sessions.has(clientId) ? await this.#findSession(clientId, next) : undefined;
@@ -458,6 +458,7 @@ export class SessionRegistry implements LinkOwner {
     try {
       await claimed;
       this.arrived(session);
+      if (session.rewind?.pending !== undefined) await completeRewind(session, this.#services);
     } catch (error) {
       // Roll the session back. The client is refused and retries.
       if (before === undefined) {

@@ -89,7 +89,8 @@ export class Qos2SessionLog {
   #snapshotEnds: number;
   /** The value of `messageBytes()` at which the next snapshot is due. */
   #dueAtBytes: number;
-  #snapshot: 'idle' | 'running' = 'idle';
+  /** The snapshot in progress. */
+  #snapshot: Promise<unknown> | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -156,14 +157,27 @@ export class Qos2SessionLog {
     const messages = sum(now.ends) - this.#snapshotEnds;
     const isLarge = messages > 0 && Number.isFinite(entriesMax) && this.#deps.messageBytes() >= this.#dueAtBytes;
     if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY && !isLarge) return;
-    if (this.#snapshot === 'running') return;
-    this.#snapshot = 'running';
+    if (this.#snapshot !== undefined) return;
     try {
-      await this.snapshot(now, states());
+      this.#snapshot = this.snapshot(now, states());
+      await this.#snapshot;
     } catch (error) {
       this.#deps.logger.warn({ error: errorMessage(error) }, 'a snapshot of the session log failed; retrying');
     } finally {
-      this.#snapshot = 'idle';
+      this.#snapshot = undefined;
+    }
+  }
+
+  /** Takes a snapshot as soon as no other is in progress. Errors: StorageError, QUOTA_EXCEEDED, those of `current`. */
+  async snapshotNow(current: () => { readonly now: LogEnds; readonly states: Iterable<SessionState> }): Promise<void> {
+    while (this.#snapshot !== undefined) await this.#snapshot.catch(() => {}); // its caller reports the error
+    const { now, states } = current();
+    try {
+      this.#snapshot = this.snapshot(now, states);
+      if ((await this.#snapshot) === 'skipped')
+        throw new MqttError('QUOTA_EXCEEDED', 'too many sessions are in a QoS 2 handshake to snapshot the session log');
+    } finally {
+      this.#snapshot = undefined;
     }
   }
 
@@ -178,7 +192,7 @@ export class Qos2SessionLog {
   }
 
   /** Errors: StorageError. */
-  async snapshot({ ends, delayedEnd }: LogEnds, states: Iterable<SessionState>): Promise<void> {
+  async snapshot({ ends, delayedEnd }: LogEnds, states: Iterable<SessionState>): Promise<'stored' | 'skipped'> {
     assert(ends.length > 0, 'a snapshot must have message end offsets');
     const records = [{ payload: encodeSnapshotStart({ kind: 'snapshot', ends, delayedEnd }) }];
     for (const state of states) {
@@ -188,7 +202,7 @@ export class Qos2SessionLog {
           { sessionsMax: STATES_MAX },
           'too many sessions are in a QoS 2 handshake to snapshot the session log: it grows until their number drops',
         );
-        return;
+        return 'skipped';
       }
       records.push({ payload: encodeState(state) });
     }
@@ -200,6 +214,7 @@ export class Qos2SessionLog {
     this.#snapshotEnds = sum(ends);
     this.#dueAtBytes = dueAtBytes;
     await this.#deps.storage.trim(this.#id, firstOffset); // the snapshot supersedes earlier entries
+    return 'stored';
   }
 
   #onFailed({ session, outcome }: PendingStep, error: unknown): void {

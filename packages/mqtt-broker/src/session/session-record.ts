@@ -8,9 +8,11 @@
 //
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
+// `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":[{"shard":1,"offset":40}]}.
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
 
+import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Properties, QoS, Will } from '../protocol/packets.js';
 import { decodeImportedQueue, type ImportedQueue } from './imported-queue.js';
@@ -53,6 +55,14 @@ export function holderFor(broker: number, since: number): SessionHolder | undefi
   return broker === BEFORE ? undefined : { broker, since };
 }
 
+/** See session-lifecycle/session-rewind.ts. */
+export interface RewindRecord {
+  /** When the last rewind was applied. It changes with each rewind, and so invalidates older index checkpoints. */
+  readonly atMs: number;
+  /** The positions of a rewind that must be applied before the client is admitted. */
+  readonly pending?: readonly StoredAt[] | undefined;
+}
+
 export interface SessionRecord {
   /** The user who owns the session, or undefined if it is anonymous. */
   readonly username: string | undefined;
@@ -84,6 +94,7 @@ export interface SessionRecord {
   readonly isUntold?: true | undefined;
   /** Messages queued by another broker, until the client has received them. */
   readonly imported?: ImportedQueue | undefined;
+  readonly rewind?: RewindRecord | undefined;
 }
 
 const FORMAT = 2;
@@ -105,6 +116,7 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
       will: will && encodeWill(will),
       late: lateWills?.map(encodeWill),
       imported: record.imported,
+      rewind: record.rewind,
       at: holder?.broker,
       since: holder?.since,
       untold: isUntold,
@@ -143,6 +155,7 @@ interface WrittenSession {
   since?: unknown;
   untold?: unknown;
   imported?: unknown;
+  rewind?: unknown;
 }
 
 export interface WrittenRecord {
@@ -177,6 +190,7 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
           : { broker: wholeNumber(written.at, 'at'), since: wholeNumber(written.since, 'since') },
       isUntold: written.untold === true ? (true as const) : undefined,
       imported: written.imported === undefined ? undefined : decodeImportedQueue(written.imported),
+      rewind: written.rewind === undefined ? undefined : decodeRewind(written.rewind),
     };
     return { record, subscriptions };
   } catch (cause) {
@@ -188,6 +202,18 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
       },
     );
   }
+}
+
+function decodeRewind(written: unknown): RewindRecord {
+  const { atMs, pending } = object(written, 'rewind');
+  const decodePosition = (position: unknown): StoredAt => {
+    const { shard, offset } = object(position, 'pending');
+    return { shard: wholeNumber(shard, 'shard'), offset: wholeNumber(offset, 'offset') };
+  };
+  return {
+    atMs: wholeNumber(atMs, 'atMs'),
+    pending: pending === undefined ? undefined : list(pending, 'pending').map(decodePosition),
+  };
 }
 
 /** The record fields that adoption needs for every session of a stopped broker. */

@@ -21,7 +21,7 @@ import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { type ImportedQueue, rangeAt } from './imported-queue.js';
 import { IncomingPackets } from './inbound-qos2.js';
-import type { SessionHolder, SessionRecord, WillRecord } from './session-record.js';
+import type { RewindRecord, SessionHolder, SessionRecord, WillRecord } from './session-record.js';
 import type { SessionRecordWriter } from './session-record-writer.js';
 import type { SubscriptionChanges } from './session-store.js';
 import { isSameSubscription, type SubscriptionRecord } from './subscription-record.js';
@@ -124,6 +124,7 @@ export class Session implements GroupMember {
   /** The log end offsets of the message shards when the session was created. */
   beginnings: readonly number[] = [];
   imported: ImportedQueue | undefined;
+  rewind: RewindRecord | undefined;
   /** The log end offsets at the time of a broker crash, if the client was connected then. */
   interruptedAt: readonly number[] | undefined;
   epoch = 0;
@@ -332,7 +333,7 @@ export class Session implements GroupMember {
 
   record(): Required<SessionRecord> {
     this.#dropConsumedImport();
-    const { imported } = this;
+    const { imported, rewind } = this;
     const { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder } = this;
     const isUntold = this.ticket === 0 ? this.isUntold : undefined;
     assert(epoch >= born, 'the epoch must not predate the session');
@@ -349,6 +350,7 @@ export class Session implements GroupMember {
       holder,
       isUntold,
       imported,
+      rewind,
     };
   }
 
@@ -364,13 +366,14 @@ export class Session implements GroupMember {
 
   /** The reverse of record(). */
   restoreFrom(record: SessionRecord): void {
-    const { lateWills, holder, isUntold, imported } = record; // an absent field must be reset too
+    const { lateWills, holder, isUntold, imported, rewind } = record; // an absent field must be reset too
     // With these type arguments, compilation fails if the record has a field that Session lacks.
     Object.assign<Required<SessionRecord>, SessionRecord, Partial<SessionRecord>>(this, record, {
       lateWills,
       holder,
       isUntold,
       imported,
+      rewind,
     });
   }
 
@@ -379,6 +382,14 @@ export class Session implements GroupMember {
    */
   mayHaveBeenSent({ shard, offset }: StoredAt): boolean {
     return offset < (this.interruptedAt?.[shard] ?? 0);
+  }
+
+  /** Queues the messages from this position on again. They are new deliveries, so DUP is not set. */
+  rewindTo(from: StoredAt): void {
+    this.durable?.rewind(from);
+    this.interruptedAt = this.interruptedAt?.map((end, shard) =>
+      shard === from.shard ? Math.min(end, from.offset) : end,
+    );
   }
 
   /** Returns whether a subscription may have started or changed after this position. grantFor() decides exactly. */

@@ -25,7 +25,8 @@ export interface SubscriptionRecord {
   readonly identifier: number | undefined;
   /**
    * The subscription receives no messages below these offsets. They are the log end offsets at the time of the
-   * SUBSCRIBE. A message shard is listed only if the session's cursor was below its log end.
+   * SUBSCRIBE. The streams that overlap the filter are always listed, because they limit a rewind. Other message shards
+   * are listed only if the session's cursor was below their log end.
    */
   readonly since: ReadonlyMap<number, number>;
   /** Earlier grants, which preserve the messages that were queued when the QoS was downgraded to 0. [MQTT-3.8.4-4] */

@@ -15,7 +15,7 @@ import { findReplayStart } from '../log/find-replay-start.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import { MqttError } from '../protocol/errors.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
-import type { ReplayStart } from '../protocol/replay-position-parser.js';
+import type { FixedPosition } from '../protocol/replay-position-parser.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 
 export interface ConsumeOptions {
@@ -143,7 +143,7 @@ export class StreamConsumers {
   }
 }
 
-function startOf(from: NonNullable<ConsumeOptions['from']>): ReplayStart {
+function startOf(from: NonNullable<ConsumeOptions['from']>): FixedPosition {
   if (from === 'earliest' || from === 'latest') return { kind: from };
   if (from instanceof Date) return { kind: 'time', timestampMs: from.getTime() };
   return { kind: 'offset', offset: from.position };

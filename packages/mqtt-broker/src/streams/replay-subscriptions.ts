@@ -34,7 +34,7 @@ import { ShardReader } from '../log/shard-reader.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { type ReplayStart, rangeOf } from '../protocol/replay-position-parser.js';
+import { type ReplayStart, rangeOf, resolveReplayStart } from '../protocol/replay-position-parser.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
@@ -438,7 +438,7 @@ export class ReplaySubscriptions {
       if (start.kind === 'latest')
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });
     }
-    return await findReplayStart(start, { storage, shard: id, end });
+    return await findReplayStart(resolveReplayStart(start, this.#deps.clock.wallTime()), { storage, shard: id, end });
   }
 
   #pump(replay: Replay): void {

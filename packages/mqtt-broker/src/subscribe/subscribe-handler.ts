@@ -49,8 +49,8 @@ export interface SubscriptionsDeps {
   readonly retained: RetainedStore;
   readonly retainedReader: PagedRetainedDelivery;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
-  /** Returns the start offsets of a new subscription: the log ends of the message shards in which the session lags. */
-  readonly sinceFor: (session: Session) => ReadonlyMap<number, number>;
+  /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
+  readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
   readonly replays: ReplaySubscriptions;
   /** Announces this broker's filters to its peers. */
@@ -151,7 +151,7 @@ export class Subscriptions {
   ): { readonly codes: readonly ReasonCode[]; readonly granted: Granted[]; readonly reasonString: string | undefined } {
     const codes: ReasonCode[] = [];
     const granted: Granted[] = [];
-    const since = this.#deps.sinceFor(session);
+    const since = this.#deps.sinceFor(session, subscriptions);
     let reasonString: string | undefined;
     const identifier = properties?.subscriptionIdentifiers?.[0];
     for (const [i, asked] of subscriptions.entries()) {

@@ -3,7 +3,17 @@
 import * as z from 'zod';
 import { atMs, missing, next, PAGE, topicFilter } from './common-fields.js';
 
-export const EventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit', 'silent']);
+export const EventKind = z.enum([
+  'connected',
+  'left',
+  'closed',
+  'taken over',
+  'refused',
+  'dropped',
+  'limit',
+  'silent',
+  'rewound',
+]);
 export type EventKind = z.infer<typeof EventKind>;
 
 export const ApiEvent = z.object({

@@ -52,7 +52,17 @@ const clientRow = z.object({
   out: z.number().optional(),
 });
 
-const eventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit', 'silent']);
+const eventKind = z.enum([
+  'connected',
+  'left',
+  'closed',
+  'taken over',
+  'refused',
+  'dropped',
+  'limit',
+  'silent',
+  'rewound',
+]);
 
 const brokerEvent = z.object({
   number: z.number(),

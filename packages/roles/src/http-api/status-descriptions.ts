@@ -130,6 +130,8 @@ export function describeEvent(event: BrokerEvent): string {
       const were = `${plural(count, 'message')}${to} ${count === 1 ? 'was' : 'were'} dropped`;
       return `${were}${receiver}: ${DROPS[reason] ?? reason}.`;
     }
+    case 'rewound':
+      return `${who} was ${reason}${times}.`;
     case 'limit':
       return `${who} reached a limit: ${reason.replaceAll('_', ' ')}${times}.`;
     case 'silent':

@@ -1,0 +1,197 @@
+// What a rewind delivers and reports. rewind-failures.test.ts covers crashes, migrations and failed writes.
+
+import { describe, expect, it, jest } from '@jest/globals';
+import { Acl } from '../src/access/acl.js';
+import { parseAclRule } from '../src/access/acl-rule.js';
+import { PolicyPermissions } from '../src/access/permission-recheck.js';
+import type { RewindOptions } from '../src/index.js';
+import { ReasonCode } from '../src/protocol/reason-codes.js';
+import { will } from './engine-fixture.js';
+import { numbered, useRewind } from './rewind-fixture.js';
+
+describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
+  const run = useRewind(brokers);
+
+  it.each([1, 2] as const)(
+    'delivers the messages since a time once, in order and without DUP at QoS %i',
+    async (qos) => {
+      const client = await run.subscribe(['orders/#'], qos);
+      await run.publish(numbered(0, 5));
+      const from = run.now();
+      await run.publish(numbered(5, 20));
+      expect(await run.rewind({ from })).toMatchObject({ outcome: 'rewound', wasConnected: true, messages: 15 });
+      expect(client.closedWith).toBe(ReasonCode.administrativeAction);
+      await run.publish(numbered(20, 25));
+      const again = await run.connect();
+      await run.publish(['25']);
+      expect(again.payloads).toEqual(numbered(5, 26));
+      expect(again.received.filter(({ dup }) => dup)).toEqual([]);
+      expect((await run.connect()).payloads).toEqual([]);
+      expect(run.home.engine.insight.events({ kind: 'rewound', limit: 9 })).toMatchObject([
+        { client: 'billing', reason: expect.stringMatching(/^rewound to \d{4}.*Z; messages to deliver: 15$/) },
+      ]);
+    },
+  );
+
+  it.each([
+    [2, numbered(2, 60)],
+    [50, numbered(5, 60)],
+  ])('to offset %i neither doubles nor drops the queue of an offline client', async (offset, expected) => {
+    const client = await run.subscribe(['orders/#', 'plain']);
+    await run.publish(numbered(0, 5));
+    await run.cluster.during(client.disconnect());
+    await run.publish(numbered(5, 60));
+    await run.publish(['queued'], { topicName: 'plain' });
+    const from = { kind: 'offset', offset } as const;
+    expect(await run.rewind({ from })).toMatchObject({ outcome: 'rewound', wasConnected: false });
+    await run.rewind({ from });
+    expect((await run.connect()).payloads).toEqual(['queued', ...expected]);
+  });
+
+  it('resends an unacknowledged message with DUP only if it precedes the start', async () => {
+    await run.subscribe(['orders/#'], 1, { acks: 'manual' });
+    await run.publish(numbered(0, 3));
+    await run.rewind({ from: { kind: 'offset', offset: 1 } });
+    const { received } = await run.connect();
+    expect(received.map(({ payload, dup }) => `${payload} ${dup}`)).toEqual(['0 true', '1 false', '2 false']);
+  });
+
+  it('does not publish the will', async () => {
+    const watcher = await run.cluster.connect(run.home, { clientId: 'watcher' });
+    watcher.subscribe('wills');
+    await run.subscribe(['orders/#'], 1, { will: will('gone') });
+    await run.publish(['0']);
+    await run.rewind();
+    await run.cluster.pass(1000);
+    expect(watcher.payloads).toEqual([]);
+  });
+
+  it('starts each subscription where it began, even if the client subscribes again on every connect', async () => {
+    await run.publish(['before the session'], { topicName: 'orders/a' });
+    const client = await run.subscribe(['orders/a']);
+    await run.publish(['a'], { topicName: 'orders/a' });
+    await run.publish(['before the subscription'], { topicName: 'orders/b' });
+    await run.publish(['a2'], { topicName: 'orders/a' });
+    await run.cluster.pass(1000); // the cursor is committed at the end of the stream
+    client.subscribe('orders/b');
+    await run.cluster.pass(50);
+    await run.publish(['b'], { topicName: 'orders/b' });
+    await run.subscribe(['orders/a', 'orders/b'], 2);
+    const limited = { limitedBy: 'subscription', isStartAssumed: false };
+    expect(await run.rewind()).toMatchObject({
+      subscriptions: [
+        { topicFilter: 'orders/a', messages: 2, streams: [{ name: 'orders', offset: 1, ...limited }] },
+        { topicFilter: 'orders/b', messages: 1, streams: [{ name: 'orders', offset: 4, ...limited }] },
+      ],
+    });
+    const stalled = await run.subscribe(['orders/a', 'orders/b'], 1, { acks: 'manual', receiveMaximum: 1 });
+    await run.cluster.during(stalled.drop());
+    expect([stalled.payloads, (await run.connect()).payloads]).toEqual([['a'], ['a2', 'b']]);
+  });
+
+  it('assumes that a subscription without a recorded start is as old as its session', async () => {
+    await run.publish(['before the session']);
+    await run.subscribe(['orders/#']);
+    await run.publish(['0']);
+    for (const broker of run.brokers) await run.cluster.stop(broker);
+    const { meta } = run.cluster;
+    const { kvs } = await meta.range({ prefix: 'mqtt/default/subs/' });
+    expect(kvs).toHaveLength(1);
+    for (const { key, value } of kvs)
+      await meta.put(key, Buffer.from(JSON.stringify({ ...JSON.parse(`${value}`), since: undefined })));
+    run.brokers = [await run.cluster.start(1)];
+    await run.connect();
+    expect(await run.rewind()).toMatchObject({ subscriptions: [{ streams: [{ offset: 1, isStartAssumed: true }] }] });
+    expect((await run.connect()).payloads).toEqual(['0']);
+  });
+
+  it('omits expired messages, QoS 0 messages and those that the current rules deny', async () => {
+    const acl = new Acl([], {});
+    run.cluster.rights = new PolicyPermissions(acl, undefined);
+    await run.cluster.stop(run.home);
+    run.brokers[0] = await run.cluster.start(1);
+    await run.subscribe(['orders/#', 'audit/#']);
+    await run.publish(['expired'], { properties: { messageExpiryInterval: 1 } });
+    await run.publish(['at most once'], { qos: 0 });
+    await run.publish(['partly denied'], { topicName: 'orders/secret' });
+    await run.publish(['denied'], { topicName: 'audit/1' });
+    await run.publish(['0']);
+    await run.cluster.pass(1000);
+    acl.set(['deny subscribe orders/secret', 'deny subscribe audit/#', 'allow all #'].map(parseAclRule));
+    expect(await run.rewind()).toMatchObject({ messages: 1, omitted: { expired: 1, qos0: 1, denied: 2 } });
+    expect((await run.connect()).payloads).toEqual(['0']);
+  });
+
+  it('reports every subscription in a dry run, and changes nothing', async () => {
+    const filters = ['orders/1', '+/1', 'plain', '$share/g/orders/#', '$replay/latest/orders/#'];
+    const client = await run.subscribe(filters);
+    client.subscribe('orders/2', { qos: 0 });
+    await run.publish(numbered(0, 3));
+    await run.publish(['entry'], { topicName: 'audit/1' });
+    const firstMessageMs = expect.any(Number);
+    expect(await run.rewind({ dryRun: true })).toMatchObject({
+      outcome: 'dry-run',
+      messages: 4,
+      isCountComplete: true,
+      subscriptions: [
+        { topicFilter: 'orders/1', messages: 3, isPartial: false, firstMessageMs, streams: [{ limitedBy: undefined }] },
+        { topicFilter: '+/1', messages: 4, isPartial: true, streams: [{ name: 'orders' }, { name: 'audit' }] },
+        ...['no-stream', 'shared', 'replay', 'qos0'].map((skipped) => ({ skipped, messages: 0, streams: [] })),
+      ],
+    });
+    expect(client.state).toBe('open');
+    expect((await run.connect()).payloads).toEqual([]);
+    await run.rewind({ stream: 'orders' });
+    expect((await run.connect()).payloads).toEqual(numbered(0, 3));
+  });
+
+  it('reports history that retention has deleted', async () => {
+    await run.subscribe(['orders/#']);
+    const from = run.now();
+    await run.publish(numbered(0, 5));
+    for (const shard of await run.home.storage.listShards('mqtt/default/streams/')) {
+      const { end } = await run.home.storage.describeShard(shard);
+      if (end === 5) await run.home.storage.trim(shard, (end - 2) as typeof end); // an offset
+    }
+    const streams = [{ offset: 3, limitedBy: 'retention' }];
+    expect(await run.rewind({ from })).toMatchObject({ messages: 2, subscriptions: [{ streams }] });
+    expect((await run.connect()).payloads).toEqual(['3', '4']);
+  });
+
+  it('leaves the client connected if it refuses or has nothing to rewind', async () => {
+    const client = await run.subscribe(['orders/#', 'audit/#']);
+    await run.cluster.connect(run.home, { clientId: 'clean' });
+    await run.connect({ clientId: '$bridge/cloud' });
+    await run.publish(['0']);
+    const refused = (reason: string, text = '') => ({
+      outcome: 'refused',
+      reason,
+      message: expect.stringContaining(text),
+    });
+    expect(await run.rewind({}, 'biling')).toEqual(refused('unknown', '"biling"'));
+    expect(await run.rewind({}, 'clean')).toEqual(refused('not-persistent'));
+    expect(await run.rewind({}, '$bridge/cloud')).toEqual(refused('bridge'));
+    const from = { kind: 'offset', offset: 2 } as const;
+    expect(await run.rewind({ from })).toEqual(refused('invalid-start', 'several (orders, audit)'));
+    expect(await run.rewind({ from, stream: 'orders' })).toEqual(refused('invalid-start', 'at offset 1'));
+    expect(await run.rewind({ stream: 'order' })).toEqual(refused('invalid-start', 'no stream "order"'));
+    expect(await run.rewind({ from: run.now() })).toMatchObject({ outcome: 'unchanged', messages: 0 });
+    for (const invalid of ['2h', { kind: 'invalid' }, { kind: 'time', timestampMs: Number.NaN }])
+      await expect(run.rewind({ from: invalid } as RewindOptions)).rejects.toMatchObject({ code: 'INVALID_OPTION' });
+    expect(client.state).toBe('open');
+  });
+
+  it('stops counting at its time limit, and still rewinds everything', async () => {
+    await run.subscribe(['orders/#']);
+    await run.publish(numbered(0, 1200), { qos: 1 });
+    const { storage } = run.home;
+    const read = storage.read.bind(storage);
+    const slow = jest.spyOn(storage, 'read').mockImplementation((...given) => {
+      run.cluster.clock.advance(700);
+      return read(...given);
+    });
+    expect(await run.rewind()).toMatchObject({ outcome: 'rewound', messages: 1024, isCountComplete: false });
+    slow.mockRestore();
+    expect((await run.connect()).payloads).toEqual(numbered(0, 1200));
+  });
+});
