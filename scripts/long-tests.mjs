@@ -59,6 +59,7 @@ const LONG_TESTS = {
     'test/quic',
     'test/slow-links',
     'test/many-subscriptions',
+    'test/cluster-silent-topics',
     'test/cluster-mass-failover',
     'test/engine-model',
     'test/delayed-order',

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
-// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups] --seeds N [--from SEED]
-// [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER] [--story]
+// pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups | --silence] --seeds N
+// [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER]
+// [--story]
 //
 // Runs a simulation for a range of seeds, in J processes. Prints each seed with its trace hash, and a summary line. On
 // a violation, prints the command that replays it and exits with 1. FOLDER caches the bundles for other runs of the
@@ -24,6 +25,7 @@ const { values } = parseArgs({
     'many-brokers': { type: 'boolean', default: false },
     bridges: { type: 'boolean', default: false },
     backups: { type: 'boolean', default: false },
+    silence: { type: 'boolean', default: false },
     story: { type: 'boolean', default: false },
     seconds: { type: 'string' },
     jobs: { type: 'string', default: '1' },
@@ -35,7 +37,8 @@ const { values } = parseArgs({
 });
 
 const simulation =
-  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups'].find((name) => values[name]) ?? 'meta';
+  ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups', 'silence'].find((name) => values[name]) ??
+  'meta';
 /** Seconds of chaos per seed. Journal faults are short, so more seeds find more bugs than longer runs do. */
 values.seconds ??= { meta: '60', journal: '5', bridges: '1', backups: '8' }[simulation] ?? '30';
 

@@ -3,18 +3,26 @@
 // A change is stored before its message is published. After a crash, the next broker therefore knows every retained
 // alarm, and does not publish it again.
 
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/limited-log';
+import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { LocalMessage } from '../delivery/in-process-message-types.js';
+import type { Producer } from '@robustmq/storage-adapter';
 import { StoredMessage } from '../log/stored-message-codec.js';
+import type { Message } from '../protocol/message.js';
 import type { RetainedStore } from '../retained/retained-store.js';
-import { HistoryStore, type HistoryStoreDeps } from './history-store.js';
+import type { HistoryStore } from './history-store.js';
 import { ALARM_PREFIX, type TopicTable } from './topic-table.js';
 
-export interface AlarmPublisherDeps extends HistoryStoreDeps {
+export interface AlarmPublisherDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly history: Pick<HistoryStore, 'load' | 'save'>;
   readonly retained: Pick<RetainedStore, 'match' | 'settledSoon'>;
-  readonly publish: (message: LocalMessage) => Promise<void>;
+  readonly node: number;
+  /** Subscribers receive a message once, however often it is passed with the same producer. */
+  readonly publish: (message: Message, producer: Producer) => Promise<void>;
 }
 
 const BATCH = 256;
@@ -24,10 +32,12 @@ export class AlarmPublisher {
   readonly #deps: AlarmPublisherDeps;
   readonly #table: TopicTable;
   readonly #now: () => number;
-  readonly #store: HistoryStore;
   readonly #failures: LimitedLog;
   /** The heads whose alarm was published and not yet cleared. */
   readonly #published = new Set<string>();
+  /** Messages whose outcome is unknown, by head. They are retried unchanged. */
+  readonly #attempts = new Map<string, readonly [Message, Producer]>();
+  #messages = 0;
   #last: Promise<unknown> = Promise.resolve();
   /** The number of running and queued calls of sync(). */
   pending = 0;
@@ -40,14 +50,13 @@ export class AlarmPublisher {
     this.#deps = deps;
     this.#table = table;
     this.#now = now;
-    this.#store = new HistoryStore(deps);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
   /** Fills the table. Errors: StorageError. */
   async load(): Promise<void> {
     const { retained, clock } = this.#deps;
-    const rows = await this.#store.load();
+    const rows = await this.#deps.history.load();
     await retained.settledSoon();
     for (const match = retained.match(`${ALARM_PREFIX}#`); ; await nextTurn(clock)) {
       const { values, state } = match.next({ valuesMax: BATCH, visitsMax: 8 * BATCH });
@@ -81,25 +90,42 @@ export class AlarmPublisher {
     const raised = [...table.heads.keys()].filter((head) => !this.#published.has(head));
     const ended = [...this.#published].filter((head) => !table.heads.has(head));
     try {
-      await this.#store.save(table, this.#now, topics === 'all' ? undefined : changed);
+      await this.#deps.history.save(table, this.#now, topics === 'all' ? undefined : changed);
     } catch (error) {
       for (const name of changed) table.changed.add(name);
       throw error;
     } finally {
       // An alarm that may be repeated after a crash is better than none.
-      const heads = [...ended, ...raised];
-      for (let at = 0; at < heads.length && !this.isClosed; at += BATCH)
-        await Promise.all(heads.slice(at, at + BATCH).map((head) => this.#publish(head)));
+      const heads = [...new Set([...this.#attempts.keys(), ...ended, ...raised])];
+      for (let at = 0; at < heads.length && !this.isClosed; at += BATCH) {
+        const batch = heads.slice(at, at + BATCH).map((head) => this.#publish(head));
+        await Promise.allSettled(batch);
+        await Promise.all(batch); // rejects with the first error
+      }
     }
   }
 
   async #publish(head: string): Promise<void> {
-    const payload = this.#payloadOf(head);
-    if (payload.length > 0 === this.#published.has(head)) return; // changed back in the meantime
-    const properties = payload.length > 0 ? { contentType: 'application/json' } : undefined;
-    await this.#deps.publish({ topicName: ALARM_PREFIX + head, payload, qos: 1, retain: true, properties });
-    if (payload.length > 0) this.#published.add(head);
+    const retry = this.#attempts.get(head);
+    if (retry === undefined && this.#table.heads.has(head) === this.#published.has(head)) return;
+    const [message, producer] = retry ?? this.#attemptFor(head);
+    this.#attempts.set(head, [message, producer]);
+    await this.#deps.publish(message, producer);
+    this.#attempts.delete(head);
+    if (message.payload.length > 0) this.#published.add(head);
     else this.#published.delete(head);
+    if (retry !== undefined) await this.#publish(head); // the topic may have changed since
+  }
+
+  #attemptFor(head: string): readonly [Message, Producer] {
+    const { clock, node } = this.#deps;
+    const [payload, publishedAtMs] = [this.#payloadOf(head), clock.wallTime()];
+    const properties = payload.length > 0 ? { contentType: 'application/json' } : undefined;
+    const origin = { publisherId: '', publishedAtMs, expiresAtMs: undefined };
+    return [
+      { topicName: ALARM_PREFIX + head, payload, qos: 1, retain: true, properties, ...origin },
+      { id: `silent/${node}/${publishedAtMs}/${++this.#messages}`, epoch: 0, sequence: 0 },
+    ];
   }
 
   /** An empty payload clears the alarm. */

@@ -7,12 +7,12 @@ import type { EventLog } from '../diagnostics/event-log.js';
 import { type Activity, type Peer, Poller, type PollResponse } from './activity-polls.js';
 import { AlarmPublisher, type AlarmPublisherDeps } from './alarm-publisher.js';
 import type { SilenceCounts, SilenceQuery, SilenceReport } from './silence-report.js';
+import { DAY, LEARNED } from './topic-history.js';
 import { TOPICS_MAX, TopicTable } from './topic-table.js';
 import { limitLookup, type WatchRule } from './watch-rules.js';
 
 export interface SilenceMonitorDeps extends AlarmPublisherDeps {
-  readonly events: EventLog;
-  readonly node: number;
+  readonly events: Pick<EventLog, 'add'>;
   /** Returns the peers that may have clients, or undefined for a standalone broker. */
   readonly peers: () => readonly Peer[] | undefined;
   /** Starts a new second, in which each published topic is recorded again. */
@@ -28,7 +28,7 @@ const CLOSE_TIMEOUT_MS = 2000;
 // In seconds:
 const SAVE_INTERVAL = 300;
 const RETRY_INTERVAL = 10;
-const SWEEP_INTERVAL_MAX = 15;
+const SWEEP_INTERVAL_MAX = 10;
 /** No alarm is raised for this long after a peer has left, because a client may just have moved to it. */
 const DEPARTURE_DELAY = 30;
 /** If a peer has not responded for this long, all topics count as interrupted. */
@@ -49,7 +49,7 @@ export class SilenceMonitor {
   #updated: { readonly nowMs: number; readonly wallMs: number };
   /** Reused for every topic of a second. */
   readonly #second = { client: '', node: 0, now: 0, wall: 0 };
-  readonly #due = { sweep: 0, save: SAVE_INTERVAL, retry: 0, alarms: 0 };
+  readonly #due = { sweep: 0, sync: 0, save: SAVE_INTERVAL, retry: 0, alarms: 0 };
   #activeAt = 0;
 
   constructor(deps: SilenceMonitorDeps, rules: readonly WatchRule[]) {
@@ -211,7 +211,9 @@ export class SilenceMonitor {
 
   #sweep(now: number): void {
     const table = this.#table;
-    this.#due.sweep = now + Math.min(Math.ceil(table.size / 1000), SWEEP_INTERVAL_MAX);
+    // A short configured limit is checked more often, unless the table is large.
+    const shortest = Math.min(...this.#rules.map(({ limit }) => (limit === LEARNED ? DAY : limit)));
+    this.#due.sweep = now + Math.min(Math.ceil(Math.max(shortest / 10, table.size / 1000)), SWEEP_INTERVAL_MAX);
     if (now < this.#due.alarms) return;
     for (const name of table.sweep(now, this.#poller.knownUntil(now))) {
       const { clientId: client, limitMs = 0 } = table.describe(name, now) ?? {};
@@ -227,10 +229,13 @@ export class SilenceMonitor {
     const publisher = this.#publisher;
     if (publisher.pending > 0) return;
     const isSaveDue = now >= this.#due.save;
-    const hasWork = publisher.hasFailed ? now >= this.#due.retry : this.#table.changed.size > 0;
+    const hasWork = publisher.hasFailed
+      ? now >= this.#due.retry
+      : this.#table.changed.size > 0 && now >= this.#due.sync;
     if (!isSaveDue && !hasWork) return;
     if (isSaveDue) this.#due.save = now + SAVE_INTERVAL;
     this.#due.retry = now + RETRY_INTERVAL;
+    this.#due.sync = now + Math.min(this.#table.size / 4000, SWEEP_INTERVAL_MAX); // a save scans the table
     void publisher.sync(isSaveDue ? 'all' : 'changed');
   }
 }

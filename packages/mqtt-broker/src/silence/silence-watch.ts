@@ -1,6 +1,7 @@
 // Reports topics that have stopped. The oldest broker watches the topics of all nodes (silence-monitor.ts). The others
 // buffer the names of their published topics until it polls them (activity-polls.ts).
 
+import { isReserved } from '../access/reserved-topics.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
 import { MqttError } from '../protocol/errors.js';
@@ -13,12 +14,15 @@ import {
   type PollResponse,
   sendPoll,
 } from './activity-polls.js';
+import { HistoryStore, type HistoryStoreDeps } from './history-store.js';
 import { SilenceMonitor, type SilenceMonitorDeps } from './silence-monitor.js';
 import type { SilenceCounts, SilenceQuery, SilenceReport } from './silence-report.js';
 import { ALARM_PREFIX, NAME_LENGTH_MAX } from './topic-table.js';
 import { type LimitLookup, limitLookup, resolveWatchRules, type WatchRule, whyInvalid } from './watch-rules.js';
 
-export interface SilenceWatchDeps extends Omit<SilenceMonitorDeps, 'node' | 'peers' | 'nextSecond' | 'takeBuffered'> {
+export interface SilenceWatchDeps
+  extends HistoryStoreDeps,
+    Pick<SilenceMonitorDeps, 'retained' | 'publish' | 'events'> {
   readonly live: LiveTopics;
   readonly others: ClusterFacade;
 }
@@ -61,7 +65,11 @@ export class SilenceWatch {
       this.#select(this.#rules);
       const peers = () => (others.admitsPeers ? this.#servingPeers() : undefined);
       const activity = { nextSecond: () => live.nextSecond(), takeBuffered: () => this.#buffer.take() };
-      this.#monitor = new SilenceMonitor({ ...this.#deps, ...activity, node: others.node, peers }, this.#rules);
+      const history = new HistoryStore(this.#deps);
+      this.#monitor = new SilenceMonitor(
+        { ...this.#deps, ...activity, history, node: others.node, peers },
+        this.#rules,
+      );
     }
   }
 
@@ -83,6 +91,7 @@ export class SilenceWatch {
   }
 
   readonly #onPublished = ({ topicName, publisherId }: Message): void => {
+    if (isReserved(topicName)) return; // $SYS would keep an idle monitor awake
     const client = publisherId.length > NAME_LENGTH_MAX ? `${publisherId.slice(0, NAME_LENGTH_MAX)}…` : publisherId;
     if (this.#monitor?.isRunning) {
       this.#monitor.record(topicName, client, this.#deps.others.node);

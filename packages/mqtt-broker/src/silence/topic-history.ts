@@ -17,7 +17,7 @@ export const LEARNED = 0;
 const LEARNED_LIMIT_MIN = 20;
 /** A gap that equals the usual interval gains two votes, and any other gap loses one. */
 const VOTES = { needed: 10, max: 64 } as const;
-const BALANCE_MAX = 3 * DAY;
+const BALANCE = { needed: DAY / 2, max: 3 * DAY } as const;
 const GAP_BITS = 17n;
 const GAP_MAX = 2 ** Number(GAP_BITS) - 1;
 const WEEK_BITS = 7 * Number(GAP_BITS);
@@ -64,7 +64,7 @@ export class TopicHistory {
   /** Undefined if the topic cannot raise an alarm. */
   get limit(): number | undefined {
     if (this.configured !== LEARNED) return this.configured;
-    const isRegular = this.#votes >= VOTES.needed && this.#balance > 0;
+    const isRegular = this.#votes >= VOTES.needed && this.#balance > BALANCE.needed;
     if (!isRegular || this.last - this.first < DAY || this.longest > DAY) return undefined;
     return Math.max(LEARNED_LIMIT_MIN, 2 * this.longest);
   }
@@ -95,7 +95,7 @@ export class TopicHistory {
     const isUsual = Math.abs(gap - this.#usual) <= 1 + this.#usual / 4;
     this.#votes = isUsual ? Math.min(this.#votes + 2, VOTES.max) : this.#votes - 1;
     const change = gap <= 3 * (this.#usual + 1) ? 3 * gap : 0 - gap;
-    this.#balance = Math.max(-BALANCE_MAX, Math.min(this.#balance + change, BALANCE_MAX));
+    this.#balance = Math.max(-BALANCE.max, Math.min(this.#balance + change, BALANCE.max));
   }
 
   #noteGap(gap: number): void {

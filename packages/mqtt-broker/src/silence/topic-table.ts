@@ -38,7 +38,7 @@ export type TopicRow = readonly [topic: string, history: HistoryRow, alarm?: rea
 
 export class TopicTable {
   capacity = TOPICS_MAX;
-  /** Topics that became silent, returned or were forgotten. The caller stores them and clears the set. */
+  /** Topics whose change must not wait for the periodic save. The caller stores them and clears the set. */
   readonly changed = new Set<string>();
   /** Alarms that need a retained message, by head. */
   readonly #raised = new Map<string, Alarm>();
@@ -82,6 +82,7 @@ export class TopicTable {
     const topic = new TopicHistory(publication);
     topic.configured = limit;
     this.#topics.set(name, topic);
+    if (limit !== LEARNED) this.changed.add(name); // it must be watched after a crash
   }
 
   /** Makes room for a topic with a configured limit. */

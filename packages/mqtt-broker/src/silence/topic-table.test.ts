@@ -1,0 +1,103 @@
+import { describe, expect, it } from '@jest/globals';
+import { DAY, GRACE, LEARNED } from './topic-history.js';
+import { TopicTable } from './topic-table.js';
+
+const HOUR = 3600;
+const repeat = (count: number, ...gaps: number[]) => Array.from({ length: count }, () => gaps).flat();
+
+class Topic {
+  table = new TopicTable(() => LEARNED);
+  now = 0;
+
+  constructor(...gaps: readonly number[][]) {
+    this.publishAfter(0, ...gaps.flat());
+  }
+
+  publishAfter(...gaps: readonly number[]): void {
+    for (const gap of gaps) {
+      this.now += gap;
+      this.table.record('t', { client: 'c', node: 1, now: this.now, wall: 0 });
+    }
+  }
+
+  /** In seconds, or 0 if the topic has none. */
+  get limit(): number {
+    return (this.table.describe('t', this.now)?.limitMs ?? 0) / 1000;
+  }
+
+  isSilentAfter(seconds: number): boolean {
+    this.table.sweep(this.now + seconds);
+    return this.table.counts.silent === 1;
+  }
+
+  restart(): void {
+    const row = JSON.parse(JSON.stringify(this.table.rowOf('t', this.now)));
+    this.table = new TopicTable(() => LEARNED);
+    this.now = 0;
+    this.table.restore([row], new Set(), 0);
+  }
+}
+
+describe('the learned limit', () => {
+  it('is twice the longest gap of the last seven days', () => {
+    const topic = new Topic(repeat(24, HOUR), [5 * HOUR], repeat(7 * 24, HOUR));
+    expect(topic.limit).toBe(10 * HOUR);
+    topic.restart();
+    expect(topic.limit).toBe(10 * HOUR);
+    topic.publishAfter(...repeat(24, HOUR));
+    expect([topic.limit, topic.isSilentAfter(2 * HOUR), topic.isSilentAfter(2 * HOUR + 2)]).toEqual([
+      2 * HOUR,
+      false,
+      true,
+    ]);
+  });
+
+  it.each([
+    ['less than a day of history', repeat(1439, 60)],
+    ['too few gaps', repeat(4, 12 * HOUR)],
+    ['a gap above a day in the last week', [...repeat(48, HOUR), DAY + 1, ...repeat(6 * 24, HOUR)]],
+    ['no recurring interval', repeat(20, 100, 3000, 700, 9000, 20, 1500)],
+    ['short bursts', repeat(5, 20 * HOUR, ...repeat(300, 10))],
+  ])('does not exist with %s', (_, gaps) => {
+    const topic = new Topic(gaps);
+    expect([topic.limit, topic.isSilentAfter(6 * DAY)]).toEqual([0, false]);
+  });
+
+  it('is at least 20 seconds', () => {
+    expect(new Topic(repeat(DAY / 2, 2)).limit).toBe(20);
+  });
+
+  it('ignores a message that was missed in a restart, but not a longer gap', () => {
+    const topic = new Topic(repeat(48, HOUR));
+    topic.restart();
+    expect(topic.isSilentAfter(2 * HOUR + GRACE - 1)).toBe(false);
+    topic.publishAfter(2 * HOUR);
+    expect(topic.limit).toBe(2 * HOUR);
+    topic.restart();
+    topic.publishAfter(2 * DAY);
+    expect(topic.limit).toBe(0);
+  });
+});
+
+it('the silence of an omitted publisher starts when it is observed again', () => {
+  const topic = new Topic(repeat(48, HOUR));
+  topic.table.unobserved(topic.now + 5 * HOUR, 'c');
+  expect([5 * HOUR, 6 * HOUR, 7 * HOUR - 1, 8 * HOUR].map((after) => topic.isSilentAfter(after))).toEqual([
+    false,
+    false,
+    false,
+    true,
+  ]);
+});
+
+it('topics without a limit are dropped after seven days, and one-off topics sooner if the table is full', () => {
+  const { table } = new Topic([60]);
+  table.record('reply/1', { client: 'c', node: 1, now: 0, wall: 0 });
+  table.sweep(DAY);
+  expect(table.size).toBe(2);
+  table.capacity = 2;
+  table.sweep(DAY);
+  expect([...table.names()]).toEqual(['t']);
+  table.sweep(8 * DAY);
+  expect(table.size).toBe(0);
+});

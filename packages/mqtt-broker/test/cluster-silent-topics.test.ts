@@ -1,0 +1,166 @@
+// Silent topics in a cluster: the oldest broker watches the topics of all nodes.
+
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { FrameType } from '../src/cluster/inter-broker-wire-format.js';
+import type { ObservedEngine } from '../src/engine/engine.js';
+import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
+import type { ScriptedClient } from './scripted-client.js';
+
+let cluster: Cluster;
+let a: Life;
+let b: Life;
+let c: Life;
+let phone: ScriptedClient;
+
+const watchOf = ({ engine }: Life) => (engine as ObservedEngine).insight.silence;
+const report = (life: Life) => watchOf(life).report({ limit: 10 });
+const seconds = (count: number) => cluster.pass(count * 1000);
+const alarms = () => phone.received.map(({ topic, payload }) => `${payload === '' ? 'cleared' : 'raised'} ${topic}`);
+const RAISED = 'raised $silent/freezer/1';
+const CLEARED = 'cleared $silent/freezer/1';
+
+beforeEach(async () => {
+  [cluster, a, b, c] = await threeBrokers({ watch: ['#', 'freezer/# silent=20s'] });
+  phone = await cluster.connect(b, { clientId: 'phone' });
+  phone.subscribe('$silent/#', { qos: 1 });
+  await seconds(3);
+});
+
+afterEach(() => cluster.close());
+
+async function publish(life: Life, topic = 'freezer/1', clientId = 'gateway'): Promise<void> {
+  const client = await cluster.connect(life, { clientId });
+  client.publish(topic, '1');
+  await client.disconnect();
+  await seconds(2);
+}
+
+/** Discards the polls and responses that a broker sends to a peer. Returns a function that ends this. */
+function dropPolls(from: Life, to: Life): () => void {
+  const peer = from.others.peerOf(to.others.epoch);
+  if (peer === undefined) throw new Error('the brokers are not peers');
+  const send = peer.sendFleeting.bind(peer);
+  peer.sendFleeting = (frame) => (frame[4] === FrameType.activity ? undefined : send(frame));
+  return () => {
+    peer.sendFleeting = send;
+  };
+}
+
+it('a device that moves between nodes is reported once when it stops, and any node clears the alarm', async () => {
+  for (const life of [a, b, c, b, a, c]) {
+    await publish(life);
+    await seconds(12);
+  }
+  expect(alarms()).toEqual([]);
+  await seconds(15);
+  expect(alarms()).toEqual([RAISED]);
+  expect([a, b, c].map((life) => [report(life).state, life.engine.stats.silence.silent])).toEqual([
+    ['watching', 1],
+    ['standby', 0],
+    ['standby', 0],
+  ]);
+  await publish(b);
+  expect(alarms()).toEqual([RAISED, CLEARED]);
+});
+
+it('topics of one client on different nodes are one alarm, and can be forgotten', async () => {
+  await publish(b, 'freezer/1');
+  await publish(c, 'freezer/2');
+  await seconds(30);
+  expect([alarms(), report(a).silent]).toEqual([[RAISED], 2]);
+  const forgotten = await cluster.during(Promise.all([a, b, c].map((life) => watchOf(life).forget('freezer/#'))));
+  expect([forgotten, alarms()]).toEqual([
+    [2, 0, 0],
+    [RAISED, CLEARED],
+  ]);
+});
+
+it('the clients of a dead node have ten minutes to return; other topics are reported on time', async () => {
+  await publish(c, 'freezer/1');
+  await publish(b, 'freezer/2', 'other');
+  cluster.kill(c);
+  await seconds(76);
+  expect(alarms()).toEqual(['raised $silent/freezer/2']);
+  await seconds(520);
+  expect(alarms()).toHaveLength(1);
+  await seconds(40);
+  expect(alarms()).toEqual(['raised $silent/freezer/2', RAISED]);
+});
+
+describe.each(['kill', 'stop'] as const)('after a %s of the watching broker', (end) => {
+  it('its successor keeps the alarms without repeating them, and watches the topics', async () => {
+    await publish(a);
+    await seconds(30);
+    await publish(a, 'freezer/2', 'other');
+    await cluster[end](a);
+    await seconds(30);
+    expect(report(b)).toMatchObject({ state: 'watching', watched: 2, silent: 1 });
+    await publish(c);
+    expect(alarms()).toEqual([RAISED, CLEARED]);
+    await cluster.during(watchOf(b).forget('freezer/1'));
+    await seconds(550);
+    expect(alarms()).toHaveLength(2);
+    await seconds(50);
+    expect(alarms()).toEqual([RAISED, CLEARED, 'raised $silent/freezer/2']);
+  });
+});
+
+it('no alarm is raised while a partitioned peer may have the device', async () => {
+  await publish(a);
+  await seconds(12);
+  const device = await cluster.connect(c, { clientId: 'gateway' });
+  cluster.part(c);
+  device.publish('freezer/1', '1');
+  await seconds(12);
+  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 3, reason: 'unreachable' }] });
+  cluster.join(c);
+  await seconds(15);
+  expect([alarms(), report(a).state]).toEqual([[], 'watching']);
+  await seconds(15);
+  expect(alarms()).toEqual([RAISED]);
+});
+
+it('the topics of a lost response are sent again', async () => {
+  await publish(c);
+  await seconds(30);
+  const restore = dropPolls(c, a);
+  await publish(c);
+  restore();
+  await seconds(1);
+  expect(alarms()).toEqual([RAISED]);
+  await seconds(6);
+  expect(alarms()).toEqual([RAISED, CLEARED]);
+});
+
+it('a peer of an earlier release, which ignores polls, pauses alarms and is named', async () => {
+  await publish(a);
+  const old = await cluster.start(4);
+  dropPolls(a, old);
+  Object.assign(watchOf(old), { onFrame: () => {} });
+  await seconds(90);
+  expect(alarms()).toEqual([]);
+  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 4, reason: 'too old' }] });
+  expect(report(old)).toMatchObject({ state: 'standby', waitingFor: [{ node: 1, reason: 'too old' }] });
+});
+
+it("the watching broker's rules apply to all nodes", async () => {
+  watchOf(c).configure([]);
+  await seconds(2);
+  await publish(c);
+  await seconds(30);
+  expect(alarms()).toEqual([RAISED]);
+  watchOf(a).configure([]);
+  await seconds(2);
+  expect(alarms()).toEqual([RAISED, CLEARED]);
+});
+
+it('above 20,000 topics a second on a peer, publishers are omitted and counted, but configured topics are not', async () => {
+  const [busy, late] = [await cluster.connect(c, { clientId: 'busy' }), await cluster.connect(c, { clientId: 'late' })];
+  for (let i = 0; i < 20_000; i++) busy.publish(`sensor/${i}`, '');
+  late.publish('sensor/late', '');
+  busy.publish('freezer/1', '');
+  await publish(a, 'sensor/local');
+  await seconds(40);
+  expect(report(a)).toMatchObject({ learning: 20_001, omittedPublishers: 1, omitted: 0 });
+  expect(alarms()).toEqual([RAISED]);
+});
