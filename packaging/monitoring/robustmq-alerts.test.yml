@@ -198,3 +198,17 @@ tests:
             exp_annotations:
               summary: "The last successful backup is 2d 1h 0m 0s old"
               description: "Run robust-server status, and read the log of the backup job."
+  - interval: 1m
+    input_series:
+      - { series: 'mqtt_silent_topics{job="robustmq",instance="a"}', values: 0x5 3x5 0x5 }
+      - { series: 'mqtt_silent_topics{job="robustmq",instance="b"}', values: 0x17 }
+    alert_rule_test:
+      - { alertname: RobustMQSilentTopics, eval_time: 5m }
+      - alertname: RobustMQSilentTopics
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "Silent topics: 3"
+              description: "Run robust-server silent for the topics and their clients."
+      - { alertname: RobustMQSilentTopics, eval_time: 14m }

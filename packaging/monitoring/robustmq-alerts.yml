@@ -103,6 +103,12 @@ groups:
         annotations:
           summary: "The bridge {{ $labels.bridge }} lags by {{ $value | humanizeDuration }}"
           description: "Run robust-server bridges list."
+      - alert: RobustMQSilentTopics
+        expr: max(mqtt_silent_topics{job="robustmq"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Silent topics: {{ $value }}"
+          description: "Run robust-server silent for the topics and their clients."
       - alert: RobustMQBackupTooOld
         expr: time() - max(backup_last_success_timestamp_seconds{job="robustmq"} > 0) > 2 * 86400
         labels: { severity: warning }

@@ -45,6 +45,8 @@ export class DashboardFixture implements AsyncDisposable {
   cookie: string | undefined;
   readonly #silent: Set<number>;
   readonly newCode: () => Promise<string>;
+  /** Sends a query to node 1, as another node does. */
+  readonly askAsPeer: Ask | undefined;
 
   private constructor(parts: {
     readonly brokers: readonly TestBroker[];
@@ -52,12 +54,14 @@ export class DashboardFixture implements AsyncDisposable {
     readonly addresses: readonly string[];
     readonly silent: Set<number>;
     readonly newCode: () => Promise<string>;
+    readonly askAsPeer: Ask | undefined;
   }) {
     this.brokers = parts.brokers;
     this.#close = parts.close;
     this.#addresses = parts.addresses;
     this.#silent = parts.silent;
     this.newCode = parts.newCode;
+    this.askAsPeer = parts.askAsPeer;
   }
 
   static async start({
@@ -98,7 +102,14 @@ export class DashboardFixture implements AsyncDisposable {
       );
     }
     close.unshift(async () => ends.abort());
-    return new DashboardFixture({ brokers, close, addresses, silent, newCode: () => newCode(meta) });
+    return new DashboardFixture({
+      brokers,
+      close,
+      addresses,
+      silent,
+      newCode: () => newCode(meta),
+      askAsPeer: asks.get(1),
+    });
   }
 
   get broker(): TestBroker {

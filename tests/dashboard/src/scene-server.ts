@@ -109,6 +109,8 @@ function answer(scene: Scene, { pathname, searchParams }: URL, response: ServerR
     '/bans': () => send(api.Bans, ACCESS.bans),
     '/changes': () => send(api.Changes, ACCESS.changes),
     '/bridges': () => send(api.Bridges, BRIDGES),
+    '/silent': () => send(api.SilentTopics, scene.silent),
+    '/silent/forget': () => send(api.Done, said),
     '/settings': () => send(api.Settings, SETTINGS),
     '/retained': () => send(api.RetainedList, { items: [], total: 812, missing: [] }),
     '/history': () => send(api.TopicHistory, historyBetween(Number(searchParams.get('since')), Date.now())),

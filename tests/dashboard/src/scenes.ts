@@ -12,6 +12,7 @@ import type {
   Problem,
   Rules,
   Settings,
+  SilentTopics,
   Topic,
   TopicHistory,
   TopicRow,
@@ -29,6 +30,7 @@ export interface Scene {
   readonly topics: readonly TopicRow[];
   readonly events: readonly ApiEvent[];
   readonly flow: Flow;
+  readonly silent: SilentTopics;
 }
 
 export const SCENES = ['garden', 'crowd', 'silent-node', 'odd-names', 'nobody'] as const;
@@ -38,7 +40,8 @@ export function sceneOf(name: SceneName, nowMs: number): Scene {
   const clients = CLIENTS[name];
   const topics = name === 'nobody' ? [] : topicsOf(name === 'odd-names' ? ODD_TOPICS : GARDEN_TOPICS, nowMs);
   const events = name === 'nobody' ? [] : eventsOf(nowMs);
-  return { overview: overviewOf(name, clients, nowMs), clients, topics, events, flow: flowOf(name, clients, topics) };
+  const [flow, silent] = [flowOf(name, clients, topics), silentOf(name, nowMs)];
+  return { overview: overviewOf(name, clients, nowMs), clients, topics, events, flow, silent };
 }
 
 const nobodyIsMissing = { missing: [] };
@@ -161,6 +164,26 @@ export function topicOf(scene: Scene, name: string): Topic {
   return { name, rate: row.rate, last, retained: last, ...nobodyIsMissing };
 }
 
+function silentOf(name: SceneName, nowMs: number): SilentTopics {
+  const [clients, topics] = name === 'odd-names' ? [ODD, ODD_TOPICS] : [FEW.slice(2, 4), GARDEN_TOPICS.slice(0, 3)];
+  const rows = topics.map(([topic], index) => ({
+    ...{ topic, lastMs: nowMs - 18_720_000, silentMs: 18_720_000, intervalMs: 30_000 },
+    ...(index === 1
+      ? { limitSource: 'configured' as const, longestGapMs: 0, limitMs: 600_000 }
+      : { limitSource: 'learned' as const, limitMs: 240_000, longestGapMs: 120_000 }),
+  }));
+  const items = clients.map(({ id }, index) => {
+    const own = rows.filter((_, at) => at % clients.length === index);
+    return { client: id, count: own.length, topics: own };
+  });
+  return {
+    ...{ say: `${rows.length} of 212 watched topics are silent`, notes: ['31 topics are not watched yet.'], items },
+    ...{ silent: rows.length, watched: 212, learning: 31, omitted: 0, omittedPublishers: 0 },
+    state: 'watching',
+    missing: missingIn(name),
+  };
+}
+
 // Events
 
 const eventsOf = (nowMs: number): ApiEvent[] =>
@@ -175,6 +198,7 @@ const eventsOf = (nowMs: number): ApiEvent[] =>
       ],
       ['connected', 'app-9', undefined, 'app-9 connected from 10.2.7.31 to node 1.'],
       ['closed', 'greenhouse-controller-building-7-floor-2-row-14-soil-sensor-0042', undefined, 'It was closed.'],
+      ['silent', 'hub', 'garden/north/valve', 'garden/north/valve of hub is silent: no message for 4 min.'],
       ['left', 'logger', undefined, 'logger left. It has a session, so messages wait for it.'],
     ] as const
   ).map(([kind, who, topic, say], index) => {
@@ -309,6 +333,7 @@ function overviewOf(name: SceneName, clients: readonly ClientRow[], nowMs: numbe
     problems: name === 'silent-node' ? PROBLEMS : [],
     now,
     away: clients.length - connected,
+    ...(name === 'silent-node' && { silentTopics: 3 }),
     nodes: name === 'nobody' ? [ready(1)] : [ready(1), ready(2), name === 'silent-node' ? silent : ready(3)],
     missing: missingIn(name),
     answeredBy: 1,
@@ -348,6 +373,7 @@ const PROBLEMS: Problem[] = [
     client: 'app-9',
     topic: 'garden/north/temperature',
   },
+  { id: 'silent-topics', grave: false, say: '3 topics are silent', todo: [] },
 ];
 
 function flowOf(name: SceneName, clients: readonly ClientRow[], topics: readonly TopicRow[]): Flow {

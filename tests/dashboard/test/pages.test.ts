@@ -27,6 +27,7 @@ const VIEWS = [
   ['#/clients', 'sensor-3'],
   ['#/clients?id=app-9', 'Subscriptions'],
   ['#/events', 'its queue is full'],
+  ['#/watch', 'Forward the alarms'],
   ['#/why?client=app-9&does=get&topic=garden', 'What to do'],
   ['#/traces?id=trace-1', 'CONNACK'],
   ['#/access', 'meters'],
@@ -97,6 +98,41 @@ inBrowser('the dashboard', () => {
     await problem.getByText('Node 3 is unreachable since 02:14.').waitFor();
     await problem.getByRole('button', { name: 'What to do' }).click();
     await problem.getByText('ssh 10.1.0.13').waitFor();
+    await page.context().close();
+  });
+
+  test('leads from the overview to the silent topics, and forgets one', async () => {
+    server.show('silent-node');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(server.url);
+    await page.getByRole('link', { name: 'Watch 3 silent' }).waitFor();
+    await page.getByRole('region', { name: 'Problems' }).getByRole('link', { name: 'Show topics' }).click();
+    await page.getByText('Node 3 did not respond').waitFor();
+    const row = page.getByRole('row', { name: 'garden/north/valve' });
+    expect((await row.getByRole('cell').allTextContents()).slice(1, 5)).toEqual([
+      '5 h',
+      '30 s',
+      '2 min',
+      '4 min, learned',
+    ]);
+    await row.getByRole('button', { name: 'Forget…' }).click();
+    const sent = page.waitForRequest('**/silent/forget');
+    await row.getByRole('button', { name: 'Forget the topic' }).click();
+    expect((await sent).postDataJSON()).toEqual({ filter: 'garden/north/valve' });
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test('renders the names of silent topics as text, within the width of a phone', async () => {
+    server.show('odd-names');
+    const { page, faults } = await open(browser, server.url, { width: 360, theme: 'dark' });
+    await page.goto(`${server.url}/#/watch`);
+    await page.getByRole('button', { name: 'Forget…' }).nth(1).click();
+    const text = await page.locator('main').textContent();
+    for (const name of ['<script>alert(1)</script>', '<img src=x onerror=alert(1)>', 'invoice\\u202efdp.exe'])
+      expect(text).toContain(name);
+    expect(await page.locator('main').evaluate((main) => main.scrollWidth)).toBeLessThanOrEqual(360);
+    expect(faults).toEqual([]);
     await page.context().close();
   });
 

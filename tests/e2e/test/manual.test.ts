@@ -192,6 +192,18 @@ it('Topics: delayed, shared, replayed, Sparkplug', async () => {
   await begin('docs/topics.md', "mosquitto_sub -t '$sparkplug").until(/NBIRTH\/node 5 bytes/);
 }, 60_000);
 
+it('Silent topics: list, subscribe and forget', async () => {
+  const page = 'docs/silent-topics.md';
+  const directory = await arrive('silent');
+  await writeSettings(directory, page, 'silent=10m');
+  await run('sed -i.old s/silent=10m/silent=1s/ robust-server.toml').ended;
+  await run('exec robust-server start --config robust-server.toml').until(READY);
+  await run('mosquitto_pub -i gateway -t cellar/freezer/temperature -q 1 -m 4').ended;
+  await begin(page, 'mosquitto_sub').until(/"client":"gateway"/);
+  expect(await reader.type(page, 'robust-server silent')).toContain('cellar/freezer/temperature  silent for');
+  expect(await reader.type(page, 'robust-server silent forget')).toContain('Forgot 1 topic');
+}, 60_000);
+
 it('Disks and benchmarks: losses, and a load', async () => {
   await arrive('disks');
   await run('exec robust-server start').until(READY);

@@ -64,6 +64,7 @@ function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
       </p>
       <span class="row">
         {client !== undefined && <a href={link('why', { client, does: 'get', topic })}>Troubleshoot</a>}
+        {problem.id === 'silent-topics' && <a href={link('watch')}>Show topics</a>}
         {todo.length > 0 && (
           <button type="button" class="plain" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
             What to do

@@ -1,7 +1,7 @@
 // Hash-based routing. Every view has its own URL, so that it can be shared.
 import { signal } from '@preact/signals';
 
-export const PAGES = ['overview', 'topics', 'clients', 'events', 'why', 'traces', 'access', 'nodes'] as const;
+export const PAGES = ['overview', 'topics', 'clients', 'events', 'watch', 'why', 'traces', 'access', 'nodes'] as const;
 export type Page = (typeof PAGES)[number];
 
 export interface Route {

@@ -18,6 +18,7 @@ const KINDS: readonly (readonly [Kind, string])[] = [
   ['refused', 'Refused'],
   ['closed', 'Closed'],
   ['limit', 'Limits'],
+  ['silent', 'Silent'],
   ['connected', 'Connected'],
 ];
 
@@ -97,7 +98,8 @@ export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Ele
               )}
             </td>
             <td>
-              {event.say} {event.topic !== undefined && <a href={whyOf(event)}>Troubleshoot</a>}
+              {event.say} {event.kind === 'silent' && <a href={link('watch')}>Show topics</a>}
+              {event.kind !== 'silent' && event.topic !== undefined && <a href={whyOf(event)}>Troubleshoot</a>}
             </td>
           </tr>
         ))}

@@ -10,6 +10,7 @@ import { Events } from '../pages/events.js';
 import { LoginPage } from '../pages/login.js';
 import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
+import { SilentTopics } from '../pages/silent-topics.js';
 import { Topics } from '../pages/topics.js';
 import { Traces } from '../pages/traces.js';
 import { Troubleshoot } from '../pages/troubleshoot.js';
@@ -23,6 +24,7 @@ const VIEWS: Readonly<Record<Page, () => JSX.Element>> = {
   topics: Topics,
   clients: Clients,
   events: Events,
+  watch: SilentTopics,
   why: Troubleshoot,
   traces: Traces,
   access: Access,
@@ -34,6 +36,7 @@ export const TITLES: Readonly<Record<Page, string>> = {
   topics: 'Topics',
   clients: 'Clients',
   events: 'Events',
+  watch: 'Silent topics',
   why: 'Troubleshoot',
   traces: 'Traces',
   access: 'Access',

@@ -12,6 +12,7 @@ const PAGE_KEYS: Readonly<Record<string, Page>> = {
   o: 'overview',
   t: 'topics',
   c: 'clients',
+  s: 'watch',
   w: 'why',
   a: 'access',
   n: 'nodes',
@@ -44,7 +45,10 @@ const ROWS: readonly (readonly [readonly string[], string])[] = [
   [['↑', '↓'], 'move in the tree and in lists'],
   [['→', '←'], 'expand or collapse a branch'],
   [['Enter'], 'open the selected item'],
-  [['g', 'o', 't', 'c', 'w', 'a', 'n'], 'go to a page: g, then its first letter (w for Troubleshoot)'],
+  [
+    ['g', 'o', 't', 'c', 's', 'w', 'a', 'n'],
+    'go to a page: g, then its first letter (s for Watch, w for Troubleshoot)',
+  ],
   [['Esc'], 'close or go back'],
 ];
 

@@ -71,6 +71,7 @@ export const OverviewNow = z.object({
   problems: z.array(Problem).describe('Most severe first. Empty if the cluster is healthy.'),
   now: Figures,
   away: z.number().describe('The number of offline sessions.'),
+  silentTopics: z.number().optional().describe('The number of silent topics, if known.'),
   nodes: z.array(NodeRow).describe('All nodes, including unreachable ones, sorted by id.'),
   missing,
   backup: BackupReport.optional().describe('The state of backups. Absent until the node has read the metadata.'),

@@ -36,6 +36,7 @@ import { loadWithIdentity } from './node-id-from-directory.js';
 import { META_GROUP, recoveryCommands } from './recovery/recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
 import { sessionCommands } from './session-commands.js';
+import { SILENT_GROUP, silentCommands } from './silent-commands.js';
 
 type Outcome = Promise<ExitCode | undefined>;
 
@@ -48,6 +49,7 @@ const GROUPS = {
   config: 'check or print the configuration',
   ...CLIENT_GROUP,
   ...RETAINED_GROUP,
+  ...SILENT_GROUP,
   ...BROKER_GROUP,
   ...BRIDGE_GROUP,
   ...ACCESS_GROUPS,
@@ -77,6 +79,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
       ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...silentCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...configCommands(app, load),
       ...clientCommands({
         list: async (flags) => listClients(load(flags), flags, terminal),

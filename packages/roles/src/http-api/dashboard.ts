@@ -26,6 +26,7 @@ import { clientRoutes } from './routes/client-routes.js';
 import { createLoginApi } from './routes/login-routes.js';
 import { nodeRoutes } from './routes/node-routes.js';
 import { retainedRoutes } from './routes/retained-routes.js';
+import { silentRoutes } from './routes/silent-routes.js';
 import { topicRoutes } from './routes/topic-routes.js';
 import { traceRoutes } from './routes/trace-routes.js';
 import { servePages } from './static-files.js';
@@ -84,6 +85,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),
     ...retainedRoutes(broker),
+    ...silentRoutes(cluster),
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
     route({

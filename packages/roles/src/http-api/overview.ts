@@ -11,6 +11,7 @@ import type { MassDisconnects } from './mass-disconnect-detector.js';
 import { backupProblems, problemsOf } from './overview-problems.js';
 import type { ClusterQueries } from './peer-query-fan-out.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
+import { leadingReport, silenceProblems } from './silent-topics.js';
 import { withProgramName } from './status-descriptions.js';
 import { SPANS, wholeSteps } from './time-series.js';
 
@@ -100,10 +101,12 @@ async function toOverviewNow(snapshot: ClusterSnapshot, deps: OverviewDeps): Pro
   const clients = answers.reduce((sum, one) => sum + one.clients, 0);
   const add = (name: 'in' | 'out') => answers.reduce((sum, { now }) => sum + now[name], 0);
   const ackMs = answers.flatMap(({ now }) => now.ackMs ?? []);
+  const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
   const problems = [
     ...problemsOf(nodes, answers),
     ...(await massDisconnects(answers, deps)),
     ...backupProblems(backup),
+    ...silenceProblems(silence),
   ];
   problems.sort((one, other) => Number(other.grave) - Number(one.grave));
   return {
@@ -114,6 +117,7 @@ async function toOverviewNow(snapshot: ClusterSnapshot, deps: OverviewDeps): Pro
     })),
     now: { clients, in: add('in'), out: add('out'), ackMs: ackMs.length === 0 ? null : Math.max(...ackMs) },
     away: answers.reduce((sum, { away }) => sum + away, 0),
+    silentTopics: silence?.silent,
     nodes,
     missing: [...missing],
     ...(backup && { backup }),

@@ -2,6 +2,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
+import { CodedError } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { retryBridge } from '../node/retry-bridge.js';
 import { closestMatch } from './closest-match.js';
@@ -9,6 +10,7 @@ import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
+import { nodeReportOf } from './silent-topics.js';
 
 /** The maximum size of a payload in the topic tree. */
 const ROW_VALUE_BYTES_MAX = 1024;
@@ -36,6 +38,10 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
       orphaned: await node.facts.orphanedQueues?.(),
     }),
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
+    'silent topics': (query) => nodeReportOf(brokerOf(node).insight.silence.report(query)),
+    'forget topics': async ({ filter }) => ({
+      forgotten: await brokerOf(node).insight.silence.forget(filter).catch(noneIfReserved),
+    }),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => node.history.topics.of(brokerOf(node), input),
     ...topicHandlers(node),
@@ -109,10 +115,14 @@ const clientHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'clients' | 
 const eventHandlers = (
   node: NodeWithHistory,
 ): Pick<QueryHandlers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
-  events: (query) => {
+  events: ({ silent, ...given }) => {
+    const query = silent === 'only' ? { ...given, kind: 'silent' as const } : given;
     const { insight } = brokerOf(node);
     const completeSinceMs = insight.eventsCompleteSinceMs(query.kind);
-    return { events: [...insight.events(query)], sinceMs: node.facts.brokerStartedMs, completeSinceMs };
+    const isEarlierCaller = silent === undefined && query.kind === undefined;
+    const found = insight.events(isEarlierCaller ? { ...query, limit: Number.POSITIVE_INFINITY } : query);
+    const events = found.filter(({ kind }) => !isEarlierCaller || kind !== 'silent').slice(0, query.limit);
+    return { events, sinceMs: node.facts.brokerStartedMs, completeSinceMs };
   },
   'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
   'end trace': ({ id }) => {
@@ -179,6 +189,12 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
     };
   },
 });
+
+/** Reserved topics, such as those under `$SYS`, are never watched. */
+function noneIfReserved(error: unknown): number {
+  if (error instanceof CodedError && error.code === 'TOPIC_FILTER_INVALID') return 0;
+  throw error;
+}
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 

@@ -3,7 +3,16 @@
 // the peer may run the previous or next version.
 
 import * as z from 'zod';
-import { OrphanedQueue, Payload, qos, TopicMessage, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
+import {
+  OrphanedQueue,
+  Payload,
+  qos,
+  SilentTopics,
+  TopicMessage,
+  Trace,
+  TraceEntry,
+  TraceOf,
+} from '../api-schemas/index.js';
 
 const topicRow = z.object({
   path: z.string(),
@@ -66,7 +75,7 @@ const eventKind = z.enum([
 
 const brokerEvent = z.object({
   number: z.number(),
-  /** Later versions may add kinds. */
+  /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
   kind: eventKind,
   atMs: z.number(),
   lastMs: z.number(),
@@ -91,6 +100,12 @@ const permissionChange = z.object({
   why: z.string().optional(),
 });
 
+const silentTopics = SilentTopics.omit({ say: true, notes: true, missing: true }).extend({
+  state: z.enum(['off', 'loading', 'watching', 'paused', 'standby']),
+  waitingFor: z.array(z.object({ node: z.number(), reason: z.enum(['unreachable', 'too old']) })),
+  graceMs: z.number(),
+});
+
 export const QUERIES = {
   /** The status of the node. */
   node: {
@@ -113,6 +128,7 @@ export const QUERIES = {
       losing: z
         .array(z.object({ client: z.string(), reason: z.string(), count: z.number(), sinceMs: z.number() }))
         .optional(),
+      silent: silentTopics.optional(),
     }),
   },
   /** The node's metrics at each step of a span, oldest first. */
@@ -168,6 +184,8 @@ export const QUERIES = {
       hasMore: z.boolean().optional(),
     }),
   },
+  'silent topics': { input: z.object({ limit: z.number() }), answer: silentTopics },
+  'forget topics': { input: z.object({ filter: z.string() }), answer: z.object({ forgotten: z.number() }) },
   /** Rows of the topic tree. */
   topics: {
     input: z.object({
@@ -257,6 +275,8 @@ export const QUERIES = {
       client: z.string().optional(),
       topic: z.string().optional(),
       kind: eventKind.optional(),
+      /** Opts in to the kind `silent`. Earlier versions ignore this field, but would reject it as `kind`. */
+      silent: z.enum(['also', 'only']).optional(),
       limit: z.number(),
       beforeMs: z.number().optional(),
       sinceMs: z.number().optional(),

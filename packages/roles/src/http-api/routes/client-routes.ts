@@ -118,8 +118,11 @@ export async function findEvents(
   query: Input<'events'>,
   offline: readonly UnreachableNode[] = [],
 ): Promise<Events> {
-  const { answers, missing } = await cluster.query('events', query);
-  const all = answers.flatMap(({ node, events }) => events.map((event) => eventOf(event, node)));
+  const only = query.kind === 'silent' && ({ kind: undefined, silent: 'only' } as const);
+  const { answers, missing } = await cluster.query('events', { ...query, silent: 'also', ...only });
+  const all = answers.flatMap(({ node, events }) =>
+    events.filter(({ kind }) => !only || kind === 'silent').map((event) => eventOf(event, node)),
+  );
   const items: ApiEvent[] = all.sort((one, other) => other.lastMs - one.lastMs).slice(0, query.limit);
   const next = items.length === query.limit ? items.at(-1)?.lastMs : undefined;
   const request = new Set([...answers, ...missing].map(({ node }) => node));

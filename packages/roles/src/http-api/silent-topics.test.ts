@@ -1,0 +1,70 @@
+import { expect, it } from '@jest/globals';
+import type { SilenceReport } from '@robustmq/mqtt-broker';
+import { nodeReportOf, silenceProblems, silentTopicsOf } from './silent-topics.js';
+
+const alarm = (clientId: string, topicCount: number) => ({
+  ...{ clientId, topicCount, alarmTopic: undefined },
+  topics: Array.from({ length: Math.min(topicCount, 100) }, (_, at) => ({
+    ...{ topic: `${clientId}/${at}`, lastPublishedAtMs: 1000, silentMs: 60_000, limitMs: 20_000 },
+    ...{ limitSource: 'learned' as const, intervalMs: 5000, longestGapMs: 10_000 },
+  })),
+});
+
+function report({ alarms = [], ...more }: Partial<SilenceReport>) {
+  const silent = alarms.reduce((sum, { topicCount }) => sum + topicCount, 0);
+  return nodeReportOf({
+    ...{ state: 'watching', waitingFor: [], graceMs: 0, alarms, alarmCount: alarms.length },
+    ...{ silent, watched: silent, learning: 0, omitted: 0, omittedPublishers: 0, ...more },
+  });
+}
+
+const merged = (...reports: Partial<SilenceReport>[]) =>
+  silentTopicsOf({ answers: reports.map((one, at) => ({ ...report(one), node: at + 1 })), missing: [] });
+
+it('topics that two nodes report during a failover are listed once', () => {
+  const alarms = [alarm('gateway', 2)];
+  expect(merged({ state: 'standby' }, { state: 'paused', alarms }, { alarms })).toMatchObject({
+    ...{ say: '2 of 2 watched topics are silent', state: 'watching', notes: [] },
+    items: [{ client: 'gateway', count: 2 }],
+  });
+});
+
+it('gateways with many topics do not hide another client, and the rest is counted', () => {
+  const gateways = Array.from({ length: 19 }, (_, at) => alarm(`gateway-${at}`, 1000));
+  const found = merged({ alarms: [...gateways, alarm('sensor', 1)] });
+  expect(found?.items.map(({ topics }) => topics.length)).toEqual([...gateways.map(() => 50), 1]);
+  expect(found?.notes).toEqual(['18,050 more silent topics are not listed.']);
+});
+
+it('the longest possible names do not fill the overview', () => {
+  const found = report({ alarms: [alarm('c '.repeat(256), 1)] });
+  expect(silenceProblems(found)[0]?.say.length).toBeLessThan(400);
+});
+
+it.each<[Partial<SilenceReport>, RegExp]>([
+  [{ state: 'off' }, /is off\nTo turn it on, set mqtt\.topics\.watch/],
+  [{ state: 'loading' }, /being loaded$/],
+  [{}, /watched yet\nA limit is learned/],
+  [{ learning: 3 }, /watched yet\n3 topics are too new/],
+  [{ watched: 1, omitted: 1200 }, /No topic is silent; 1 topic is watched\nAbout 1,200 topics are omitted/],
+  [{ watched: 1, omittedPublishers: 4 }, /\n4 publishers are omitted/],
+  [{ watched: 1, graceMs: 300_000 }, /another 5 min to reconnect/],
+  [{ state: 'paused', waitingFor: [{ node: 3, reason: 'too old' }] }, /is paused\n.*until node 3 is upgraded/],
+  [{ state: 'standby' }, /is paused\n.*the alarms are unknown/],
+])('an empty list explains the state %j', (state, text) => {
+  const { say, notes = [] } = merged(state) ?? {};
+  expect([say, ...notes].join('\n')).toMatch(text);
+});
+
+it('a node on which the feature is off is named', () => {
+  expect(merged({ watched: 1 }, { state: 'off' })?.notes).toEqual(['Node 2 has mqtt.topics.watch = [].']);
+});
+
+it.each([
+  [[], []],
+  [[alarm('sensor', 1)], ['sensor/0 of sensor has been silent']],
+  [[alarm('gateway', 500)], ['500 topics of gateway have been silent']],
+  [[alarm('sensor', 1), alarm('gateway', 500)], ['501 topics are silent, most recently sensor/0 of sensor']],
+])('silent topics are at most one problem (%#)', (alarms, says) => {
+  expect(silenceProblems(report({ alarms })).map(({ say }) => say)).toEqual(says);
+});

@@ -1,0 +1,58 @@
+import { expect, it } from '@jest/globals';
+import { DashboardFixture } from './dashboard-fixture.js';
+
+async function withSilentTopics(clientId: string, topics: readonly string[], nodes = 1): Promise<DashboardFixture> {
+  const api = await DashboardFixture.start({ nodes, broker: { engine: { watch: ['# silent=10s'] } } });
+  await api.logIn();
+  const gateway = await api.broker.connect({ clientId });
+  for (const topicName of topics) gateway.publish({ topicName, payload: '1' });
+  await api.broker.idle();
+  for (let second = 0; second < 20; second++) await api.broker.advance('1s');
+  return api;
+}
+
+it('the topics of a gateway are one alarm, one problem and one event each, until they are forgotten', async () => {
+  await using api = await withSilentTopics('gateway', ['cellar/a', 'cellar/b', 'attic']);
+  expect((await api.ask('/silent')).body).toMatchObject({
+    ...{ say: '3 of 3 watched topics are silent', state: 'watching', silent: 3, omitted: 0, missing: [] },
+    items: [{ client: 'gateway', count: 3, topics: [{ topic: 'cellar/a', limitMs: 10_000 }, {}, {}] }],
+  });
+  expect((await api.ask('/overview')).body).toMatchObject({
+    silentTopics: 3,
+    problems: [{ id: 'silent-topics', say: '3 topics of gateway have been silent' }],
+  });
+  const { items } = (await api.ask('/events?kind=silent')).body;
+  expect(items).toHaveLength(3);
+  expect(items[0].say).toBe('attic of gateway is silent: no message for 10 s.');
+
+  const forget = async (filter: string) => (await api.ask('/silent/forget', { body: { filter } })).body;
+  expect((await forget('cellar/+')).say).toMatch(/^Forgot 2 topics\./);
+  for (const filter of ['cellar/+', 'a/#/b', '', '$silent/attic', '$SYS/#'])
+    expect([filter, (await forget(filter)).code]).toEqual([filter, 'WRONG_INPUT']);
+  expect((await api.ask('/silent')).body.items).toMatchObject([{ count: 1, topics: [{ topic: 'attic' }] }]);
+  expect((await api.ask('/changes')).body.items).toMatchObject([{ what: 'forgot the watched topics of cellar/+' }]);
+});
+
+it('names are unchanged in fields, escaped in sentences, and never part of a command', async () => {
+  const [client, topic] = ["<b>'; reboot #", 'invoice\u202efdp/$(id)'];
+  await using api = await withSilentTopics(client, [topic]);
+  expect((await api.ask('/silent')).body.items).toMatchObject([{ client, topics: [{ topic }] }]);
+  const [{ say, todo }] = (await api.ask('/overview')).body.problems;
+  expect(say).toBe(`invoice\\u202efdp/$(id) of ${client} has been silent`);
+  expect(JSON.stringify(todo)).not.toMatch(/reboot|invoice/);
+});
+
+it('a node that does not respond is named, and forgetting its topics can be retried', async () => {
+  await using api = await withSilentTopics('gateway', ['attic'], 2);
+  api.silence(1);
+  expect((await api.ask('/silent', {}, 2)).body).toMatchObject({ items: [], missing: [{ node: 1 }] });
+  expect(await api.ask('/silent/forget', { body: { filter: 'attic' } }, 2)).toMatchObject({
+    status: 503,
+    body: { detail: expect.stringContaining('Node 1 did not respond') },
+  });
+});
+
+it('a node of an earlier version gets no events of the kind silent, which it would reject', async () => {
+  await using api = await withSilentTopics('gateway', ['a', 'b']);
+  expect(await api.askAsPeer?.('events', { limit: 1 })).toMatchObject({ events: [{ kind: 'connected' }] });
+});
