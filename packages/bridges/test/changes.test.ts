@@ -30,6 +30,35 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     expect((await edge.subscriptionsOf())?.sort()).toEqual(after.out.map((filter) => `${filter} active`));
   });
 
+  describe.each(['online', 'offline'])('that is %s', (state) => {
+    it.each([
+      ['added', [], STREAM],
+      ['removed', STREAM, []],
+      ['renamed', STREAM, ['two s/#']],
+    ])('has each message once while a stream is %s at runtime', async (_, before, after) => {
+      await using edge = await ChangingEdge.start(target, { out: ['s/#'], streams: before });
+      if (state === 'online') await edge.drain();
+      const { streams, insight } = edge.two.edge.broker;
+      let count = 0;
+      // Publish between all steps in which the bridge changes its subscriptions.
+      const subscriptionsOf = insight.bridges.subscriptionsOf.bind(insight.bridges);
+      insight.bridges.subscriptionsOf = async (clientId) => {
+        if (count < 40) await edge.publish('s/a', count++);
+        return await subscriptionsOf(clientId);
+      };
+      void streams.set(after);
+      for (let round = 0; round < 20; round++) {
+        await edge.publish('s/a', count++);
+        await edge.two.advance(500);
+      }
+      insight.bridges.subscriptionsOf = subscriptionsOf;
+      expect([streams.status.active.length, streams.status.pending]).toEqual([after.length, undefined]);
+      expect((await edge.drain()).toSorted()).toEqual(numbered('s/a', 0, count).sort());
+      const left = await subscriptionsOf('$bridge/cloud');
+      expect(left?.map(({ replay }) => replay !== undefined)).toEqual([after.length > 0]);
+    });
+  });
+
   it.each([[[]], [STREAM]])(
     'of a removed route is sent under that route, and stops growing (streams: %j)',
     async (streams) => {

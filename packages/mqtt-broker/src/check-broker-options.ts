@@ -37,8 +37,8 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   await check(() => resolveBrokerOptions({ ...rest, engine: others }));
   for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
-  for (const rule of storageRules) await check(() => checkStorages({ storageRules: [rule] }, deps.storages));
-  for (const stream of streams) await check(() => checkStorages({ streams: [stream] }, deps.storages));
+  for (const rule of storageRules) await check(() => checkStorages({ storageRules: [rule] }, deps));
+  for (const stream of streams) await check(() => checkStorages({ streams: [stream] }, deps));
   for (const entry of watch) await check(() => resolveBrokerOptions({ engine: { watch: [entry] } }));
   // Counts and overlaps can only be checked on the complete options.
   if (problems.length === 0)
@@ -52,7 +52,10 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   return problems;
 }
 
-function checkStorages(given: NonNullable<BrokerOptions['engine']>, storages: readonly string[]): void {
+function checkStorages(
+  given: NonNullable<BrokerOptions['engine']>,
+  { storages, runningStreams }: CheckBrokerDeps,
+): void {
   const { streams, storageRules } = resolveBrokerOptions({ engine: given }).engine;
   const named = [
     ...streams.map(({ store }) => store).filter((store) => !isKindOfStore(store)),
@@ -61,7 +64,8 @@ function checkStorages(given: NonNullable<BrokerOptions['engine']>, storages: re
   const unknown = named.find((name) => !storages.includes(name));
   if (unknown === undefined) return;
   const known = storages.length === 0 ? 'only the default storage exists' : `there are ${storages.join(', ')}`;
-  throw new MqttError('INVALID_OPTION', `a stream or a storage rule names the storage "${unknown}": ${known}`);
+  const remedy = runningStreams === undefined ? '' : '. Opening another storage requires a restart';
+  throw new MqttError('INVALID_OPTION', `a stream or a storage rule names the storage "${unknown}": ${known}${remedy}`);
 }
 
 async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): Promise<void> {

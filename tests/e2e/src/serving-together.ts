@@ -10,6 +10,7 @@ type Settings = Readonly<Record<string, string>>;
 interface Program {
   readonly env?: Readonly<Record<string, string>>;
   readonly launcher?: string;
+  readonly args?: readonly string[];
 }
 
 export class ServingTogether implements AsyncDisposable {

@@ -29,6 +29,7 @@ export interface TestBrokerOptions extends BrokerOptions {
   readonly clock?: ManualClock;
   readonly hooks?: BrokerHooks;
   readonly logger?: Logger;
+  readonly bridgesReading?: StartBrokerDeps['bridgesReading'];
 }
 
 /** The options, including the metadata store that survives kill(). */
@@ -197,7 +198,7 @@ async function open(
   options: KeptOptions,
   parts: { readonly clock: ManualClock; readonly storage: ShardStorage },
 ): Promise<Running> {
-  const { hooks, logger } = options;
+  const { hooks, logger, bridgesReading } = options;
   const { clock } = parts;
   const storage = new KillableStorage(parts.storage);
   const others = Object.entries(options.storages ?? {}).map(
@@ -215,6 +216,7 @@ async function open(
       newClientId: () => `assigned-${++assigned}`,
       ...(hooks === undefined ? {} : { hooks }),
       ...(logger === undefined ? {} : { logger }),
+      ...(bridgesReading && { bridgesReading }),
     },
   );
   return { broker, storages: [storage, ...others.map(([, other]) => other)], meta };

@@ -21,6 +21,15 @@ export const bridgeStreams = (config: Config, hasQueues = false): readonly strin
 export const hasBridgeQueues = async (meta: MetaClient): Promise<boolean> =>
   (await new BridgeMetadataStore(meta).names().catch(() => [])).length > 0;
 
+/** Like bridgeStreams(), for a reload. A reload must not depend on the metadata unless there may be bridge queues. */
+export async function reloadedBridgeStreams(config: Config, { streams }: RunningBroker, meta: MetaClient) {
+  const { active, pending } = streams.status;
+  const isActive = active.some(({ topicFilter }) => topicFilter === '$refused/#');
+  if (hasBridges(config) || (!isActive && !pending?.otherConfiguration.length)) return bridgeStreams(config);
+  const names = await new BridgeMetadataStore(meta).names().catch(() => undefined);
+  return bridgeStreams(config, names === undefined ? isActive : names.length > 0);
+}
+
 /** Implements StartBrokerDeps.bridgesReading. It covers all bridges of the cluster. Errors: MetaError. */
 export async function bridgesReading(meta: MetaClient, shardOf: (filter: string) => number | undefined) {
   const records = new BridgeMetadataStore(meta);

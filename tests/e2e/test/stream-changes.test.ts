@@ -1,0 +1,105 @@
+// Streams are added, changed and removed on three nodes under load, by a rolling restart and by reloads. One node runs
+// the last release at first.
+
+import { writeFile } from 'node:fs/promises';
+import { setTimeout } from 'node:timers/promises';
+import { afterEach, expect, it } from '@jest/globals';
+import { CheckedLoad } from '../src/checked-load.js';
+import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
+import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { ServingTogether } from '../src/serving-together.js';
+
+interface StreamsStatus {
+  readonly active: readonly { readonly name: string; readonly sinceMs: number }[];
+  readonly pending?: { readonly reason: string };
+}
+
+const NODES = [1, 2, 3];
+const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
+
+const launcher = launcherOf('200089a2');
+
+afterEach(cleanUp);
+
+(launcher === undefined ? it.skip : it)(
+  'streams change by a rolling restart and by a reload, and no message is lost or doubled',
+  async () => {
+    await using cluster = await ServingTogether.prepare(NODES);
+    const file = `${cluster.pathOf(0)}.toml`;
+    const configure = (...streams: string[]) => writeFile(file, `mqtt.topics.streams = ${JSON.stringify(streams)}\n`);
+    const run = (node: number, program = {}) => cluster.run(node, SETTINGS, { args: ['--config', file], ...program });
+    const restart = async (node: number, program = {}) => {
+      expect(await cluster.end(node, 'SIGTERM')).toBe(0);
+      await run(node, program);
+      await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());
+    };
+    const reload = (nodes: readonly number[]) => {
+      for (const node of nodes) cluster.serverOf(node).signal('SIGHUP');
+    };
+    /** Resolves when the node's status, written as `names | reason`, matches. */
+    const until = async (node: number, wanted: RegExp) => {
+      for (;;) {
+        const response = await fetch(`http://${cluster.http.get(node)}/status`);
+        const { active, pending } = ((await response.json()) as { streams: StreamsStatus }).streams;
+        if (wanted.test(`${active.map(({ name }) => name)} | ${pending?.reason ?? ''}`)) return active;
+        await setTimeout(50);
+      }
+    };
+    const queued: string[] = [];
+    const publishAtEachNode = async () => {
+      for (const node of NODES) {
+        const client = await connect(cluster.urlOf(node), { protocolVersion: 5, reconnectPeriod: 0 });
+        queued.push(`message ${queued.length}`);
+        await client.publishAsync('plant/press', `${queued.at(-1)}`, { qos: 2 });
+        await client.endAsync();
+      }
+      return queued.slice(-NODES.length);
+    };
+
+    await configure();
+    await Promise.all(NODES.map((node) => run(node, node === 3 ? { launcher } : {})));
+    const offline = await connect(cluster.urlOf(3), DASHBOARD);
+    await offline.subscribeAsync('plant/#', { qos: 2 });
+    await offline.endAsync();
+    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
+    await untilReplicated(cluster.http.values());
+
+    await configure('load load/#', 'plant plant/#');
+    await restart(1);
+    reload([2]);
+    await until(1, /^ \| node 3 runs a previous version[^;]*$/);
+    await publishAtEachNode();
+    await restart(3);
+    for (const node of NODES) expect((await until(node, /^load,plant \| $/))[1]?.sinceMs).toBeLessThan(Date.now());
+    const streamed = await publishAtEachNode();
+    await load.allGoOn();
+
+    // An invalid file changes nothing, and a valid one disconnects no client.
+    const { reconnects } = load;
+    await configure('load load/#', 'overlapping load/1/#');
+    reload([1]);
+    await cluster.serverOf(1).waitFor(({ msg }) => /not reloaded: .* overlap/.test(msg));
+    await configure('plant keep=1h plant/#', 'some load/1/p1q2/#');
+    reload(NODES);
+    for (const node of NODES) await until(node, /^plant,some \| $/);
+    await load.allGoOn();
+    expect(load.reconnects).toEqual(reconnects);
+
+    // The last release can rejoin after the change.
+    await restart(3, { launcher });
+    streamed.push(...(await publishAtEachNode()));
+    await load.allGoOn();
+
+    // Messages may be reordered across a change of their stream.
+    expect((await load.end()).faults.filter((fault) => !fault.includes(' came after '))).toEqual([]);
+    const hasAll = (wanted: readonly string[]) => (payloads: readonly string[]) => payloads.length >= wanted.length;
+    expect(await (await resume(cluster.urlOf(2))).until(hasAll(queued))).toEqual(queued);
+    const replay = await connect(cluster.urlOf(1), { protocolVersion: 5, reconnectPeriod: 0 });
+    const replayed: string[] = [];
+    replay.on('message', (_, payload) => replayed.push(`${payload}`));
+    await replay.subscribeAsync('$replay/earliest/plant/#', { qos: 1 });
+    while (!hasAll(streamed)(replayed)) await setTimeout(20);
+    expect(replayed).toEqual(streamed);
+  },
+  180_000,
+);
