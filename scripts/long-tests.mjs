@@ -53,6 +53,7 @@ const LONG_TESTS = {
   ],
   'packages/mqtt-broker': [
     'test/index-checkpoints',
+    'test/rewind-failures',
     'src/session/stale-record-cleanup',
     'test/mass-connect',
     'test/import',

@@ -106,6 +106,18 @@ describe('an imported session', () => {
     await fc.assert(property, { numRuns: 25 });
   });
 
+  it('keeps the rest of its queue when it is rewound', async () => {
+    const queue = [delivery(0), delivery(1)];
+    const engine = { streams: ['orders orders/#'] };
+    await startFrom(sourceOf(numbered(2), [session('c', ['#'], queue)]), { engine });
+    await broker.broker.publish({ topicName: 'orders/1', payload: 'order', qos: 1 });
+    expect(await drain(await resume('c', 1), 1)).toEqual(['0 q1']);
+    const rewound = await broker.broker.insight.rewindClient('c', { from: { kind: 'earliest' } });
+    expect(rewound).toMatchObject({ outcome: 'rewound', messages: 1 });
+    await broker.kill();
+    expect(await drain(await resume('c'))).toEqual(['1 q1', 'order q1']);
+  });
+
   it('receives a message of overlapping subscriptions once, with the highest QoS and all identifiers', async () => {
     const copies = [delivery(0, { identifier: 7 }), delivery(0, { qos: 2, identifier: 8 })];
     const released = [delivery(1, { qos: 2, stage: 'released', packetId: 5 }), delivery(1)];

@@ -7,7 +7,7 @@ import { PolicyPermissions } from '../src/access/permission-recheck.js';
 import type { RewindOptions } from '../src/index.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { will } from './engine-fixture.js';
-import { numbered, useRewind } from './rewind-fixture.js';
+import { numbered, OPTIONS, useRewind } from './rewind-fixture.js';
 
 describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
   const run = useRewind(brokers);
@@ -143,6 +143,35 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     expect((await run.connect()).payloads).toEqual([]);
     await run.rewind({ stream: 'orders' });
     expect((await run.connect()).payloads).toEqual(numbered(0, 3));
+  });
+
+  it('covers a stream that was added at run time, and reports since when it exists', async () => {
+    await run.subscribe(['late/#'], 2);
+    const from = run.now();
+    await run.publish(['before the stream'], { topicName: 'late/1' });
+    for (const { engine } of run.brokers) void engine.streams.set([...(OPTIONS.streams ?? []), 'late late/#']);
+    while (run.brokers.some(({ engine }) => engine.streams.status.active.length < 3)) await run.cluster.pass(100);
+    await run.publish(numbered(0, 3), { topicName: 'late/1' });
+    const streams = [{ name: 'late', isStartAssumed: false, activeSinceMs: expect.any(Number) }];
+    expect(await run.rewind({ from })).toMatchObject({ messages: 3, subscriptions: [{ streams }] });
+    await run.kill();
+    expect((await run.connect()).payloads).toEqual(numbered(0, 3));
+  });
+
+  it('leaves the open handshakes of a share group and a replay alone', async () => {
+    const client = await run.subscribe(['orders/a', '$share/g/orders/b', '$replay/latest/orders/c'], 2, { acks: 'manual' });
+    for (const name of ['a', 'b', 'c']) await run.publish([name], { topicName: `orders/${name}` });
+    expect(client.payloads).toEqual(['a', 'b', 'c']);
+    run.heldIds.clear(); // as if nothing had arrived
+    await run.rewind();
+    expect((await run.connect()).payloads).toEqual(['b', 'c', 'a']);
+  });
+
+  it('shares its time syntax with replays', async () => {
+    await run.publish(['old']);
+    await run.cluster.pass(3000);
+    await run.publish(['recent']);
+    expect((await run.subscribe(['$replay/2s/orders/#'])).payloads).toEqual(['recent']);
   });
 
   it('reports history that retention has deleted', async () => {

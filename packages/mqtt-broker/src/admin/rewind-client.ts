@@ -35,6 +35,7 @@ interface StreamRange {
   readonly requested: number;
   readonly logStart: number;
   readonly end: number;
+  readonly activeSinceMs: number | undefined;
 }
 
 /** A subscription, with its effective start by message shard and its running count. */
@@ -117,7 +118,8 @@ async function rangeOf(stream: Stream, from: StartPoint, deps: SessionServicesDe
   const { logStart, end } = await deps.storage.describeShard(id);
   // A time at or before the oldest stored message also asks for the deleted ones.
   const requested = from.kind === 'offset' ? from.offset : offset > logStart ? offset : 0;
-  return { stream, requested, logStart, end };
+  const isNewer = from.kind === 'time' && from.timestampMs < (stream.sinceMs ?? 0);
+  return { stream, requested, logStart, end, activeSinceMs: isNewer ? stream.sinceMs : undefined };
 }
 
 function whyInvalid(
@@ -138,7 +140,7 @@ function whyInvalid(
 
 /** Sets each subscription's start in a stream. Returns the lowest of them, unless it is at the end of the stream. */
 function planStream(range: StreamRange, rewound: readonly Planned[], { beginnings }: Session): StoredAt[] {
-  const { stream, requested, logStart, end } = range;
+  const { stream, requested, logStart, end, activeSinceMs } = range;
   const { shard, name } = stream;
   let lowest = end;
   for (const { record, streams, starts } of rewound) {
@@ -148,7 +150,7 @@ function planStream(range: StreamRange, rewound: readonly Planned[], { beginning
     const limitedBy = offset === requested ? undefined : offset === began ? 'subscription' : 'retention';
     // If the stream is newer than the session, the subscription normally predates the stream too.
     const isStartAssumed = !record.since.has(shard) && shard < beginnings.length;
-    starts.set(shard, { name, offset, limitedBy, isStartAssumed });
+    starts.set(shard, { name, offset, limitedBy, isStartAssumed, activeSinceMs });
     lowest = Math.min(lowest, offset);
   }
   return lowest < end ? [{ shard, offset: lowest }] : [];

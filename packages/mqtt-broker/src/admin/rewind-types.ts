@@ -26,6 +26,8 @@ export interface RewoundStream {
    * then assumed to be as old as the session.
    */
   readonly isStartAssumed: boolean;
+  /** Set if the stream was added or changed after the requested time. Earlier messages may never have been stored. */
+  readonly activeSinceMs?: number | undefined;
 }
 
 export interface RewoundSubscription {

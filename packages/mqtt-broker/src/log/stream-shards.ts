@@ -16,6 +16,8 @@ import type { SlotHolder } from './stream-shard-assignment.js';
 export interface Stream extends ResolvedStreamPolicy {
   /** Index among the message shards. */
   readonly shard: number;
+  /** Since when an active stream has stored every message of its filter, if known. */
+  readonly sinceMs?: number | undefined;
 }
 
 export class StreamShards {
