@@ -250,4 +250,20 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
       ['if (ahead < offset) this.#mirror.onRecord(record);', 'if (offset % 3 > 0) this.#mirror.onRecord(record);'],
     ],
   },
+  {
+    name: 'late-ack-undoes-rewind',
+    what: 'a late acknowledgement moves the cursor of a rewound session forward again',
+    from: 10_000,
+    seconds: 5,
+    file: `${BROKER}/delivery/durable-inflight.ts`,
+    changes: [["{ ...entry, source: 'other', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
+  },
+  {
+    name: 'rewind-reuses-packet-id',
+    what: 'a rewind drops an open QoS 2 handshake, so the client treats the next message with its id as a duplicate',
+    from: 10_000,
+    seconds: 5,
+    file: `${BROKER}/delivery/durable-inflight.ts`,
+    changes: [['if (qos === 1) continue;', 'if (qos > 0) continue;']],
+  },
 ];

@@ -8,6 +8,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
+import type { Rewinder } from './rewinder.js';
 import type { Route } from './sim-network.js';
 import type { StreamChanger } from './stream-changer.js';
 
@@ -36,6 +37,8 @@ export interface BrokerLife {
   readonly checkpoints?: boolean;
   /** The configured streams, if they change during the simulation. */
   readonly streams?: StreamChanger | undefined;
+  /** Set if a client is rewound during the simulation. */
+  readonly rewinder?: Rewinder | undefined;
 }
 
 /** Where clients connect. */

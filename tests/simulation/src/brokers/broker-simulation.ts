@@ -13,11 +13,12 @@ import { drawClients, JOBS } from './draw-clients.js';
 import { embedded } from './embedded.js';
 import { SharedMeta } from './far-meta.js';
 import { SharedStorage } from './far-storage.js';
-import { History } from './history.js';
+import { type Arrival, History } from './history.js';
 import { leftoversOf } from './leftovers.js';
 import { holdMeetings } from './meetings.js';
 import { oneAtATime } from './one-at-a-time.js';
 import { Owners } from './owners.js';
+import { Rewinder } from './rewinder.js';
 import { sideBySide } from './side-by-side.js';
 import { type ClientPlan, SimClient, type SimClientDeps } from './sim-client.js';
 import { META, SimNetwork, STORAGE } from './sim-network.js';
@@ -51,6 +52,7 @@ export interface BrokerSimulationReport {
   readonly restarts: number;
   /** The number of failovers. */
   readonly takeOvers: number;
+  readonly rewinds: number;
   readonly faults: Readonly<Record<string, number>>;
 }
 
@@ -68,6 +70,8 @@ const LOST_FROM_SEED = 1_001;
 const CHECKPOINTS_FROM_SEED = 500;
 /** In each five hundred seeds, the streams of active-active brokers change from this seed on. */
 const STREAMS_FROM_SEED = 400;
+/** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
+const REWINDS_FROM_SEED = 10_000;
 /** All clients must be served within this time after the last fault. */
 const HEALING_MS = 60_000;
 /** The mean packet delay during race scenarios, which varies the arrival order. */
@@ -94,13 +98,14 @@ class BrokerSimulation {
   readonly #clients: readonly SimClient[];
   readonly #clientDeps: SimClientDeps;
   readonly #streams: StreamChanger | undefined;
+  readonly #rewinder: Rewinder | undefined;
   #phase: 'chaos' | 'healing' | 'verdict' = 'chaos';
   #violation: string | undefined;
 
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
-    const program: BrokerProgram = (life) => PROGRAMS[serving]({ ...life, checkpoints, streams: this.#streams });
+    const program: BrokerProgram = (life) => PROGRAMS[serving]({ ...life, checkpoints, streams: this.#streams, rewinder: this.#rewinder });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');
@@ -114,7 +119,7 @@ class BrokerSimulation {
     const find = (process: string) => this.#nodes.find((node) => node.process === process);
     const violated = (error: unknown) => this.#violate(describe(error));
     const sockets = seed % 4 === 1 ? 'listener processes' : 'broker';
-    const machines = serving === 'together' && seed >= LOST_FROM_SEED ? 'stay away' : 'come back soon';
+    const machines = serving === 'together' && seed % REWINDS_FROM_SEED >= LOST_FROM_SEED ? 'stay away' : 'come back soon';
     const common = { world, network: this.#network, storage: this.#storage, meta: this.#meta, say };
     const length = serving === 'alone' || serving === 'embedded' ? 1 : setup.between(2, 5);
     this.#nodes = Array.from({ length }, (_, i) => {
@@ -127,8 +132,9 @@ class BrokerSimulation {
       meanMs: setup.pick([1_500, 5_000, 12_000]),
       ...{ serving, machines },
     });
-    const hasStreams = serving === 'together' && seed % 500 >= STREAMS_FROM_SEED;
-    if (hasStreams)
+    const hasStreams = seed >= REWINDS_FROM_SEED || (serving === 'together' && seed % 500 >= STREAMS_FROM_SEED);
+    if (seed >= REWINDS_FROM_SEED) this.#rewinder = this.#newRewinder();
+    else if (hasStreams)
       this.#streams = new StreamChanger({ world, say, nodes: this.#nodes, prng: this.#prng.fork('streams') });
     const violate = (what: string) => this.#violate(what);
     const calmSinceMs = () => this.#nemesis.calmSinceMs;
@@ -137,7 +143,8 @@ class BrokerSimulation {
     const heardAgainMs = (atMs: number) => (serving === 'together' ? this.#nemesis.heardAgainMs(atMs) : atMs);
     const hasEnded = (process: string) => find(process) === undefined;
     const judging = { calmSinceMs, willsWaitUntilMs, heardAgainMs, hasEnded, ordered, hasStreams } as const;
-    this.#history = new History({ nowMs: () => world.nowMs, violate, ...judging });
+    const isRewound = (arrival: Arrival) => this.#rewinder?.arrived(arrival) === true;
+    this.#history = new History({ nowMs: () => world.nowMs, violate, isRewound, ...judging });
     this.#clientDeps = {
       ...{ world, network: this.#network, history: this.#history, violate, say },
       temper: machines === 'stay away' ? 'hasty' : 'patient',
@@ -145,7 +152,19 @@ class BrokerSimulation {
       processOn: (node) => this.#nodes.find(({ host }) => host.id === node)?.process ?? '',
       ...{ calmSinceMs, claimsMs: this.#storage.claimsMs },
     };
-    this.#clients = drawClients(setup.fork('clients'), serving).map((plan) => this.#client(plan));
+    const plans = [...drawClients(setup.fork('clients'), serving), ...(this.#rewinder ? [this.#rewinder.plan] : [])];
+    this.#clients = plans.map((plan) => this.#client(plan));
+  }
+
+  #newRewinder(): Rewinder {
+    return new Rewinder({
+      world: this.#world,
+      prng: this.#prng.fork('rewinds'),
+      messageOf: (payload) => this.#history.messages.get(payload),
+      hasEnded: (process) => this.#nodes.every((node) => node.process !== process),
+      violate: (what) => this.#violate(what),
+      say: (who, text) => this.#say(who, text),
+    });
   }
 
   async run(): Promise<BrokerSimulationReport> {
@@ -154,10 +173,12 @@ class BrokerSimulation {
     await this.#pass(3_000);
     this.#nemesis.start();
     this.#streams?.start();
+    this.#rewinder?.start();
     await this.#pass(this.#options.seconds * 1000);
     this.#phase = 'healing';
     this.#nemesis.heal();
     this.#streams?.heal();
+    this.#rewinder?.heal();
     for (const client of this.#clients) client.settle();
     await this.#settle();
     this.#phase = 'verdict';
@@ -251,6 +272,7 @@ class BrokerSimulation {
   async #judge(): Promise<void> {
     if (this.#violation !== undefined) return;
     this.#history.judge();
+    this.#rewinder?.judge();
     const nodes = this.#clientDeps.nodes;
     const places = this.#options.serving === 'together' ? nodes.map((node) => [node]) : [nodes];
     const readers = places.map((place) => this.#readerAt(place));
@@ -327,6 +349,7 @@ class BrokerSimulation {
       },
       restarts: sum(this.#nodes.map(({ restarts }) => restarts)),
       takeOvers: this.#storage.claimsMs.length,
+      rewinds: this.#rewinder?.count ?? 0,
       faults: Object.fromEntries(this.#nemesis.counts),
     };
   }

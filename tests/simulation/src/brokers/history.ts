@@ -103,6 +103,8 @@ export interface HistoryDeps {
   readonly ordered: 'publisher' | 'connection';
   /** Whether topics are in different shards, between which there is no order. */
   readonly hasStreams?: boolean;
+  /** Called for each delivery. Returns true if the client is rewound, and so may receive a message again. */
+  readonly isRewound?: (arrival: Arrival) => boolean;
 }
 
 export class History {
@@ -166,6 +168,7 @@ export class History {
     this.#arrived.set(client, seen);
     const before = seen.get(payload) ?? 0;
     seen.set(payload, before + 1);
+    if (this.#deps.isRewound?.(arrival) && before > 0) return;
     const group = this.subscriptions.some((one) => one.client === client && one.group !== undefined);
     const isRepeated = this.#isOfConnection(client, qos) && (this.messages.get(payload)?.times ?? 0) > 1;
     if (qos === 2 && before > 0 && !group && !isRepeated) this.#violate(`${client} got ${payload} twice at QoS 2`);

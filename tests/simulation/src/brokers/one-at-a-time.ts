@@ -16,8 +16,9 @@ const OPTIONS = {
   },
 } as const;
 
-export function optionsOf({ checkpoints }: BrokerLife) {
-  return { ...OPTIONS, engine: { ...OPTIONS.engine, indexCheckpointBytes: checkpoints ? 1 : 0 } };
+export function optionsOf({ checkpoints, rewinder }: BrokerLife) {
+  const streams = rewinder?.streams ?? [];
+  return { ...OPTIONS, engine: { ...OPTIONS.engine, streams, indexCheckpointBytes: checkpoints ? 1 : 0 } };
 }
 
 /** Runs the broker as a server does, but without its configuration. */
@@ -33,6 +34,7 @@ export async function oneAtATime(life: BrokerLife): Promise<void> {
   const deps = { claim, steps, storage, meta, sessions: meta, clock, prng, logger };
   if (claim.lost.aborted) return;
   const broker = await startClaimedBroker(optionsOf(life), deps, claim.lost);
+  life.rewinder?.onStarted(life, broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([aborted(claim.lost), aborted(life.stop)]);
   if (claim.lost.aborted) return;

@@ -37,7 +37,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const stopped = aborted(life.stop);
   const start = async () => {
     const options = optionsOf(life);
-    const engine = { ...options.engine, streams: life.streams?.of(node) ?? [] };
+    const engine = { ...options.engine, streams: life.streams?.of(node) ?? options.engine.streams };
     const started = await startBroker(
       { ...options, engine },
       {
@@ -56,6 +56,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const broker = await Promise.race([start(), ended, stopped]);
   if (broker === undefined) return;
   life.streams?.onStarted(life, broker);
+  life.rewinder?.onStarted(life, broker);
   life.listen(MQTT_PORT, (transport) => broker.accept(transport));
   await Promise.race([ended, stopped]);
   if (lost.signal.aborted) return;
