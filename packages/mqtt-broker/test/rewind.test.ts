@@ -159,7 +159,9 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
   });
 
   it('leaves the open handshakes of a share group and a replay alone', async () => {
-    const client = await run.subscribe(['orders/a', '$share/g/orders/b', '$replay/latest/orders/c'], 2, { acks: 'manual' });
+    const client = await run.subscribe(['orders/a', '$share/g/orders/b', '$replay/latest/orders/c'], 2, {
+      acks: 'manual',
+    });
     for (const name of ['a', 'b', 'c']) await run.publish([name], { topicName: `orders/${name}` });
     expect(client.payloads).toEqual(['a', 'b', 'c']);
     run.heldIds.clear(); // as if nothing had arrived

@@ -105,7 +105,8 @@ class BrokerSimulation {
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
-    const program: BrokerProgram = (life) => PROGRAMS[serving]({ ...life, checkpoints, streams: this.#streams, rewinder: this.#rewinder });
+    const program: BrokerProgram = (life) =>
+      PROGRAMS[serving]({ ...life, checkpoints, streams: this.#streams, rewinder: this.#rewinder });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');
@@ -119,7 +120,8 @@ class BrokerSimulation {
     const find = (process: string) => this.#nodes.find((node) => node.process === process);
     const violated = (error: unknown) => this.#violate(describe(error));
     const sockets = seed % 4 === 1 ? 'listener processes' : 'broker';
-    const machines = serving === 'together' && seed % REWINDS_FROM_SEED >= LOST_FROM_SEED ? 'stay away' : 'come back soon';
+    const machines =
+      serving === 'together' && seed % REWINDS_FROM_SEED >= LOST_FROM_SEED ? 'stay away' : 'come back soon';
     const common = { world, network: this.#network, storage: this.#storage, meta: this.#meta, say };
     const length = serving === 'alone' || serving === 'embedded' ? 1 : setup.between(2, 5);
     this.#nodes = Array.from({ length }, (_, i) => {

@@ -91,7 +91,9 @@ export class Rewinder {
   async #rewind({ process, clock }: BrokerLife, broker: RunningBroker, depthMs: number | undefined): Promise<void> {
     const { world, say, violate } = this.#deps;
     const from: RewindOptions['from'] =
-      depthMs === undefined ? { kind: 'earliest' } : { kind: 'time', timestampMs: Math.round(clock.wallTime() - depthMs) };
+      depthMs === undefined
+        ? { kind: 'earliest' }
+        : { kind: 'time', timestampMs: Math.round(clock.wallTime() - depthMs) };
     const rewind: Rewind = { process, fromMs: world.nowMs - (depthMs ?? Number.POSITIVE_INFINITY), endedMs: undefined };
     const promised = [...this.#received.values()]
       .filter(({ message }) => message.sentMs > rewind.fromMs + CLOCKS_MS)
@@ -118,7 +120,9 @@ export class Rewinder {
     const received = this.#received.get(payload) ?? { message, index: this.#received.size, times: 0, timesMin: 0 };
     this.#received.set(payload, received);
     if (received.index > this.#lastIndex + 1)
-      violate(`${client} got ${payload}, but not the ${received.index - this.#lastIndex - 1} rewound messages before it`);
+      violate(
+        `${client} got ${payload}, but not the ${received.index - this.#lastIndex - 1} rewound messages before it`,
+      );
     this.#lastIndex = received.index;
     const { sentMs, ackedMs = Number.POSITIVE_INFINITY } = message;
     const covering = [...this.#rewinds].filter(
