@@ -80,6 +80,13 @@ describe('a command line', () => {
     expect(await read('users list')).toBe('listed');
   });
 
+  it.each(['-x', '--help', '--', '--set=a', 'help', '1e3', '0x10', '"a"', '../%2F'])(
+    'passes %s after -- as an argument',
+    async (name) => {
+      expect(await read(`users add --level 3 -- ${name} reader`)).toMatchObject({ name, role: 'reader', level: 3 });
+    },
+  );
+
   it('runs list for a group without a subcommand, and asks for one if the group has no list', async () => {
     for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
     const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };

@@ -83,7 +83,7 @@ export async function parseCommand<Result>(
   let chosen: (() => Result) | undefined;
   const choose = (one: Command<Result>, given: object) => {
     rejectInvalidValues(one, given);
-    chosen = () => one.run(given);
+    chosen = () => one.run(withoutLiteralMarks(given));
   };
   const parser = yargs().scriptName(program.name).usage(`$0 <command>\n\n${program.about}`).detectLocale(false);
   for (const [word, members] of byFirstWord(program)) {
@@ -109,10 +109,29 @@ export async function parseCommand<Result>(
       if (error instanceof RuntimeError) throw error;
       throw new RuntimeError('USAGE', explainUsageError(program, argv, message ?? error?.message), { cause: error });
     })
-    .parseAsync([...argv], {}, (_error, _given, output) => {
+    .parseAsync(withLiteralMarks(argv), {}, (_error, _given, output) => {
       if (output !== '') process.stdout.write(`${whole.restoreIn(output)}\n`);
     });
   return chosen;
+}
+
+/** No command-line argument can contain NUL. */
+const LITERAL = '\0';
+
+/**
+ * Makes the words after `--` arguments, such as a client id that starts with a dash. yargs ignores those words, and
+ * takes `help` for a command, so they are marked while it parses.
+ */
+function withLiteralMarks(argv: readonly string[]): string[] {
+  const end = argv.indexOf('--');
+  if (end === -1 || argv.includes('--get-yargs-completions')) return [...argv];
+  return [...argv.slice(0, end), ...argv.slice(end + 1).map((word) => word.replace(/^(?=-|help$)/, LITERAL))];
+}
+
+function withoutLiteralMarks(given: object): object {
+  const plain = (value: unknown): unknown =>
+    Array.isArray(value) ? value.map(plain) : typeof value === 'string' ? value.replace(LITERAL, '') : value;
+  return Object.fromEntries(Object.entries(given).map(([name, value]) => [name, plain(value)]));
 }
 
 /** A bare group name runs the group's `list` command, if it has one: `users` means `users list`. */
