@@ -96,6 +96,7 @@ const LONG_TESTS = {
     'test/shared-claim',
     'test/broker-restart',
     'test/apply-recovery',
+    'test/dashboard-rewind',
   ],
   'apps/robust-bench': ['test/load'],
 };

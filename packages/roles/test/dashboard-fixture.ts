@@ -250,8 +250,10 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodePar
 
 /** Responds through JSON, as ClusterFanOut does over gRPC. */
 function fanOut(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): ClusterFanOut {
-  const ask = async (question: string, input: (node: number) => object, { without }: QueryTargets) => {
-    const asked = [...asks].filter(([node]) => !without.includes(node));
+  const ask = async (question: string, input: (node: number) => object, { targets, without }: QueryTargets) => {
+    const asked = [...asks].filter(
+      ([node]) => !without.includes(node) && (typeof targets !== 'number' || targets === node),
+    );
     const answers = asked
       .filter(([node]) => !silent.has(node))
       .map(async ([node, answer]) => ({ ...JSON.parse(JSON.stringify(await answer(question, input(node)))), node }));

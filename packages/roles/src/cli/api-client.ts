@@ -108,8 +108,9 @@ async function send(address: Address, { method, path, body }: ApiRequest, cookie
   }
 }
 
-const apiError = ({ code, detail, todo }: ApiError): RuntimeError =>
-  new RuntimeError(
-    code === 'WRONG_CONFIG' ? 'CONFIG_INVALID' : 'USAGE',
-    todo === undefined ? detail : `${detail} ${todo}`,
-  );
+function apiError({ code, detail, todo }: ApiError): RuntimeError {
+  if (code === 'NO_ROUTE')
+    return new RuntimeError('USAGE', 'the running server is too old for this command: upgrade it, or use another node');
+  const kind = code === 'WRONG_CONFIG' ? 'CONFIG_INVALID' : code === 'NODE_UNAVAILABLE' ? 'NO_ANSWER' : 'USAGE';
+  return new RuntimeError(kind, todo === undefined ? detail : `${detail} ${todo}`);
+}

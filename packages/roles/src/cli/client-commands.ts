@@ -22,7 +22,7 @@ import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { printList } from './print-list.js';
 import { withMetadata } from './with-metadata-client.js';
 
-export const CLIENT_GROUP = { clients: 'list, inspect and disconnect clients' };
+export const CLIENT_GROUP = { clients: 'list, inspect, disconnect and rewind clients' };
 
 export interface ClientFlags {
   readonly matching?: string | undefined;

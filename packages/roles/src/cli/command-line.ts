@@ -35,6 +35,7 @@ import { localNode } from './local-cluster-config.js';
 import { loadWithIdentity } from './node-id-from-directory.js';
 import { META_GROUP, recoveryCommands } from './recovery/recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
+import { rewindCommand } from './rewind-command.js';
 import { sessionCommands } from './session-commands.js';
 import { SILENT_GROUP, silentCommands } from './silent-commands.js';
 
@@ -64,7 +65,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
   const running = (flags: ConfigFlags) => withRunningAddresses(load(flags));
   /** Loads the configuration for commands that work on the existing data directory of a node. */
   const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
-  const remark = (text: string) => process.stderr.write(`${text}\n`);
+  const remark = (text: string) => process.stderr.write(`${asText(text)}\n`);
   const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
   const stoppable = { ...terminal, stop: context.stopSignal };
   return {
@@ -86,6 +87,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
         kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
       }),
       ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      rewindCommand(load, terminal),
       ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),
@@ -252,7 +254,16 @@ function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags)
   }
 }
 
-/** Escapes bidirectional marks, so that a client-chosen name cannot be displayed as a different name. */
 function print(text: string): undefined {
-  process.stdout.write(`${withVisibleMarks(text)}\n`);
+  process.stdout.write(`${asText(text)}\n`);
 }
+
+/**
+ * Escapes bidirectional marks, and control characters other than tabs and line breaks. Otherwise a name could be
+ * displayed as a different name, and a payload could control the terminal.
+ */
+const asText = (text: string): string =>
+  withVisibleMarks(text).replace(
+    /(?![\t\n]|\r\n)\p{Cc}/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );

@@ -18,11 +18,13 @@ const KINDS = {
   NO_ROUTE: { status: 404, title: 'Route not found' },
   NO_CLIENT: { status: 404, title: 'Client not found' },
   NO_METHOD: { status: 405, title: 'Method not allowed' },
+  NOT_REWINDABLE: { status: 409, title: 'The client cannot be rewound' },
   TOO_LARGE: { status: 413, title: 'The request is too large' },
   NO_JSON: { status: 415, title: 'The content type must be JSON' },
   TOO_MANY: { status: 429, title: 'Too many requests' },
   FAILED: { status: 500, title: 'Internal server error' },
   NOT_READY: { status: 503, title: 'The server is not ready' },
+  NODE_UNAVAILABLE: { status: 503, title: 'The node that has the session is unavailable' },
 } as const satisfies Readonly<Record<string, { readonly status: number; readonly title: string }>>;
 
 export type ApiFailureCode = keyof typeof KINDS;

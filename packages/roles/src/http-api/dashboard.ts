@@ -26,6 +26,7 @@ import { clientRoutes } from './routes/client-routes.js';
 import { createLoginApi } from './routes/login-routes.js';
 import { nodeRoutes } from './routes/node-routes.js';
 import { retainedRoutes } from './routes/retained-routes.js';
+import { rewindRoute } from './routes/rewind-route.js';
 import { silentRoutes } from './routes/silent-routes.js';
 import { topicRoutes } from './routes/topic-routes.js';
 import { traceRoutes } from './routes/trace-routes.js';
@@ -78,6 +79,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
       answer: ({ history }) => overview(ofCluster, history),
     }),
     ...clientRoutes({ cluster, clock, meta }),
+    rewindRoute({ cluster, clock, changes }),
     diagnosisRoute({ program: app.name, cluster, clock }),
     ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
     ...nodeRoutes({ node: config.node_id, loaded: node.loaded, fanOut, reload: () => facts.reload }),

@@ -10,7 +10,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
-import type { ClusterFanOut, ClusterResponses, MissingNode } from '../node/cluster-fan-out.js';
+import type { ClusterFanOut, ClusterResponses, MissingNode, QueryTargets } from '../node/cluster-fan-out.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 
 /** How long an unresponsive node is skipped. */
@@ -47,7 +47,7 @@ export class ClusterQueries {
   async query<Name extends QueryName>(
     name: Name,
     input: Input<Name> | ((node: number) => Input<Name>),
-    targets: 'brokers' | 'everybody' = 'brokers',
+    targets: QueryTargets['targets'] = 'brokers',
   ): Promise<ClusterResponses<QueryResult<Name>>> {
     const nowMs = this.#clock.now();
     const suspected = name === 'node' ? [] : this.#skippedFor('any', nowMs);

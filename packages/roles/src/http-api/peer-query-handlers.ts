@@ -9,7 +9,7 @@ import { closestMatch } from './closest-match.js';
 import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
-import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
+import { type Input, NEW_EVENT_KINDS, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 import { nodeReportOf } from './silent-topics.js';
 
 /** The maximum size of a payload in the topic tree. */
@@ -88,8 +88,10 @@ const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 't
   },
 });
 
-/** Queries that list and disconnect clients. */
-const clientHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'clients' | 'client' | 'end client'> => ({
+/** Queries that list, disconnect and rewind clients. */
+const clientHandlers = (
+  node: NodeWithHistory,
+): Pick<QueryHandlers, 'clients' | 'client' | 'end client' | 'rewind client'> => ({
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
     const { total, clients } = await brokerOf(node).insight.clients({ ...query, top: sorted });
@@ -109,19 +111,22 @@ const clientHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'clients' | 
   'end client': async ({ id, session }) => ({
     was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
   }),
+  'rewind client': async ({ id, ...options }) => ({ result: await brokerOf(node).insight.rewindClient(id, options) }),
 });
 
 /** Queries about events and traces. */
 const eventHandlers = (
   node: NodeWithHistory,
 ): Pick<QueryHandlers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
-  events: ({ silent, ...given }) => {
-    const query = silent === 'only' ? { ...given, kind: 'silent' as const } : given;
+  events: ({ anyKind, ...given }) => {
+    const query = anyKind === undefined || anyKind === 'all' ? given : { ...given, kind: anyKind };
     const { insight } = brokerOf(node);
     const completeSinceMs = insight.eventsCompleteSinceMs(query.kind);
-    const isEarlierCaller = silent === undefined && query.kind === undefined;
+    const isEarlierCaller = anyKind === undefined && query.kind === undefined;
     const found = insight.events(isEarlierCaller ? { ...query, limit: Number.POSITIVE_INFINITY } : query);
-    const events = found.filter(({ kind }) => !isEarlierCaller || kind !== 'silent').slice(0, query.limit);
+    const events = found
+      .filter(({ kind }) => !isEarlierCaller || !NEW_EVENT_KINDS.includes(kind))
+      .slice(0, query.limit);
     return { events, sinceMs: node.facts.brokerStartedMs, completeSinceMs };
   },
   'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),

@@ -7,6 +7,7 @@ import {
   OrphanedQueue,
   Payload,
   qos,
+  Rewind,
   SilentTopics,
   TopicMessage,
   Trace,
@@ -73,6 +74,9 @@ const eventKind = z.enum([
   'rewound',
 ]);
 
+/** The kinds that `200089a2` does not know. */
+export const NEW_EVENT_KINDS: readonly unknown[] = ['rewound', 'silent'];
+
 const brokerEvent = z.object({
   number: z.number(),
   /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
@@ -104,6 +108,32 @@ const silentTopics = SilentTopics.omit({ say: true, notes: true, missing: true }
   state: z.enum(['off', 'loading', 'watching', 'paused', 'standby']),
   waitingFor: z.array(z.object({ node: z.number(), reason: z.enum(['unreachable', 'too old']) })),
   graceMs: z.number(),
+});
+
+const rewindReport = z.object({
+  outcome: z.enum(['rewound', 'dry-run', 'unchanged']),
+  wasConnected: z.boolean(),
+  messages: z.number(),
+  isCountComplete: z.boolean(),
+  omitted: z.object({ expired: z.number(), qos0: z.number(), denied: z.number() }),
+  subscriptions: z
+    .array(
+      Rewind.shape.subscriptions.element.omit({ filter: true }).extend({
+        topicFilter: z.string(),
+        isPartial: z.boolean(),
+        streams: z
+          .array(
+            z.object({
+              name: z.string(),
+              limitedBy: z.string().optional(),
+              isStartAssumed: z.boolean(),
+              activeSinceMs: z.number().optional(),
+            }),
+          )
+          .readonly(),
+      }),
+    )
+    .readonly(),
 });
 
 export const QUERIES = {
@@ -270,13 +300,29 @@ export const QUERIES = {
     input: z.object({ id: z.string(), session: z.boolean() }),
     answer: z.object({ was: z.enum(['connected', 'away', 'unknown']) }),
   },
+  /** Sent only to the owner of the session. */
+  'rewind client': {
+    input: z.object({
+      id: z.string(),
+      from: z.union([
+        z.object({ kind: z.literal('earliest') }),
+        z.object({ kind: z.literal('time'), timestampMs: z.number() }),
+        z.object({ kind: z.literal('offset'), offset: z.number() }),
+      ]),
+      stream: z.string().optional(),
+      dryRun: z.boolean(),
+    }),
+    answer: z.object({
+      result: rewindReport.or(z.object({ outcome: z.literal('refused'), reason: z.string(), message: z.string() })),
+    }),
+  },
   events: {
     input: z.object({
       client: z.string().optional(),
       topic: z.string().optional(),
       kind: eventKind.optional(),
-      /** Opts in to the kind `silent`. Earlier versions ignore this field, but would reject it as `kind`. */
-      silent: z.enum(['also', 'only']).optional(),
+      /** Opts in to NEW_EVENT_KINDS. Earlier versions ignore this field, but would reject them as `kind`. */
+      anyKind: eventKind.or(z.literal('all')).optional(),
       limit: z.number(),
       beforeMs: z.number().optional(),
       sinceMs: z.number().optional(),
@@ -373,5 +419,6 @@ export type QueryName = keyof Queries;
 export type Input<Name extends QueryName> = z.output<Queries[Name]['input']>;
 export type QueryResult<Name extends QueryName> = z.output<Queries[Name]['answer']>;
 export type PermissionChange = z.output<typeof permissionChange>;
+export type RewindReport = z.output<typeof rewindReport>;
 export type BrokerEvent = z.output<typeof brokerEvent>;
 export type DeliveryOutcome = z.output<typeof deliveryOutcome>;

@@ -41,7 +41,8 @@ export interface LocalHandlers {
 
 /** The target nodes of a dashboard query. */
 export interface QueryTargets {
-  readonly targets: 'brokers' | 'everybody';
+  /** A number is the id of the only target. */
+  readonly targets: 'brokers' | 'everybody' | number;
   /** Nodes to exclude. */
   readonly without: readonly number[];
 }
@@ -148,7 +149,9 @@ export class ClusterFanOut {
   ): Promise<ClusterResponses<Answer>> {
     const responses: (Answer & { readonly node: number })[] = [];
     const missing: MissingNode[] = [];
-    const known = (await this.#list()).filter((node) => targets === 'everybody' || isBroker(node));
+    const known = (await this.#list()).filter((node) =>
+      targets === 'brokers' ? isBroker(node) : targets === 'everybody' || targets === node.nodeId,
+    );
     const nodes = known.filter(({ nodeId }) => !without.includes(nodeId));
     const request = nodes.map(async ({ nodeId: node, addresses: { grpc } }) => {
       try {

@@ -21,7 +21,7 @@ import { addKickBan, KICK_MS } from '../../node/temporary-kick-ban.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 import type { ClusterQueries } from '../peer-query-fan-out.js';
-import type { Input, QueryResult } from '../peer-query-schemas.js';
+import { type Input, NEW_EVENT_KINDS, type QueryResult } from '../peer-query-schemas.js';
 import { describeState, eventOf } from '../status-descriptions.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
@@ -118,10 +118,11 @@ export async function findEvents(
   query: Input<'events'>,
   offline: readonly UnreachableNode[] = [],
 ): Promise<Events> {
-  const only = query.kind === 'silent' && ({ kind: undefined, silent: 'only' } as const);
-  const { answers, missing } = await cluster.query('events', { ...query, silent: 'also', ...only });
+  const { kind: only } = query;
+  const kinds = { kind: NEW_EVENT_KINDS.includes(only) ? undefined : only, anyKind: only ?? 'all' } as const;
+  const { answers, missing } = await cluster.query('events', { ...query, ...kinds });
   const all = answers.flatMap(({ node, events }) =>
-    events.filter(({ kind }) => !only || kind === 'silent').map((event) => eventOf(event, node)),
+    events.filter(({ kind }) => kind === (only ?? kind)).map((event) => eventOf(event, node)),
   );
   const items: ApiEvent[] = all.sort((one, other) => other.lastMs - one.lastMs).slice(0, query.limit);
   const next = items.length === query.limit ? items.at(-1)?.lastMs : undefined;

@@ -1,0 +1,72 @@
+// The `clients rewind` command.
+
+import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
+import type { Rewind } from '../api-schemas/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import { plural } from '../http-api/status-descriptions.js';
+import type { AccessTerminal } from './access-commands.js';
+import { callApi } from './api-client.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+
+interface RewindFlags extends ConfigFlags {
+  readonly client: string;
+  readonly from: string;
+  readonly stream?: string | undefined;
+  readonly dryRun?: boolean | undefined;
+  readonly json?: boolean | undefined;
+}
+
+export const rewindCommand = (load: (flags: ConfigFlags) => LoadedConfig, terminal: AccessTerminal) =>
+  command({
+    typed: 'clients rewind <client>',
+    about: 'deliver past messages of streams to a client again',
+    args: { client: { type: 'string', demandOption: true, describe: 'the client id' } },
+    flags: {
+      ...CONFIG_FLAGS,
+      ...JSON_FLAG,
+      from: {
+        type: 'string',
+        demandOption: true,
+        describe: 'the start, in your time zone: 14:00, 2h, yesterday, 2026-11-24T18:00:00Z, earliest or offset-4711',
+      },
+      stream: { type: 'string', describe: 'rewind only this stream' },
+      'dry-run': { type: 'boolean', describe: 'count the messages, and change nothing' },
+    },
+    examples: [
+      { typed: 'clients rewind billing --from 14:00 --dry-run', does: 'show what it would receive' },
+      { typed: 'clients rewind billing --from 14:00', does: 'deliver the messages since 14:00 again' },
+    ],
+    run: async (flags) => rewind(load(flags), flags, terminal),
+  });
+
+async function rewind(
+  loaded: LoadedConfig,
+  { client: id, from: typed, stream, dryRun, json }: RewindFlags,
+  { print, remark }: AccessTerminal,
+): Promise<ExitCode> {
+  // Resolve the time here, because the server may be in another time zone.
+  const start = parseTime(typed, { nowMs: systemClock.wallTime() });
+  if (start.kind === 'invalid') throw new RuntimeError('USAGE', `--from ${start.why}`);
+  const from = start.kind === 'time' ? formatTime(start.timestampMs) : typed.trim();
+  (json ? remark : print)(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(id)} from ${from}`);
+  const body = { id, from, stream, dryRun };
+  const result = await callApi<Rewind>(loaded, { method: 'POST', path: '/client/rewind', body });
+  print(json ? JSON.stringify(result, undefined, 2) : formatRewind(result).join('\n'));
+  return EXIT_CODES.ok;
+}
+
+function formatRewind({ say, outcome, subscriptions, warnings }: Rewind): string[] {
+  const counts = subscriptions.flatMap(({ filter, messages, firstMessageMs: ms }) =>
+    ms === undefined
+      ? []
+      : [`  ${filter}: ${plural(messages, 'message')}, the first at ${formatTime(ms - (ms % 1000))}`],
+  );
+  return [
+    say,
+    ...counts,
+    ...warnings.map((one) => one.say),
+    ...(outcome === 'rewound' ? [] : ['Nothing was changed.']),
+  ];
+}

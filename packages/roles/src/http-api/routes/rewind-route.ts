@@ -1,0 +1,136 @@
+// POST /client/rewind. All nodes are asked for the session, and only its owner receives the rewind. If all received it,
+// a client that reconnects to another node could be rewound there a second time.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
+import { formatTime, parseTime, type StartPoint } from '@robustmq/stdx/time-parser';
+import { Rewind, RewindRequest } from '../../api-schemas/index.js';
+import type { AuditLog } from '../../node/audit-log.js';
+import { clientRewound } from '../../node/audit-messages.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import { closestMatch } from '../closest-match.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
+import type { Input } from '../peer-query-schemas.js';
+import { findClient } from './client-routes.js';
+
+/** A migrating session is briefly on no node, or on one that is about to release it. */
+const ATTEMPTS_MAX = 4;
+const RETRY_MS = 250;
+/** The number of similar ids that each node returns per search. */
+const CANDIDATES_MAX = 200;
+/** The reason that a node gives for an unknown query starts with these words in all versions. */
+const TOO_OLD = 'its version';
+
+interface RewindDeps {
+  readonly cluster: ClusterQueries;
+  readonly clock: Clock;
+  readonly changes: () => AuditLog;
+}
+
+export function rewindRoute(deps: RewindDeps): ApiRoute {
+  return route({
+    ...{ method: 'POST', path: '/client/rewind', role: 'operate', about: 'Delivers past messages to a client again' },
+    ...{ input: RewindRequest, output: Rewind },
+    answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
+      const { start, from } = readStart(text, timeZone, deps.clock.wallTime());
+      const { describeRewind } = await import('../rewind-descriptions.js');
+      const request = { ...given, from: start };
+      const { node, report, reason } = await rewindAtOwner(request, deps);
+      /** Resolves with the warnings. A failure is no error, because the operator would then repeat the rewind. */
+      const audit = () =>
+        deps
+          .changes()
+          .add({ who, from: address, what: clientRewound({ ...given, from, isConfirmed: report !== undefined }) })
+          .then(
+            () => [],
+            (error) => [{ say: `The audit log has no entry for this rewind: ${errorMessage(error)}.` }],
+          );
+      if (report === undefined) {
+        if (!given.dryRun) await audit();
+        const effect = given.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
+        throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`, {
+          todo: 'Check the node, and then try again.',
+        });
+      }
+      const result = { ...describeRewind(given, report), node, from };
+      if (report.outcome === 'unchanged' && report.subscriptions.every(({ skipped }) => skipped !== undefined))
+        throw new ApiFailure('NOT_REWINDABLE', [result, ...result.warnings].map(({ say }) => say).join(' '));
+      if (report.outcome === 'rewound') result.warnings.push(...(await audit()));
+      return result;
+    },
+  });
+}
+
+/** `from` is the start as text that means the same at any time and in any time zone. Errors: WRONG_INPUT. */
+function readStart(text: string, timeZone: string, nowMs: number): { start: StartPoint; from: string } {
+  const invalid = (field: string, say: string) =>
+    new ApiFailure('WRONG_INPUT', `${say}.`, { fields: [{ field, say }] });
+  try {
+    formatTime(nowMs, timeZone);
+  } catch {
+    throw invalid('timeZone', `${JSON.stringify(timeZone)} is not a time zone: write a name such as Europe/Berlin`);
+  }
+  const start = parseTime(text, { nowMs, timeZone });
+  if (start.kind === 'invalid') throw invalid('from', start.why);
+  return { start, from: start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase() };
+}
+
+/** Resolves with the owner's report, or with the reason why there is none. Nothing has changed if it rejects. */
+async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: RewindDeps) {
+  const name = JSON.stringify(request.id);
+  for (let attempt = 1; ; attempt++) {
+    const { node, missing } = await findClient(cluster, request.id);
+    if (node !== undefined) {
+      const asked = await cluster.query('rewind client', request, node);
+      const result = asked.answers[0]?.result;
+      if (result === undefined) {
+        const reason = asked.missing.find((one) => one.node === node)?.reason ?? 'it has stopped';
+        if (!reason.startsWith(TOO_OLD)) return { node, reason };
+        throw new ApiFailure('NOT_REWINDABLE', `${name} is on node ${node}, whose version cannot rewind a client.`, {
+          todo: `Upgrade node ${node}, or connect the client to an upgraded node.`,
+        });
+      }
+      if (result.outcome !== 'refused') return { node, report: result };
+      if (result.reason === 'not-persistent')
+        throw new ApiFailure('NOT_REWINDABLE', `${name} has no persistent session.${await hint(cluster, request.id)}`, {
+          todo: 'A client needs Clean Session 0, or a Session Expiry Interval in MQTT 5.',
+        });
+      if (result.reason !== 'busy' && result.reason !== 'unknown')
+        throw new ApiFailure('NOT_REWINDABLE', `Cannot rewind ${name}: ${result.message}.`);
+    } else if (missing.length > 0) {
+      const nodes = missing.map((one) => `node ${one.node}, which did not respond (${one.reason})`).join(', or on ');
+      throw new ApiFailure('NODE_UNAVAILABLE', `The session of ${name} may be on ${nodes}. Nothing was changed.`, {
+        todo: 'Try again when the node is back, or when another node has adopted its sessions.',
+      });
+    }
+    if (attempt < ATTEMPTS_MAX) await pause(clock, RETRY_MS);
+    else if (node === undefined)
+      throw new ApiFailure(
+        'NO_CLIENT',
+        `${name} is not connected and has no session.${await hint(cluster, request.id)}`,
+      );
+    else
+      throw new ApiFailure(
+        'NODE_UNAVAILABLE',
+        `${name} is connecting or moving to another node. Nothing was changed.`,
+        {
+          todo: 'Try again.',
+        },
+      );
+  }
+}
+
+/** Suggests the nearest id. A typing error leaves a part of the id intact, so the nodes search for its parts. */
+async function hint(cluster: ClusterQueries, id: string): Promise<string> {
+  const cuts = [2, Math.ceil(id.length / 3), Math.ceil((2 * id.length) / 3), id.length];
+  const parts = new Set(cuts.flatMap((cut) => [id.slice(0, -cut), id.slice(cut)]));
+  const found = await Promise.all(
+    Array.from(parts, (matching) => cluster.query('clients', { matching, limit: CANDIDATES_MAX })),
+  );
+  const ids = new Set(found.flatMap(({ answers }) => answers.flatMap(({ clients }) => clients.map((one) => one.id))));
+  ids.delete(id);
+  const nearest = closestMatch(id, ids)?.text ?? [...ids].find((one) => one.toLowerCase().includes(id.toLowerCase()));
+  return nearest === undefined ? '' : ` Did you mean ${JSON.stringify(nearest)}?`;
+}
