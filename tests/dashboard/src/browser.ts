@@ -26,6 +26,7 @@ export const launch = (executablePath: string): Promise<Browser> => chromium.lau
 export interface Look {
   readonly width: number;
   readonly theme: 'light' | 'dark';
+  readonly timezoneId?: string;
 }
 
 export interface WatchedPage {
@@ -36,10 +37,11 @@ export interface WatchedPage {
 
 const HEIGHT = 900;
 
-export async function open(browser: Browser, url: string, { width, theme }: Look): Promise<WatchedPage> {
+export async function open(browser: Browser, url: string, { width, theme, timezoneId }: Look): Promise<WatchedPage> {
   const context = await browser.newContext({
     viewport: { width, height: HEIGHT },
     colorScheme: theme,
+    ...(timezoneId === undefined ? {} : { timezoneId }),
     reducedMotion: 'reduce',
   });
   const page = await context.newPage();

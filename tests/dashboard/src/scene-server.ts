@@ -82,6 +82,7 @@ function answer(scene: Scene, { pathname, searchParams }: URL, response: ServerR
     '/overview': () => send(api.Overview, scene.overview),
     '/clients': () => send(api.Clients, clientsFor(scene, searchParams)),
     '/client': () => send(api.Client, clientOf(scene, searchParams.get('id') ?? '')),
+    '/client/rewind': () => send(api.Rewind, REWIND),
     '/topics': () =>
       send(api.Topics, {
         items: scene.topics.filter((topic) => topic.path.includes(searchParams.get('matching') ?? '')).slice(0, 5),
@@ -131,6 +132,12 @@ const BRIDGES: api.Bridges = {
     },
   ],
   missing: [],
+};
+const REWIND: api.Rewind = {
+  ...{ say: '"hub" would receive 5,030 messages.', outcome: 'dry-run', node: 1, from: '2026-11-24T14:00:00+01:00' },
+  ...{ messages: 5030, isCountComplete: true },
+  subscriptions: [{ filter: 'invoice\u202efdp/<b>/#', streams: ['orders'], messages: 5030, firstMessageMs: 1e12 }],
+  warnings: [{ say: `"<img src=x onerror=alert(1)>/${'x'.repeat(150)}" is not rewound: no stream stores its topics.` }],
 };
 const SEEN = { rate: 18_214, oneOf: 1, uncounted: 0 };
 const NO_CLIENT = { status: 404, title: 'No such client', code: 'NO_CLIENT', detail: 'It is not connected.' };

@@ -199,6 +199,68 @@ inBrowser('the dashboard', () => {
   });
 });
 
+inBrowser('a rewind', () => {
+  const REWIND = '**/api/v1/client/rewind';
+
+  test.each([
+    { width: 360, theme: 'dark' },
+    { width: 1280, theme: 'light' },
+  ] as const)('is previewed as text and then confirmed, at $width pixels', async (look) => {
+    server.show('odd-names');
+    const id = 'thermostat <b>7</b><script>alert(1)</script>';
+    const { page, faults } = await open(browser, server.url, { ...look, timezoneId: 'Europe/Berlin' });
+    const sent: unknown[] = [];
+    await page.route(REWIND, async (route) => {
+      const body = route.request().postDataJSON();
+      sent.push(body);
+      const json = await (await route.fetch()).json();
+      await route.fulfill({ json: body.dryRun ? json : { ...json, outcome: 'rewound', say: 'It is rewound.' } });
+    });
+    await page.goto(`${server.url}/#/clients?${new URLSearchParams({ id })}`);
+    const confirm = page.getByRole('button', { name: 'Rewind client' });
+    await page.getByLabel('From (Europe/Berlin)').fill('2h');
+    await page.keyboard.press('Enter');
+    await confirm.waitFor();
+    const preview = page.locator('.rewind .sure');
+    expect(await preview.textContent()).toMatch(
+      /From 2026-11-24 14:00:00 UTC\+01:00invoice\\u202efdp\/<b>.*<img src=x/,
+    );
+    expect(await preview.evaluate((one) => one.scrollWidth <= Math.min(one.clientWidth, innerWidth))).toBe(true);
+    expect(await barriers(page)).toEqual([]);
+    await page.keyboard.type('30m');
+    await confirm.waitFor({ state: 'detached' });
+    await page.keyboard.press('Enter');
+    await confirm.click();
+    await page.getByText('It is rewound.').waitFor();
+    expect(await confirm.count()).toBe(0);
+    expect(sent).toEqual([
+      { id, timeZone: 'Europe/Berlin', from: '2h', dryRun: true },
+      { id, timeZone: 'Europe/Berlin', from: '2h30m', dryRun: true },
+      { id, timeZone: 'Europe/Berlin', from: '2026-11-24T14:00:00+01:00', dryRun: false },
+    ]);
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test('asks for the stream of an offset, shows a refusal, and is offered only to operators', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, { width: 1280, theme: 'light' });
+    await page.route(REWIND, (route) =>
+      route.fulfill({ status: 409, json: { detail: `No stream ${route.request().postDataJSON().stream}.` } }),
+    );
+    await page.goto(`${server.url}/#/clients?id=hub`);
+    await page.getByLabel('From (').fill('offset-7');
+    await page.getByLabel('Stream').fill('<i>');
+    await page.getByRole('button', { name: 'Preview' }).click();
+    await page.getByText('No stream <i>.').waitFor();
+    await page.route('**/api/v1/login', (route) => route.fulfill({ json: { name: 'tom', role: 'read' } }));
+    await page.reload();
+    await page.getByRole('heading', { name: 'Subscriptions' }).waitFor();
+    expect(await page.getByRole('heading', { name: 'Rewind' }).count()).toBe(0);
+    await page.context().close();
+  });
+});
+
 inBrowser('a page that is not live', () => {
   const LIVE = '**/api/v1/live?*';
   const opened = async (view = ''): Promise<Page> => {

@@ -5,6 +5,7 @@ import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { Title } from '../components/detail-title.js';
 import { EventLog, EventsSince } from '../components/event-log.js';
+import { RewindForm } from '../components/rewind-form.js';
 import { get, post, queryString, RequestError, remove } from '../data/api-client.js';
 import type { Client, Done, EndedClient, Events, Trace } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
@@ -58,6 +59,20 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
       )}
       {error && !isGone && <p class="lost-t">{error.message}</p>}
       {client && !isGone && <ClientSummary client={client} />}
+      {client && hasRole('operate') && (
+        // Hidden instead of removed, so that the result survives while the session migrates.
+        <section class="rewind" hidden={isGone}>
+          <h2>Rewind</h2>
+          {client.sessionEndsS === 0 ? (
+            <p class="dim">Only a client with a persistent session can be rewound.</p>
+          ) : (
+            <>
+              <p class="dim">Deliver past messages from streams again, as if the client had been offline since then.</p>
+              <RewindForm id={id} />
+            </>
+          )}
+        </section>
+      )}
       <ClientEvents id={id} />
     </>
   );
