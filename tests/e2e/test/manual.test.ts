@@ -204,6 +204,21 @@ it('Silent topics: list, subscribe and forget', async () => {
   expect(await reader.type(page, 'robust-server silent forget')).toContain('Forgot 1 topic');
 }, 60_000);
 
+it('Rewind: a preview, a rewind, and the HTTP API', async () => {
+  const page = 'docs/rewind.md';
+  await writeSettings(await arrive('rewind'), page, 'streams');
+  await run('exec robust-server start --config robust-server.toml').until(READY);
+  const billing = "mosquitto_sub -c -i billing -t 'orders/#' -q 1";
+  await run(`${billing} -E && mosquitto_pub -t orders/1 -q 1 -m 'an order' && ${billing} -C 1`).ended;
+  const [preview = '', rewind = ''] = commandsIn(root, page);
+  const own = { '14:00': '1h', '127.0.0.1:8080': `127.0.0.1:${ports.http}`, 'curl -u ann': 'curl -u ann:PASSWORD' };
+  expect(await reader.type(page, preview, { own })).toContain('"billing" would receive 1 message.');
+  await reader.type(page, rewind, { own });
+  await run(`${billing} -C 1`).until(/an order/);
+  await run('echo PASSWORD | robust-server users add ann --role operate').ended;
+  expect(await reader.type(page, 'curl', { own })).toContain('"messages":1');
+}, 60_000);
+
 it('Disks and benchmarks: losses, and a load', async () => {
   await arrive('disks');
   await run('exec robust-server start').until(READY);
