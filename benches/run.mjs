@@ -26,9 +26,10 @@ const SECTIONS = {
   load: 3,
   tarball: 3,
   backup: 30,
+  silence: 20,
 };
 /** Slow sections that run only when they are named. */
-const ON_REQUEST = ['backup'];
+const ON_REQUEST = ['backup', 'silence'];
 const ROUNDS = 5;
 /** Time after the limit in which a section can finish its current measurement and report. */
 const GRACE_MS = 150_000;
@@ -133,7 +134,7 @@ async function bundleSection(name) {
     format: 'esm',
     target: 'node20.19',
     conditions: ['@robustmq/source'],
-    external: ['level', 'classic-level', 'memory-level', 'mqtt', 'aedes', 'ws'],
+    external: ['level', 'classic-level', 'memory-level', 'mqtt'],
     // CommonJS packages inside an ESM bundle need `require`.
     banner: {
       js: "import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);",
