@@ -27,7 +27,9 @@ import { attempt, type BenchContext, type Report } from './section.js';
 const TRAFFIC = { single1: { pairs: 200, batch: 1 }, pair1: { pairs: 10, batch: 100 } } as const;
 /** Lower than the real rates, which overstates the work that is done once a second. */
 const MESSAGES_PER_SECOND = 20_000;
-const SECONDS = { warmup: 15, measured: 5 } as const;
+/** Messages per phase. The first two let V8 compile the code. The cheapest of the others has no compilation in it. */
+const PHASES = [100_000, 200_000, 40_000, 40_000, 40_000] as const;
+const WARMUPS = 2;
 const TIMEOUT_MS = 600_000;
 
 interface Replay {
@@ -39,11 +41,12 @@ export async function run({ scratch }: BenchContext): Promise<Report> {
   const replayed = process.env['BENCH_REPLAY'];
   if (replayed !== undefined) return await replay(JSON.parse(replayed));
   const rows = ['| Instructions per message | `watch = []` | `watch = ["#"]` | Cost |', '|---|--:|--:|--:|'];
-  for (const traffic of ['single1', 'pair1'] as const) {
+  const rowOf = async (traffic: Replay['traffic']) => {
     const both = () => Promise.all([[], ['#']].map((watch) => countInstructions({ traffic, watch }, scratch)));
     const [off = 0, on = 0] = (await attempt(traffic, both, TIMEOUT_MS)) ?? [];
-    rows.push(`| \`${traffic}\` | ${off.toFixed(0)} | ${on.toFixed(0)} | ${(100 * (on / off - 1)).toFixed(1)}% |`);
-  }
+    return `| \`${traffic}\` | ${off.toFixed(0)} | ${on.toFixed(0)} | ${(100 * (on / off - 1)).toFixed(1)}% |`;
+  };
+  rows.push(...(await Promise.all([rowOf('single1'), rowOf('pair1')])));
   const memory = `20,000 topics with a week of history, including their names: ${tableMib().toFixed(1)} MiB.`;
   return { markdown: `${rows.join('\n')}\n\n${memory}` };
 }
@@ -56,14 +59,18 @@ async function countInstructions(what: Replay, scratch: string): Promise<number>
   const env = { ...process.env, BENCH_REPLAY: JSON.stringify(what) };
   const child = spawn('valgrind', [...callgrind, ...node], { env, stdio: ['pipe', 'pipe', 'inherit'] });
   const ended = once(child, 'exit');
-  for (const command of [['instrumentation', 'on'], ['dump']]) {
+  for (const phase of PHASES.keys()) {
     await Promise.race([once(child.stdout, 'data'), ended]);
+    const command = phase < WARMUPS ? ['instrumentation', phase === WARMUPS - 1 ? 'on' : 'off'] : ['dump'];
     execFileSync('vgdb', [`--pid=${child.pid}`, ...command], { stdio: 'ignore' });
     child.stdin.write('\n');
   }
   await ended;
-  const total = /^totals: (\d+)/m.exec(readFileSync(`${out}.1`, 'utf8'))?.[1];
-  return Number(total) / (SECONDS.measured * MESSAGES_PER_SECOND);
+  const counts = PHASES.slice(WARMUPS).map(
+    (messages, i) => Number(/^totals: (\d+)/m.exec(readFileSync(`${out}.${i + 1}`, 'utf8'))?.[1]) / messages,
+  );
+  console.error(`${JSON.stringify(what)}: ${counts.map(Math.round).join(', ')}`);
+  return Math.min(...counts);
 }
 
 async function replay({ traffic, watch }: Replay): Promise<never> {
@@ -73,11 +80,12 @@ async function replay({ traffic, watch }: Replay): Promise<never> {
   const broker = await startBroker({ listeners: [], sysIntervalMs: 0, engine: { watch } }, stores);
   const clients = Array.from({ length: pairs }, (_, i) => connectPair(broker, `${traffic}/${i}`, batch));
   await clock.advanceAndSettle('2s');
-  for (const seconds of [SECONDS.warmup, SECONDS.measured]) {
-    for (let sent = 0; sent < seconds * MESSAGES_PER_SECOND; sent += pairs * batch) {
+  for (const [phase, messages] of PHASES.entries()) {
+    for (let sent = 0; sent < messages; sent += pairs * batch) {
       for (const { publish } of clients) publish();
       while (!clients.every(({ isDone }) => isDone())) await nextTurn();
-      clock.advance((1000 * pairs * batch) / MESSAGES_PER_SECOND);
+      // In the first phase, the code that runs once a second becomes hot too.
+      clock.advance(phase === 0 ? 1000 : (1000 * pairs * batch) / MESSAGES_PER_SECOND);
     }
     if (broker.insight.silence.report({ limit: 0 }).learning !== watch.length * pairs)
       throw new Error('the topics were not recorded');

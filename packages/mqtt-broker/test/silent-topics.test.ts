@@ -10,7 +10,7 @@ import { TestBroker, type TestBrokerOptions, type TestClient } from '../src/test
 
 const ALONE = '[alone: advances the clock by minutes or days]';
 const FREEZER = ['freezer/# silent=1m'];
-const HISTORY = 'mqtt/default/cache/topic-history' as ShardId;
+const HISTORY = 'mqtt/default/topic-history' as ShardId;
 
 async function start(watch = FREEZER, options: TestBrokerOptions = {}): Promise<TestBroker> {
   const broker = await TestBroker.start({ ...options, engine: { watch, ...options.engine } });

@@ -1,5 +1,6 @@
 // Stores the topic table in a compacted shard (docs/contributing/formats.md). Topics are hashed into buckets, and each
-// bucket is one record. A new alarm then rewrites only one bucket. The shard is a cache, and may be deleted.
+// bucket is one record. A new alarm then rewrites only one bucket. The shard is not below `cache/`, because
+// backups must include it.
 
 import { deflateSync, inflateSync } from 'node:zlib';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -33,7 +34,7 @@ export class HistoryStore {
 
   constructor(deps: HistoryStoreDeps) {
     this.#deps = deps;
-    this.#name = `mqtt/${deps.tenant}/cache/topic-history`;
+    this.#name = `mqtt/${deps.tenant}/topic-history`;
   }
 
   async load(): Promise<readonly TopicRow[]> {
