@@ -73,7 +73,7 @@ describe.each(['one', 'many'] as const)(
       expect(await collect('away')).toEqual(TOPICS.map(() => 'newest'));
     });
 
-    it('free their numbers for a stream that is created afterwards', async () => {
+    it.each(['restart', 'reload'])('free their numbers for a stream that a later %s adds', async (how) => {
       await subscribeAndLeave('first');
       await publish('before the session');
       await subscribeAndLeave('away', 'topic/#');
@@ -83,7 +83,9 @@ describe.each(['one', 'many'] as const)(
       await trimmed();
       await restart();
       expect(await shards()).toEqual([FIRST]);
-      await restart({ streams: ['kept topic/#'] });
+      if (how === 'restart') await restart({ streams: ['kept topic/#'] });
+      else await cluster.during(life.engine.streams.set(['kept topic/#']));
+      await cluster.pass(100);
       await publish('in the stream');
       await restart({ streams: ['kept topic/#'] });
       expect(await collect('away')).toEqual(TOPICS.map(() => 'in the stream'));

@@ -62,3 +62,12 @@ it('adopting a fleet lowers the low watermark with two writes, regardless of the
   expect((await meta.get('mqtt/default/floors/7'))?.value.toString()).toBe('[3001]');
   expect(writes).toBeLessThanOrEqual(2);
 });
+
+it('an arriving session sets no low watermark in a shard that was added since the last trim', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() });
+  const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  await lowWatermarks.publish([50]);
+  await lowWatermarks.lowerTo([20, 9]); // local sessions may still need the new shard from its start
+  expect(await lowWatermarks.of(7)).toEqual([20]);
+});
