@@ -117,7 +117,7 @@ inBrowser('the dashboard', () => {
     ]);
     await row.getByRole('button', { name: 'Forget…' }).click();
     const sent = page.waitForRequest('**/silent/forget');
-    await row.getByRole('button', { name: 'Forget the topic' }).click();
+    await row.getByRole('button', { name: 'Forget', exact: true }).click();
     expect((await sent).postDataJSON()).toEqual({ filter: 'garden/north/valve' });
     expect(faults).toEqual([]);
     await page.context().close();

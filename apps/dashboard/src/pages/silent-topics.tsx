@@ -40,7 +40,7 @@ export function SilentTopics(): JSX.Element {
         <section>
           <h2>Forward the alarms</h2>
           <p>
-            Each silent topic has a retained message under <code>$silent/</code>. A bridge can forward it:
+            Each alarm is a retained message under <code>$silent/</code>. A bridge can forward it:
           </p>
           <Command text={BRIDGE} />
         </section>
@@ -123,7 +123,7 @@ function TopicLine({ row, onChange }: { row: SilentTopic; onChange: () => void }
             label="Forget…"
             isPlain
             question="The alarm is cleared, and the learned interval is deleted."
-            verb="Forget the topic"
+            verb="Forget"
             act={forget}
           />
         )}

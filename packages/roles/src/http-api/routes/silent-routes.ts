@@ -19,9 +19,13 @@ export function silentRoutes(cluster: ClusterQueries): ApiRoute[] {
       ...{ method: 'GET', path: '/silent', role: 'view', about: 'Lists silent topics, grouped by client' },
       ...{ input: SilentQuery, output: SilentTopics },
       answer: async (query) => {
-        const found = silentTopicsOf(await cluster.query('silent topics', query));
+        const responses = await cluster.query('silent topics', query);
+        const found = silentTopicsOf(responses);
         if (found === undefined) throw new ApiFailure('NOT_READY', 'No node is serving clients.', { retryAfterS: 2 });
-        return { ...found, missing: found.missing.map(explained) };
+        const offline = (await cluster.offlineBrokers())
+          .filter(({ node }) => ![...responses.answers, ...responses.missing].some((one) => one.node === node))
+          .map(({ node, since }) => ({ node, reason: `it has been offline since ${since}` }));
+        return { ...found, missing: [...found.missing.map(explained), ...offline] };
       },
     }),
     route({
@@ -36,7 +40,8 @@ export function silentRoutes(cluster: ClusterQueries): ApiRoute[] {
           .map(({ node, reason }) => ` Node ${node} did not respond: ${reason}.`)
           .join('');
         if (count === 0 && nodes !== '') throw new ApiFailure('NOT_READY', `No topic was forgotten.${nodes}`);
-        if (count === 0) throw new ApiFailure('WRONG_INPUT', `No watched topic matches ${shortText(filter)}.`);
+        if (count === 0)
+          throw new ApiFailure('WRONG_INPUT', `No watched topic matches ${JSON.stringify(shortText(filter))}.`);
         return { say: `Forgot ${plural(count, 'topic')}. A topic is watched again from its next message.${nodes}` };
       },
     }),
