@@ -253,7 +253,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'late-ack-undoes-rewind',
     what: 'a late acknowledgement moves the cursor of a rewound session forward again',
-    from: 10_000,
+    from: 10_006,
     seconds: 5,
     file: `${BROKER}/delivery/durable-inflight.ts`,
     changes: [["{ ...entry, source: 'other', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
@@ -261,7 +261,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'rewind-reuses-packet-id',
     what: 'a rewind drops an open QoS 2 handshake, so the client treats the next message with its id as a duplicate',
-    from: 10_000,
+    from: 10_026,
     seconds: 5,
     file: `${BROKER}/delivery/durable-inflight.ts`,
     changes: [['if (qos === 1) continue;', 'if (qos > 0) continue;']],
