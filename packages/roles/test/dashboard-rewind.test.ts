@@ -88,6 +88,20 @@ it('names the subscriptions that are not rewound, and what to configure', async 
   ]);
 });
 
+it('says that it stops at the start of a subscription, and counts the messages that it leaves out', async () => {
+  await using api = await start({ filters: [] });
+  await api.client.subscribe('orders/#', { qos: 1 });
+  api.client.publish({ topicName: 'orders/new', payload: '4', qos: 0 });
+  await api.owner.idle();
+  expect((await api.rewind({ from: 'offset-0', dryRun: true })).body).toMatchObject({
+    messages: 0,
+    warnings: [
+      { say: 'Not included: 1 message published at QoS 0.' },
+      { say: '"orders/#" is rewound only to the start of the subscription.' },
+    ],
+  });
+});
+
 it('refuses a client none of whose subscriptions can be rewound, and limits the warnings', async () => {
   await using api = await start({ filters: Array.from({ length: 23 }, (_, n) => `prices/${n}`) });
   const { status, body } = await api.rewind({});

@@ -250,7 +250,7 @@ inBrowser('a rewind', () => {
     );
     await page.goto(`${server.url}/#/clients?id=hub`);
     await page.getByLabel('From (').fill('offset-7');
-    await page.getByLabel('Stream').fill('<i>');
+    await page.getByLabel('Stream (optional)').fill('<i>');
     await page.getByRole('button', { name: 'Preview' }).click();
     await page.getByText('No stream <i>.').waitFor();
     await page.route('**/api/v1/login', (route) => route.fulfill({ json: { name: 'tom', role: 'read' } }));

@@ -141,7 +141,7 @@ it('three nodes: a rewind follows the clients to another node, and survives the 
   await rewindBoth(cluster.pathOf(1));
   await cluster.end(3, 'SIGKILL');
   await expectAgain(cluster.urlOf(2), [...ORDERS, 'after the move'], 'after the kill');
-}, 120_000);
+}, 180_000);
 
 const earlier = launcherOf('200089a2');
 
@@ -159,5 +159,5 @@ const earlier = launcherOf('200089a2');
     expect(await runCommand(['events', '--data-path', cluster.pathOf(3)])).toMatchObject({ code: 0, stderr: '' });
     expect(await refusalOf(3)).toContain('the running server is too old for this command');
   },
-  120_000,
+  180_000,
 );

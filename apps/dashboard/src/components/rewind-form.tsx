@@ -1,5 +1,5 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { post } from '../data/api-client.js';
 import type { Rewind, RewindRequest } from '../data/api-types.js';
 import { clockTime, plural } from '../format.js';
@@ -54,7 +54,7 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
           </label>
           {isOffset && (
             <label>
-              Stream
+              Stream (optional)
               <input name="stream" readOnly={isBusy} autocomplete="off" />
             </label>
           )}
@@ -76,8 +76,10 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
 function Result({ result, confirm, cancel }: { result: Rewind; confirm: () => void; cancel: () => void }): JSX.Element {
   const { say, outcome, from, messages, isCountComplete, subscriptions, warnings } = result;
   const canRewind = outcome === 'dry-run' && (messages > 0 || !isCountComplete);
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => void box.current?.scrollIntoView({ block: 'nearest' }), []);
   return (
-    <div class="sure">
+    <div class="sure" ref={box}>
       <div>
         <p>
           <b>{say}</b>

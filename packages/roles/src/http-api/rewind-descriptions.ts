@@ -27,7 +27,7 @@ export function describeRewind(
     'that expired': omitted.expired,
     'that the access rules deny': omitted.denied,
   }).flatMap(([why, amount]) => (amount === 0 ? [] : [`Not included: ${count(amount)} ${why}.`]));
-  const warnings = [...left, ...report.subscriptions.flatMap((one) => warningsOf(one, stream))];
+  const warnings = [...left, ...new Set(report.subscriptions.flatMap((one) => warningsOf(one, stream)))];
   const more = warnings.splice(WARNINGS_MAX).length;
   if (more > 0) warnings.push(`And ${plural(more, 'more warning')}.`);
   return {
@@ -54,17 +54,15 @@ function warningsOf(
     }[skipped];
     return [`${filter} is not rewound: ${why}.`];
   }
-  const limits = streams.flatMap(({ name, limitedBy, isStartAssumed, activeSinceMs }) => {
-    if (activeSinceMs !== undefined)
-      return [`The stream ${name} was added or changed after that time, so it may lack earlier messages.`];
-    if (limitedBy === 'retention') return [`The stream ${name} has deleted its older messages.`];
-    if (isStartAssumed)
-      return [`${filter} has no recorded start, so it may get messages from before it was subscribed.`];
-    return limitedBy === undefined ? [] : [`${filter} is rewound only to the start of the subscription.`];
-  });
+  const limits = streams.flatMap(({ name, limitedBy, isStartAssumed, activeSinceMs }) => [
+    limitedBy === 'retention' && `The stream ${name} has deleted its older messages.`,
+    limitedBy === 'subscription' && !isStartAssumed && `${filter} is rewound only to the start of the subscription.`,
+    isStartAssumed && `${filter} has no recorded start, so it may get messages from before it was subscribed.`,
+    activeSinceMs !== undefined && `The stream ${name} was added or changed after that time, so it may lack messages.`,
+  ]);
   const outside =
     onlyStream === undefined
       ? `${filter} also matches topics without a stream, which are not rewound. To store them, extend mqtt.topics.streams.`
       : `${filter} matches topics outside the stream ${onlyStream}, which are not rewound.`;
-  return [...new Set(limits), ...(isPartial ? [outside] : [])];
+  return [...limits, isPartial && outside].filter((text) => text !== false);
 }
