@@ -9,14 +9,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'stream-step-unconfirmed',
     what: 'a stream change proceeds before all brokers have completed its current step',
-    from: 400,
+    from: 416,
     file: `${CLUSTER}/stream-plan.ts`,
     changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
   },
   {
     name: 'offline-misses-new-stream',
     what: 'a session that was offline when a stream was added does not read that stream',
-    from: 400,
+    from: 401,
     file: `${BROKER}/log/unread-offset-tracker.ts`,
     changes: [['return since.length < ends.length ?', 'return since.length > ends.length ?']],
   },

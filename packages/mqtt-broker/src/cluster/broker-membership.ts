@@ -256,9 +256,10 @@ export class BrokerMembership {
   }
 
   /** Publishes the report in this broker's list entry. */
-  reportStreams(streams: StreamReport): void {
+  reportStreams(streams: StreamReport | undefined): void {
+    if (streams?.wanted === this.#streams?.wanted && streams?.step === this.#streams?.step) return;
     this.#streams = streams;
-    if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next renewal
+    void this.#write().catch(() => {}); // retried at the next renewal
   }
 
   /** Deletes the epoch key of a stopped broker whose state is no longer needed. */

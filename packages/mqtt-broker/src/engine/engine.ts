@@ -137,7 +137,8 @@ export async function createEngine(
   });
   const engine = new Engine({ messages, sessions, losses, clusterWiring, insight, streams }, options);
   try {
-    await Promise.race([clusterWiring.start().then(() => streams.start()), others.lost]); // hangs once membership is lost
+    await Promise.race([clusterWiring.start(), others.lost]); // start() hangs once membership is lost
+    streams.start();
   } catch (error) {
     await engine.close();
     throw error;

@@ -87,6 +87,11 @@ async function openAlone(options: ResolvedEngineOptions, deps: OpenDeps): Promis
 async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened | undefined> {
   const { meta, clock } = deps;
   const key = planKey(options.tenant);
+  if (options.streams.length + options.storageRules.length === 0) {
+    // Without slots there is no plan to read. The first change alters the layout, which the join checks.
+    const shards = await openMessageShards(options, deps);
+    if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
+  }
   const [kv, newest] = await Promise.all([meta.get(key), meta.get(BROKER_KEYS.newest)]);
   const { kvs } = await meta.range({ prefix: BROKER_KEYS.brokers });
   const isFollowed = kvs.some(({ value }) => decodeBroker(0, value)?.streams !== undefined);

@@ -78,18 +78,10 @@ export class StreamChanges implements StreamControl {
     return others.listed.filter(({ epoch }) => epoch !== others.epoch);
   }
 
-  /** Called once the broker has joined and has adopted the sessions of stopped brokers. Errors: MetaError. */
-  async start(): Promise<void> {
-    const { others, options } = this.#deps;
-    if (others.admitsPeers)
-      this.#watch = await PrefixWatcher.open(planKey(options.tenant), {
-        ...this.#deps,
-        onProgress: undefined,
-        onChange: (changes) => this.#onPlan(decodePlan(changes.get(''))),
-      });
-    if (this.#state === 'closed') return this.close();
+  /** Called once the broker has joined and has adopted the sessions of stopped brokers. */
+  start(): void {
     this.#state = 'open';
-    if (others.admitsPeers) this.check();
+    if (this.#deps.others.admitsPeers) this.check();
   }
 
   async set(streams: readonly (StreamPolicy | string)[]): Promise<void> {
@@ -125,6 +117,19 @@ export class StreamChanges implements StreamControl {
     this.#watch?.close();
   }
 
+  /** Watches the plan, unless the cluster has never had a stream and this broker wants none. Errors: MetaError. */
+  async #watchPlan(): Promise<void> {
+    const { others, options, shards } = this.#deps;
+    const isNeeded = shards.ids.length > shards.spread || digestOf(this.#wanted) !== '';
+    if (this.#watch !== undefined || !others.admitsPeers || !isNeeded) return;
+    this.#watch = await PrefixWatcher.open(planKey(options.tenant), {
+      ...this.#deps,
+      onProgress: undefined,
+      onChange: (changes) => this.#onPlan(decodePlan(changes.get(''))),
+    });
+    if (this.#state === 'closed') this.#watch.close();
+  }
+
   #onPlan(plan: StreamPlan): void {
     if (plan.step <= this.#plan.step) return;
     this.#plan = plan;
@@ -153,6 +158,7 @@ export class StreamChanges implements StreamControl {
   /** Returns why the step is not complete yet, if it is not. Errors: StorageError, MetaError, INVALID_OPTION. */
   async #complete(plan: StreamPlan): Promise<string | undefined> {
     const { shards, messages, bridgesReading } = this.#deps;
+    await this.#watchPlan();
     if (plan !== this.#applied) await this.#apply(plan);
     if (plan.change === undefined || this.#completed === plan.step || this.#state !== 'open') return undefined;
     if (plan.change.stage === 'switch')
