@@ -1,5 +1,4 @@
 import { expect, it, jest } from '@jest/globals';
-import { ReasonCode } from '@robustmq/mqtt-broker';
 import { AuditLog } from '../src/node/audit-log.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
@@ -37,7 +36,8 @@ it.each(['billing', '--from', '../%2F<b>\'"$(x)'])('any node previews and rewind
   expect([api.client.isOpen, await api.audit()]).toEqual([true, []]);
 
   expect((await api.rewind({ from: preview.from })).body).toMatchObject({ outcome: 'rewound', messages: 2 });
-  expect(await api.client.receive('disconnect')).toMatchObject({ reasonCode: ReasonCode.administrativeAction });
+  await api.client.closed;
+  expect(api.client.take().filter(({ type }) => type === 'disconnect')).toEqual([]); // some clients would not reconnect
   expect(await api.audit()).toEqual([`rewound the client ${id} from ${preview.from}`]);
   const back = await api.owner.connect({ clientId: id, ...PERSISTENT });
   await api.owner.idle();

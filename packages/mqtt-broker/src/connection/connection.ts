@@ -178,12 +178,12 @@ export class Connection
   }
 
   /** Closes the connection, and sends the reason if the client's protocol version supports that. */
-  disconnect(reason: ReasonCode, text?: string): void {
+  disconnect(reason: ReasonCode, text?: string, packet?: 'omit'): void {
     const cause = text ?? reasonText(reason) ?? `the server disconnects with reason code 0x${reason.toString(16)}`;
     const isLogged = text === undefined && LOGGED_ELSEWHERE.has(reason);
     const error = GRACEFUL.has(reason) ? undefined : closedBecause(cause);
     const end: End = { kind: 'server', detach: { kind: 'lost', cause }, ...(error && { error }) };
-    this.#endWithPacket(reason, isLogged ? { ...end, log: 'said' } : end, text);
+    this.#endWithPacket(reason, isLogged ? { ...end, log: 'said' } : end, text, packet);
   }
 
   /** Disconnects the client. The caller is responsible for logging the cause. */
@@ -549,12 +549,13 @@ export class Connection
   // Closing the connection.
 
   /** Sends a final CONNACK or DISCONNECT if the phase and protocol version call for one, and closes the connection. */
-  #endWithPacket(reason: ReasonCode, end: End, reasonString?: string): void {
+  #endWithPacket(reason: ReasonCode, end: End, reasonString?: string, packet?: 'omit'): void {
     const { phase } = this.#state;
     if (phase === 'closing' || phase === 'closed') return;
     const { version } = this.#packets;
     const about = { reason, reasonString, serverReference: this.#serverReference };
-    const last = lastPacket(about, { phase, version, profile: this.profile }, this.#deps.counters);
+    const receiver = { phase, version, profile: this.profile };
+    const last = packet === 'omit' ? undefined : lastPacket(about, receiver, this.#deps.counters);
     this.outbox.releaseDeferred();
     if (last !== undefined) this.outbox.write(last);
     this.#end(end);

@@ -51,8 +51,8 @@ export interface SessionPort extends ClientIdentity {
   /** Pauses and resumes reading from the socket, to apply backpressure to a publisher. */
   pauseReading(): void;
   resumeReading(): void;
-  /** Sends DISCONNECT if the protocol version allows it, then closes the connection. */
-  disconnect(reason: ReasonCode, text?: string): void;
+  /** Sends DISCONNECT if the protocol version allows it and `packet` is not `omit`, then closes the connection. */
+  disconnect(reason: ReasonCode, text?: string, packet?: 'omit'): void;
 }
 
 export interface DeliveryContext {

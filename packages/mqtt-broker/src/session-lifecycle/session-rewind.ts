@@ -47,7 +47,8 @@ export async function rewindSession(
   // Both steps are queued for the client lock together, so that the client cannot reconnect between them.
   const detached = link && registry.detach(link, WITHOUT_WILL);
   const rewound = registry.withLock(session.clientId, () => rewindOffline(session, from, deps));
-  link?.port.disconnect(ReasonCode.administrativeAction, 'an operator rewound the session');
+  // Clients that are built on libmosquitto reconnect after a closed socket, but not after a DISCONNECT.
+  link?.port.disconnect(ReasonCode.administrativeAction, 'an operator rewound the session', 'omit');
   return (await Promise.all([rewound, detached]))[0];
 }
 
