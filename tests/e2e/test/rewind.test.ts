@@ -61,7 +61,7 @@ it('one node: connected clients receive the messages again, from a time in the z
   const duplicates: string[] = [];
   billing.client.on('message', (_topic, payload, { dup }) => dup && duplicates.push(String(payload)));
   const odd = "--x ../%2F<b>'$(id)\u202e";
-  const args = ['-oL', 'mosquitto_sub', '-L', `${url}/orders/#`, '-c', '-i', odd, '-q', '1', '-d'];
+  const args = ['-oL', 'mosquitto_sub', '-L', `${url}/orders/#`, '-c', '-i', odd, '-q', '1', '-V', '5', '-d'];
   const child = spawn('stdbuf', args, { detached: true });
   const mosquitto = new Typed(child);
   cleanups.push(() => mosquitto.end());
