@@ -109,7 +109,7 @@ export class TopicHistory {
     this.#today = 0;
     this.longest = 0;
     for (let rest = this.#earlierDays; rest > 0n; rest >>= GAP_BITS)
-      this.longest = Math.max(this.longest, Number(rest & BigInt(GAP_MAX)));
+      this.longest = Math.max(this.longest, Number(rest & BigInt(GAP_MAX))) | 0; // or V8 boxes the field
   }
 
   toRow(now: number): HistoryRow {

@@ -90,13 +90,12 @@ it('the silence of an omitted publisher starts when it is observed again', () =>
   ]);
 });
 
-it('topics without a limit are dropped after seven days, and one-off topics sooner if the table is full', () => {
+it('topics without a limit are dropped after seven days, and one-off topics after one', () => {
   const { table } = new Topic([60]);
   table.record('reply/1', { client: 'c', node: 1, now: 0, wall: 0 });
   table.sweep(DAY);
   expect(table.size).toBe(2);
-  table.capacity = 2;
-  table.sweep(DAY);
+  table.sweep(DAY + 1);
   expect([...table.names()]).toEqual(['t']);
   table.sweep(8 * DAY);
   expect(table.size).toBe(0);

@@ -16,10 +16,8 @@ export const TOPICS_MAX = 20_000;
 /** Topics with longer names are omitted, and longer client ids are truncated. */
 export const NAME_LENGTH_MAX = 512;
 export const ALARM_PREFIX = '$silent/';
-/** How long an alarm lasts, and how long a topic without a limit is remembered. */
+/** How long an alarm lasts, and how long a topic without a limit is remembered. A single message counts for a day. */
 const RETENTION = 7 * DAY;
-/** A full table drops a topic that was published only once after this time. */
-const ONE_OFF_RETENTION = 2 * 3600;
 /** A message is dated to the start of its second. */
 const RESOLUTION = 1;
 const LISTED_TOPICS_MAX = 100;
@@ -132,12 +130,11 @@ export class TopicTable {
    */
   sweep(now: number, knownUntil = now): readonly string[] {
     const due: [string, TopicHistory][] = [];
-    const oneOffRetention = this.size >= this.capacity ? ONE_OFF_RETENTION : RETENTION;
     this.#watched = 0;
     this.#topics.forEach((topic, name) => {
       const { limit, first, last } = topic;
       if (limit === undefined) {
-        if (now - last > (first === last ? oneOffRetention : RETENTION)) this.#remove(name, now);
+        if (now - last > (first === last ? DAY : RETENTION)) this.#remove(name, now);
         return;
       }
       this.#watched++;
@@ -237,7 +234,7 @@ export class TopicTable {
   /** `watched` is as of the last sweep. */
   get counts(): SilenceCounts {
     const watched = Math.min(this.#watched, this.size);
-    const omitted = Math.max(this.#omitted.today.value, this.#omitted.yesterday);
+    const omitted = Math.max(0, this.#omitted.today.value, this.#omitted.yesterday);
     let omittedPublishers = 0;
     for (const source of this.#interrupted.keys()) if (typeof source === 'string') omittedPublishers++;
     return { watched, learning: this.size - watched, silent: this.#silent.size, omitted, omittedPublishers };
