@@ -7,7 +7,7 @@ export const SILENCE_PLANTED_FAULTS = [
     name: 'restart-is-a-gap',
     what: 'a restart counts as a gap, so limits grow and stopped topics are reported late',
     file: `${SILENCE}/topic-history.ts`,
-    changes: [['if (this.last >= interruptedAt) this.#observe(gap);', 'if (true) this.#observe(gap);']],
+    changes: [['if (this.last >= interruptedAt) this.observe(gap);', 'if (true) this.observe(gap);']],
   },
   {
     name: 'no-time-to-reconnect',

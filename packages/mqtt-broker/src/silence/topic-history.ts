@@ -78,19 +78,20 @@ export class TopicHistory {
     const gap = now - this.last;
     const days = Math.floor((now - this.first) / DAY) - Math.floor((this.last - this.first) / DAY);
     const before = this.longest;
-    if (days > 0) this.#rotate(days);
-    if (this.last >= interruptedAt) this.#observe(gap);
+    if (days > 0) this.rotate(days);
+    if (this.last >= interruptedAt) this.observe(gap);
     // A message that was missed in the interruption explains up to twice the longest gap.
-    else this.#noteGap(gap - GRACE > 2 * before ? gap - GRACE : Math.min(gap - GRACE, before));
+    else this.noteGap(gap - GRACE > 2 * before ? gap - GRACE : Math.min(gap - GRACE, before));
     this.client = client;
     this.node = node;
     this.last = now;
     this.wall = wall;
   }
 
-  #observe(gap: number): void {
+  // Methods named with # would add a field to each instance.
+  private observe(gap: number): void {
     if (gap <= 0) return;
-    this.#noteGap(gap);
+    this.noteGap(gap);
     if (this.#votes === 0) this.#usual = gap;
     const isUsual = Math.abs(gap - this.#usual) <= 1 + this.#usual / 4;
     this.#votes = isUsual ? Math.min(this.#votes + 2, VOTES.max) : this.#votes - 1;
@@ -98,18 +99,18 @@ export class TopicHistory {
     this.#balance = Math.max(-BALANCE.max, Math.min(this.#balance + change, BALANCE.max));
   }
 
-  #noteGap(gap: number): void {
+  private noteGap(gap: number): void {
     this.#today = Math.max(this.#today, Math.min(gap, GAP_MAX));
     this.longest = Math.max(this.longest, this.#today);
   }
 
-  #rotate(days: number): void {
+  private rotate(days: number): void {
     const all = (this.#earlierDays << GAP_BITS) | BigInt(this.#today);
     this.#earlierDays = BigInt.asUintN(WEEK_BITS, all << (GAP_BITS * BigInt(Math.min(days, 8) - 1)));
     this.#today = 0;
     this.longest = 0;
     for (let rest = this.#earlierDays; rest > 0n; rest >>= GAP_BITS)
-      this.longest = Math.max(this.longest, Number(rest & BigInt(GAP_MAX))) | 0; // or V8 boxes the field
+      this.longest = Math.max(this.longest, Number(rest & BigInt(GAP_MAX)));
   }
 
   toRow(now: number): HistoryRow {
