@@ -182,10 +182,11 @@ export class LiveTopics {
       kept.second = this.#second;
       this.#onFirstOfSecond?.(message);
     }
-    if (this.#seesAll) this.#count(message, kept);
+    if (this.#seesAll) this.countUnwatched(message, kept);
   }
 
-  #count(message: Message, kept: CountedTopic): void {
+  /** Like count(), but skips the watch() callback. A will must not clear the alarm of a silent topic. */
+  countUnwatched(message: Message, kept: CountedTopic): void {
     if (this.#followed?.has(message.topicName)) this.#onFollowed(message);
     // On a busy broker most messages are skipped here by sampling.
     const counting = this.#counting;

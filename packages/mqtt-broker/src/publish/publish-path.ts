@@ -268,20 +268,21 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   /** Publishes a will. The producer id deduplicates it if a restart triggers it again. */
   publishWill(message: Message, producer: Producer): Promise<void> {
-    return this.publishOnce(new OutgoingMessage(message, message.publishedAtMs, 'own'), producer);
+    return this.publishOnce(new OutgoingMessage(message, message.publishedAtMs, 'own'), producer, true);
   }
 
   /** Publishes a message idempotently: the message shard stores it once, regardless of retries. */
-  publishOnce(message: OutgoingMessage, producer: Producer): Promise<void> {
+  publishOnce(message: OutgoingMessage, producer: Producer, isWill = false): Promise<void> {
     this.#deps.ownership.refresh();
-    return this.#publishAndWait(message, producer);
+    return this.#publishAndWait(message, producer, isWill);
   }
 
-  #publishAndWait(message: OutgoingMessage, producer: Producer | undefined): Promise<void> {
+  #publishAndWait(message: OutgoingMessage, producer: Producer | undefined, isWill = false): Promise<void> {
     return new Promise((resolve, reject) => {
       const { dispatcher, live } = this.#deps;
       const match = dispatcher.match(message.topicName);
-      if (live.isOn) live.count(message, dispatcher.audience(match));
+      if (isWill) live.countUnwatched(message, dispatcher.audience(match));
+      else if (live.isOn) live.count(message, dispatcher.audience(match));
       this.#publish(
         new PendingPublish(message, { waiter: { resolve, reject }, producerId: producer?.id }),
         { match, mustFollow: true },
