@@ -14,12 +14,12 @@ async function withSilentTopics(clientId: string, topics: readonly string[], nod
 it('the topics of a gateway are one alarm, one problem and one event each, until they are forgotten', async () => {
   await using api = await withSilentTopics('gateway', ['cellar/a', 'cellar/b', 'attic']);
   expect((await api.ask('/silent')).body).toMatchObject({
-    ...{ say: '3 of 3 watched topics are silent', state: 'watching', silent: 3, omitted: 0, missing: [] },
-    items: [{ client: 'gateway', count: 3, topics: [{ topic: 'cellar/a', limitMs: 10_000 }, {}, {}] }],
+    ...{ say: '3 of 3 watched topics are silent', state: 'watching', silent: 3, missing: [] },
+    items: [{ clientId: 'gateway', topicCount: 3, topics: [{ topic: 'cellar/a', limitMs: 10_000 }, {}, {}] }],
   });
   expect((await api.ask('/overview')).body).toMatchObject({
     silentTopics: 3,
-    problems: [{ id: 'silent-topics', say: '3 topics of gateway have been silent' }],
+    problems: [{ id: 'silent-topics', say: '3 topics are silent, including cellar/a of gateway' }],
   });
   const { items } = (await api.ask('/events?kind=silent')).body;
   expect(items).toHaveLength(3);
@@ -29,14 +29,14 @@ it('the topics of a gateway are one alarm, one problem and one event each, until
   expect((await forget('cellar/+')).say).toMatch(/^Forgot 2 topics\./);
   for (const filter of ['cellar/+', 'a/#/b', '', '$silent/attic', '$SYS/#'])
     expect([filter, (await forget(filter)).code]).toEqual([filter, 'WRONG_INPUT']);
-  expect((await api.ask('/silent')).body.items).toMatchObject([{ count: 1, topics: [{ topic: 'attic' }] }]);
+  expect((await api.ask('/silent')).body.items).toMatchObject([{ topicCount: 1, topics: [{ topic: 'attic' }] }]);
   expect((await api.ask('/changes')).body.items).toMatchObject([{ what: 'forgot the watched topics of cellar/+' }]);
 });
 
 it('names are unchanged in fields, escaped in sentences, and never part of a command', async () => {
   const [client, topic] = ["<b>'; reboot #", 'invoice\u202efdp/$(id)'];
   await using api = await withSilentTopics(client, [topic]);
-  expect((await api.ask('/silent')).body.items).toMatchObject([{ client, topics: [{ topic }] }]);
+  expect((await api.ask('/silent')).body.items).toMatchObject([{ clientId: client, topics: [{ topic }] }]);
   const [{ say, todo }] = (await api.ask('/overview')).body.problems;
   expect(say).toBe(`invoice\\u202efdp/$(id) of ${client} has been silent`);
   expect(JSON.stringify(todo)).not.toMatch(/reboot|invoice/);
@@ -50,6 +50,12 @@ it('a node that does not respond is named, and forgetting its topics can be retr
     status: 503,
     body: { detail: expect.stringContaining('Node 1 did not respond') },
   });
+});
+
+it('a node on which the feature is off is named', async () => {
+  await using api = await withSilentTopics('gateway', ['attic'], 2);
+  api.brokers[1]?.broker.insight.silence.configure([]);
+  expect((await api.ask('/silent')).body.notes).toContain('Node 2 has mqtt.topics.watch = [].');
 });
 
 it('a node of an earlier version gets no events of the kind silent, which it would reject', async () => {

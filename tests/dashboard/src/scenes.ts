@@ -167,18 +167,16 @@ export function topicOf(scene: Scene, name: string): Topic {
 function silentOf(name: SceneName, nowMs: number): SilentTopics {
   const [clients, topics] = name === 'odd-names' ? [ODD, ODD_TOPICS] : [FEW.slice(2, 4), GARDEN_TOPICS.slice(0, 3)];
   const rows = topics.map(([topic], index) => ({
-    ...{ topic, lastMs: nowMs - 18_720_000, silentMs: 18_720_000, intervalMs: 30_000 },
-    ...(index === 1
-      ? { limitSource: 'configured' as const, longestGapMs: 0, limitMs: 600_000 }
-      : { limitSource: 'learned' as const, limitMs: 240_000, longestGapMs: 120_000 }),
+    ...{ topic, lastPublishedAtMs: nowMs - 18_720_000, silentMs: 18_720_000, limitMs: 240_000 },
+    say: `silent for 5 h 12 min; usual interval 30 s, ${index === 1 ? 'configured limit 4' : 'longest gap 2'} min`,
   }));
   const items = clients.map(({ id }, index) => {
     const own = rows.filter((_, at) => at % clients.length === index);
-    return { client: id, count: own.length, topics: own };
+    return { clientId: id, topicCount: own.length, topics: own };
   });
   return {
     ...{ say: `${rows.length} of 212 watched topics are silent`, notes: ['31 topics are not watched yet.'], items },
-    ...{ silent: rows.length, watched: 212, learning: 31, omitted: 0, omittedPublishers: 0 },
+    silent: rows.length,
     state: 'watching',
     missing: missingIn(name),
   };

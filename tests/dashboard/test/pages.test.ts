@@ -27,7 +27,7 @@ const VIEWS = [
   ['#/clients', 'sensor-3'],
   ['#/clients?id=app-9', 'Subscriptions'],
   ['#/events', 'its queue is full'],
-  ['#/watch', 'Forward the alarms'],
+  ['#/watch', 'usual interval 30 s'],
   ['#/why?client=app-9&does=get&topic=garden', 'What to do'],
   ['#/traces?id=trace-1', 'CONNACK'],
   ['#/access', 'meters'],
@@ -108,13 +108,8 @@ inBrowser('the dashboard', () => {
     await page.getByRole('link', { name: 'Watch 3 silent' }).waitFor();
     await page.getByRole('region', { name: 'Problems' }).getByRole('link', { name: 'Show topics' }).click();
     await page.getByText('Node 3 did not respond').waitFor();
-    const row = page.getByRole('row', { name: 'garden/north/valve' });
-    expect((await row.getByRole('cell').allTextContents()).slice(1, 5)).toEqual([
-      '5 h',
-      '30 s',
-      '2 min',
-      '4 min, learned',
-    ]);
+    const row = page.locator('.row', { has: page.getByRole('link', { name: 'garden/north/valve' }) });
+    await row.getByText('silent for 5 h 12 min; usual interval 30 s, longest gap 2 min').waitFor();
     await row.getByRole('button', { name: 'Forget…' }).click();
     const sent = page.waitForRequest('**/silent/forget');
     await row.getByRole('button', { name: 'Forget', exact: true }).click();

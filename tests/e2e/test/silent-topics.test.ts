@@ -91,7 +91,7 @@ itWith('mosquitto', 'forwarding alarms to Mosquitto')(
     const restarted = await start();
     publishRegularly(await device(restarted.url, 'gateway'), DOOR);
     await until(async () => (await silentAt(dataPath)).silent > 0);
-    expect((await silentAt(dataPath)).items).toMatchObject([{ client: 'gateway', topics: [{ topic: FREEZER }] }]);
+    expect((await silentAt(dataPath)).items).toMatchObject([{ clientId: 'gateway', topics: [{ topic: FREEZER }] }]);
     expect(await output(dataPath, 'silent', 'forget', 'cellar/freezer/#')).toContain('Forgot 1 topic.');
     await until(() => phone.get(`$silent/${FREEZER}`) === '');
     expect(await output(dataPath, 'silent')).toContain('No topic is silent');
@@ -117,7 +117,11 @@ it(
       await gateway.publishAsync(FREEZER, '-18.6', { qos: 1 });
     }
     await until(() => alarms.has(`$silent/${FREEZER}`));
-    const reported = { silent: 1, items: [{ client: 'gateway', count: 1, topics: [{ topic: FREEZER }] }], missing: [] };
+    const reported = {
+      silent: 1,
+      items: [{ clientId: 'gateway', topicCount: 1, topics: [{ topic: FREEZER }] }],
+      missing: [],
+    };
     for (const node of [1, 3]) expect(await silentAt(cluster.pathOf(node))).toMatchObject(reported);
     expect([...alarms.keys()]).toEqual([`$silent/${FREEZER}`]);
 
@@ -143,7 +147,7 @@ const launcher = launcherOf('200089a2');
     await Promise.all([cluster.run(1, WATCH), cluster.run(2, WATCH), cluster.run(3, {}, { launcher: launcher ?? '' })]);
     await until(async () => (await output(cluster.pathOf(2), 'silent')).includes('until node 3 is upgraded'));
     expect((await silentAt(cluster.pathOf(1))).missing).toEqual([
-      { node: 3, reason: 'it runs an earlier version, which does not watch topics' },
+      { node: 3, reason: expect.stringContaining('its version does not support') },
     ]);
   },
   TIMEOUT_MS,

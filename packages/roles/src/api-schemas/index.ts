@@ -21,7 +21,7 @@ export { BackupReport, Figures, NodeRow, Overview, OverviewNow, OverviewQuery, P
 export { Outcome, Published, PublishRequest } from './publish.js';
 export { RemoveRetainedQuery, RetainedList, RetainedQuery, RetainedRow } from './retained.js';
 export { Rewind, RewindRequest } from './rewind.js';
-export { ForgetTopics, SilentAlarm, SilentQuery, SilentTopic, SilentTopics } from './silent-topics.js';
+export { ForgetTopics, SilentTopics } from './silent-topics.js';
 export { HistoryPoint, HistoryQuery, TopicHistory } from './topic-value-history.js';
 export { Flow, FlowQuery, Seen, Topic, TopicMessage, TopicQuery, TopicRow, Topics, TopicsQuery } from './topics.js';
 export {

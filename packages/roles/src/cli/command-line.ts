@@ -80,7 +80,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
       ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      ...silentCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...silentCommands(load, terminal),
       ...configCommands(app, load),
       ...clientCommands({
         list: async (flags) => listClients(load(flags), flags, terminal),

@@ -1,13 +1,13 @@
 import { expect, it } from '@jest/globals';
 import { formatSilentTopics } from './silent-commands.js';
 
-it('each line has the duration, the usual interval, and the longest gap or the configured limit', () => {
-  const common = { lastMs: 0, silentMs: 18_720_000, limitMs: 600_000 };
+it('topics are listed under their client, and long names are truncated', () => {
+  const common = { lastPublishedAtMs: 0, silentMs: 18_720_000, limitMs: 600_000 };
   const topics = [
-    { ...common, topic: 'cellar/freezer', limitSource: 'learned' as const, intervalMs: 30_000, longestGapMs: 120_000 },
-    { ...common, topic: 'x'.repeat(65_535), limitSource: 'configured' as const, longestGapMs: 0 },
+    { ...common, topic: 'cellar/freezer', say: 'silent for 5 h 12 min; usual interval 30 s, longest gap 2 min' },
+    { ...common, topic: 'x'.repeat(65_535), say: 'silent for 5 h 12 min; configured limit 10 min' },
   ];
-  const items = [{ client: 'gateway', count: 2, topics }];
+  const items = [{ clientId: 'gateway', topicCount: 2, topics }];
   expect(formatSilentTopics({ say: 'A summary', items, notes: ['A note.'] }).split('\n')).toEqual([
     'A summary.',
     '',

@@ -7,7 +7,7 @@ import { healthProblems } from '../node/health-problems.js';
 import type { Node } from '../node/node.js';
 import type { History } from './metrics-history.js';
 import type { QueryResult } from './peer-query-schemas.js';
-import { nodeReportOf } from './silent-topics.js';
+import { describeSilence } from './silent-topics.js';
 
 export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
   readonly history: History;
@@ -31,7 +31,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
     problems: healthProblems({ checks }),
     losing: facts.broker === undefined ? [] : clientsWithDrops(facts.broker, clock.wallTime()),
-    silent: facts.broker && nodeReportOf(facts.broker.insight.silence.report({ limit: 1 })),
+    silent: facts.broker && describeSilence(facts.broker.insight.silence.report({ limit: 1 })),
   };
 }
 

@@ -10,7 +10,7 @@ import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, NEW_EVENT_KINDS, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
-import { nodeReportOf } from './silent-topics.js';
+import { describeSilence } from './silent-topics.js';
 
 /** The maximum size of a payload in the topic tree. */
 const ROW_VALUE_BYTES_MAX = 1024;
@@ -38,7 +38,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
       orphaned: await node.facts.orphanedQueues?.(),
     }),
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
-    'silent topics': (query) => nodeReportOf(brokerOf(node).insight.silence.report(query)),
+    'silent topics': (query) => describeSilence(brokerOf(node).insight.silence.report(query)),
     'forget topics': async ({ filter }) => ({
       forgotten: await brokerOf(node).insight.silence.forget(filter).catch(noneIfReserved),
     }),

@@ -104,11 +104,7 @@ const permissionChange = z.object({
   why: z.string().optional(),
 });
 
-const silentTopics = SilentTopics.omit({ say: true, notes: true, missing: true }).extend({
-  state: z.enum(['off', 'loading', 'watching', 'paused', 'standby']),
-  waitingFor: z.array(z.object({ node: z.number(), reason: z.enum(['unreachable', 'too old']) })),
-  graceMs: z.number(),
-});
+const silentTopics = SilentTopics.omit({ missing: true });
 
 const rewindReport = z.object({
   outcome: z.enum(['rewound', 'dry-run', 'unchanged']),

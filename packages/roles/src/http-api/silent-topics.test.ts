@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { SilenceReport } from '@robustmq/mqtt-broker';
-import { nodeReportOf, silenceProblems, silentTopicsOf } from './silent-topics.js';
+import { describeSilence, leadingReport, silenceProblems } from './silent-topics.js';
 
 const alarm = (clientId: string, topicCount: number) => ({
   ...{ clientId, topicCount, alarmTopic: undefined },
@@ -12,20 +12,19 @@ const alarm = (clientId: string, topicCount: number) => ({
 
 function report({ alarms = [], ...more }: Partial<SilenceReport>) {
   const silent = alarms.reduce((sum, { topicCount }) => sum + topicCount, 0);
-  return nodeReportOf({
+  return describeSilence({
     ...{ state: 'watching', waitingFor: [], graceMs: 0, alarms, alarmCount: alarms.length },
     ...{ silent, watched: silent, learning: 0, omitted: 0, omittedPublishers: 0, ...more },
   });
 }
 
-const merged = (...reports: Partial<SilenceReport>[]) =>
-  silentTopicsOf({ answers: reports.map((one, at) => ({ ...report(one), node: at + 1 })), missing: [] });
+const merged = (...reports: Partial<SilenceReport>[]) => leadingReport(reports.map(report));
 
 it('topics that two nodes report during a failover are listed once', () => {
   const alarms = [alarm('gateway', 2)];
   expect(merged({ state: 'standby' }, { state: 'paused', alarms }, { alarms })).toMatchObject({
     ...{ say: '2 of 2 watched topics are silent', state: 'watching', notes: [] },
-    items: [{ client: 'gateway', count: 2 }],
+    items: [{ clientId: 'gateway', topicCount: 2 }],
   });
 });
 
@@ -43,7 +42,7 @@ it('the longest possible names do not fill the overview', () => {
 
 it.each<[Partial<SilenceReport>, RegExp]>([
   [{ state: 'off' }, /is off\nTo turn it on, set mqtt\.topics\.watch/],
-  [{ state: 'loading' }, /being loaded$/],
+  [{ state: 'loading' }, /is loading$/],
   [{}, /watched yet\nA limit is learned/],
   [{ learning: 3 }, /watched yet\n3 topics are too new/],
   [{ watched: 1, omitted: 1200 }, /No topic is silent; 1 topic is watched\nAbout 1,200 topics are omitted/],
@@ -56,15 +55,20 @@ it.each<[Partial<SilenceReport>, RegExp]>([
   expect([say, ...notes].join('\n')).toMatch(text);
 });
 
-it('a node on which the feature is off is named', () => {
-  expect(merged({ watched: 1 }, { state: 'off' })?.notes).toEqual(['Node 2 has mqtt.topics.watch = [].']);
+it.each([
+  [{}, 'silent for 60 s; usual interval 5 s, longest gap 10 s'],
+  [{ limitSource: 'configured', intervalMs: undefined } as const, 'silent for 60 s; configured limit 20 s'],
+])('a topic is described by its longest gap or its configured limit (%#)', (fields, say) => {
+  const { topics, ...one } = alarm('sensor', 1);
+  const alarms = [{ ...one, topics: topics.map((topic) => ({ ...topic, ...fields })) }];
+  expect(report({ alarms }).items).toMatchObject([{ topics: [{ say }] }]);
 });
 
 it.each([
   [[], []],
   [[alarm('sensor', 1)], ['sensor/0 of sensor has been silent']],
-  [[alarm('gateway', 500)], ['500 topics of gateway have been silent']],
-  [[alarm('sensor', 1), alarm('gateway', 500)], ['501 topics are silent, most recently sensor/0 of sensor']],
+  [[alarm('gateway', 500)], ['500 topics are silent, including gateway/0 of gateway']],
+  [[alarm('sensor', 1), alarm('gateway', 500)], ['501 topics are silent, including sensor/0 of sensor']],
 ])('silent topics are at most one problem (%#)', (alarms, says) => {
   expect(silenceProblems(report({ alarms })).map(({ say }) => say)).toEqual(says);
 });
