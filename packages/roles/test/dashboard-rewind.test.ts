@@ -28,10 +28,8 @@ it.each(['billing', '--from', '../%2F<b>\'"$(x)'])('any node previews and rewind
   await using api = await start({ id });
   const name = JSON.stringify(id);
   const { body: preview } = await api.rewind({ from: '1s', dryRun: true });
-  expect(preview).toMatchObject({
-    ...{ say: `${name} would receive 2 messages.`, outcome: 'dry-run', node: 2, messages: 2, warnings: [] },
-    subscriptions: [{ filter: 'orders/#', streams: ['orders'], messages: 2 }],
-  });
+  const say = `${name} would receive 2 messages of orders/#.`;
+  expect(preview).toMatchObject({ say, outcome: 'dry-run', node: 2, messages: 2, warnings: [] });
   expect(Date.parse(preview.from)).toBe(api.broker.clock.wallTime() - 1000);
   expect([api.client.isOpen, await api.audit()]).toEqual([true, []]);
 
@@ -65,21 +63,21 @@ it('names the nearest id for an unknown client, and for one without a persistent
   for (const id of ['meter-5423', 'metre-5432', 'neter-5432', '5432'])
     expect(await refusal(id)).toMatchObject({
       status: 404,
-      detail: `"${id}" is not connected and has no session. Did you mean "meter-5432"?`,
+      detail: `"${id}" has no session. Did you mean "meter-5432"?`,
     });
-  expect((await refusal('\x1b[2J\u202e')).detail).toBe('"\\u001b[2J\\u202e" is not connected and has no session.');
+  expect((await refusal('\x1b[2J\u202e')).detail).toBe('"\\u001b[2J\\u202e" has no session.');
   await api.broker.connect({ clientId: 'meter-5432b' });
   expect(await refusal('meter-5432b')).toMatchObject({
     status: 409,
-    detail: '"meter-5432b" has no persistent session. Did you mean "meter-5432"?',
+    detail: expect.stringMatching(/"meter-5432b" has no persistent session.*\. Did you mean "meter-5432"\?$/),
   });
 });
 
 it('names the subscriptions that are not rewound, and what to configure', async () => {
   await using api = await start({ filters: ['+/new', 'list prices', '$share/g/orders/#', '$replay/latest/orders/#'] });
   const { body } = await api.rewind({ from: '1s', dryRun: true });
-  expect(body.warnings.map(({ say }: { say: string }) => say)).toEqual([
-    expect.stringMatching(/^"\+\/new" also matches topics without a stream.* mqtt\.topics\.streams\.$/),
+  expect(body.warnings).toEqual([
+    expect.stringMatching(/^"\+\/new" also matches topics outside the rewound streams.* mqtt\.topics\.streams\.$/),
     expect.stringMatching(
       /^"list prices" is not rewound: .* add "NAME #\\"list prices\\"" to mqtt\.topics\.streams\.$/,
     ),
@@ -96,8 +94,8 @@ it('says that it stops at the start of a subscription, and counts the messages t
   expect((await api.rewind({ from: 'offset-0', dryRun: true })).body).toMatchObject({
     messages: 0,
     warnings: [
-      { say: 'Not included: 1 message published at QoS 0.' },
-      { say: '"orders/#" is rewound only to the start of the subscription.' },
+      'Not included: 1 message published at QoS 0.',
+      '"orders/#" is rewound only to the start of the subscription.',
     ],
   });
 });
@@ -106,7 +104,7 @@ it('refuses a client none of whose subscriptions can be rewound, and limits the 
   await using api = await start({ filters: Array.from({ length: 23 }, (_, n) => `prices/${n}`) });
   const { status, body } = await api.rewind({});
   expect([status, api.client.isOpen, await api.audit()]).toEqual([409, true, []]);
-  expect(body.detail).toMatch(/add "NAME prices\/0" to mqtt\.topics\.streams.* And 3 more warnings\.$/);
+  expect(body.detail).toMatch(/add "NAME prices\/0" to mqtt\.topics\.streams.* and 3 more warnings\.$/);
 });
 
 it('lists a rewind as an event, except to a node of an earlier version, which would reject it', async () => {
@@ -126,7 +124,7 @@ it('retries while the session moves, but not forever', async () => {
   const elsewhere = jest.spyOn(api.broker.broker.insight, 'rewindClient');
   expect(await api.whileTimePasses(api.rewind({}))).toMatchObject({
     status: 503,
-    body: { detail: '"billing" is connecting or moving to another node. Nothing was changed.' },
+    body: { detail: '"billing" is connecting or moving to another node. Nothing was changed. Try again later.' },
   });
   atOwner.mockRestore();
   jest.spyOn(api.owner.broker.insight, 'client').mockResolvedValueOnce(undefined); // it is on no node
@@ -145,7 +143,7 @@ it('tells an owner that was not asked from one that did not confirm', async () =
   });
   const unavailable = (detail: RegExp) => ({ status: 503, body: { detail: expect.stringMatching(detail) } });
   expect(await api.rewind({})).toMatchObject(unavailable(/^Node 2 .* may or may not have been rewound\.$/));
-  expect(await api.rewind({})).toMatchObject(unavailable(/may be on node 2, which did not .* Nothing was changed\.$/));
+  expect(await api.rewind({})).toMatchObject(unavailable(/may be on node 2, which did not .* Nothing was changed\./));
   expect(await api.audit()).toEqual([
     'requested a rewind of the client billing from earliest, which its node did not confirm',
   ]);
@@ -155,5 +153,5 @@ it('reports a rewind as done even if the audit log cannot be written', async () 
   await using api = await start();
   jest.spyOn(AuditLog.prototype, 'add').mockRejectedValueOnce(new Error('no leader'));
   const { body } = await api.rewind({ from: '1s' });
-  expect(body).toMatchObject({ outcome: 'rewound', warnings: [{ say: expect.stringMatching(/audit.*no leader/) }] });
+  expect(body).toMatchObject({ outcome: 'rewound', warnings: [expect.stringMatching(/audit.*no leader/)] });
 });

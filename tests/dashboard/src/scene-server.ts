@@ -134,10 +134,9 @@ const BRIDGES: api.Bridges = {
   missing: [],
 };
 const REWIND: api.Rewind = {
-  ...{ say: '"hub" would receive 5,030 messages.', outcome: 'dry-run', node: 1, from: '2026-11-24T14:00:00+01:00' },
-  ...{ messages: 5030, isCountComplete: true },
-  subscriptions: [{ filter: 'invoice\u202efdp/<b>/#', streams: ['orders'], messages: 5030, firstMessageMs: 1e12 }],
-  warnings: [{ say: `"<img src=x onerror=alert(1)>/${'x'.repeat(150)}" is not rewound: no stream stores its topics.` }],
+  say: '"hub" would receive 5,030 messages of invoice\u202efdp/<b>/#.',
+  ...{ outcome: 'dry-run', node: 1, from: '2026-11-24T14:00:00+01:00', messages: 5030, isCountComplete: true },
+  warnings: [`"<img src=x onerror=alert(1)>/${'x'.repeat(150)}" is not rewound: no stream stores its topics.`],
 };
 const SEEN = { rate: 18_214, oneOf: 1, uncounted: 0 };
 const NO_CLIENT = { status: 404, title: 'No such client', code: 'NO_CLIENT', detail: 'It is not connected.' };

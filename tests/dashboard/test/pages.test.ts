@@ -212,13 +212,13 @@ inBrowser('a rewind', () => {
       await route.fulfill({ json: body.dryRun ? json : { ...json, outcome: 'rewound', say: 'It is rewound.' } });
     });
     await page.goto(`${server.url}/#/clients?${new URLSearchParams({ id })}`);
-    const confirm = page.getByRole('button', { name: 'Rewind client' });
+    const confirm = page.getByRole('button', { name: 'Rewind…' });
     await page.getByLabel('From (Europe/Berlin)').fill('2h');
     await page.keyboard.press('Enter');
     await confirm.waitFor();
-    const preview = page.locator('.rewind .sure');
+    const preview = page.locator('.rewind .result');
     expect(await preview.textContent()).toMatch(
-      /From 2026-11-24 14:00:00 UTC\+01:00invoice\\u202efdp\/<b>.*<img src=x/,
+      /invoice\\u202efdp\/<b>.*From 2026-11-24 14:00:00 UTC\+01:00.*<img src=x/,
     );
     expect(await preview.evaluate((one) => one.scrollWidth <= Math.min(one.clientWidth, innerWidth))).toBe(true);
     expect(await barriers(page)).toEqual([]);
@@ -226,6 +226,7 @@ inBrowser('a rewind', () => {
     await confirm.waitFor({ state: 'detached' });
     await page.keyboard.press('Enter');
     await confirm.click();
+    await page.getByRole('button', { name: 'Rewind client' }).dblclick();
     await page.getByText('It is rewound.').waitFor();
     expect(await confirm.count()).toBe(0);
     expect(sent).toEqual([
@@ -237,7 +238,7 @@ inBrowser('a rewind', () => {
     await page.context().close();
   });
 
-  test('asks for the stream of an offset, shows a refusal, and is offered only to operators', async () => {
+  test('sends the stream of an offset, shows a refusal, and is offered only to operators', async () => {
     server.show('garden');
     const { page } = await open(browser, server.url, { width: 1280, theme: 'light' });
     await page.route(REWIND, (route) =>

@@ -212,7 +212,7 @@ it('Rewind: a preview, a rewind, and the HTTP API', async () => {
   await run(`${billing} -E && mosquitto_pub -t orders/1 -q 1 -m 'an order' && ${billing} -C 1`).ended;
   const [preview = '', rewind = ''] = commandsIn(root, page);
   const own = { '14:00': '1h', '127.0.0.1:8080': `127.0.0.1:${ports.http}`, 'curl -u ann': 'curl -u ann:PASSWORD' };
-  expect(await reader.type(page, preview, { own })).toContain('"billing" would receive 1 message.');
+  expect(await reader.type(page, preview, { own })).toContain('"billing" would receive 1 message of orders/#.');
   await reader.type(page, rewind, { own });
   await run(`${billing} -C 1`).until(/an order/);
   await run('echo PASSWORD | robust-server users add ann --role operate').ended;

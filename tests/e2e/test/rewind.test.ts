@@ -79,8 +79,7 @@ it('one node: connected clients receive the messages again, from a time in the z
   const from = `${inKolkata.replace('.000', '')}+05:30`;
   expect((await run('billing', '--dry-run')).stdout.split('\n')).toEqual([
     `Dry run: rewinding "billing" from ${from}`,
-    '"billing" would receive 50 messages.',
-    expect.stringMatching(/^ {2}orders\/#: 50 messages, the first at .*\+05:30$/),
+    '"billing" would receive 50 messages of orders/#.',
     expect.stringMatching(/^"prices\/now" is not rewound: .* add "NAME prices\/now" to mqtt\.topics\.streams\.$/),
     'Nothing was changed.',
     '',
@@ -88,7 +87,9 @@ it('one node: connected clients receive the messages again, from a time in the z
   const done = await run('billing', '--json');
   expect(done.stderr).toBe(`Rewinding "billing" from ${from}\n`);
   expect(JSON.parse(done.stdout)).toMatchObject({ outcome: 'rewound', messages: 50 });
-  expect((await run('--', odd)).stdout).toContain(`"--x ../%2F<b>'$(id)\\u202e" is rewound by 50 messages.`);
+  expect((await run('--', odd)).stdout).toContain(
+    `"--x ../%2F<b>'$(id)\\u202e" is rewound by 50 messages of orders/#.`,
+  );
   await publish(url, ['after']);
   const expected = ['before', ...ORDERS, ...ORDERS, 'after'];
   expect(await billing.until((all) => all.includes('after'))).toEqual(expected);

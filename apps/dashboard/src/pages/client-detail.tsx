@@ -63,14 +63,8 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
         // Hidden instead of removed, so that the result survives while the session migrates.
         <section class="rewind" hidden={isGone}>
           <h2>Rewind</h2>
-          {client.sessionEndsS === 0 ? (
-            <p class="dim">Only a client with a persistent session can be rewound.</p>
-          ) : (
-            <>
-              <p class="dim">Deliver past messages from streams again, as if the client had been offline since then.</p>
-              <RewindForm id={id} />
-            </>
-          )}
+          <p class="dim">Deliver past messages from streams again, as if the client had been offline since then.</p>
+          <RewindForm id={id} />
         </section>
       )}
       <ClientEvents id={id} />

@@ -1,7 +1,6 @@
 // POST /client/rewind.
 
 import * as z from 'zod';
-import { atMs, ToDo } from './common-fields.js';
 
 export const RewindRequest = z.strictObject({
   id: z.string().min(1).max(65_535).describe('The client id.'),
@@ -20,15 +19,6 @@ export const Rewind = z.object({
   from: z.string().describe('The start in absolute form. Send it as `from` to confirm a dry run.'),
   messages: z.number().describe('The number of messages from the start on, including those still queued.'),
   isCountComplete: z.boolean().describe('If false, counting stopped at its limit, and all counts are lower bounds.'),
-  subscriptions: z.array(
-    z.object({
-      filter: z.string(),
-      streams: z.array(z.string()),
-      messages: z.number(),
-      firstMessageMs: atMs.optional(),
-      skipped: z.enum(['shared', 'replay', 'qos0', 'no-stream']).optional().describe('Why it is not rewound.'),
-    }),
-  ),
-  warnings: z.array(ToDo).describe('Messages that are not delivered again, and why.'),
+  warnings: z.array(z.string()).describe('Messages that are not delivered again, and why.'),
 });
 export type Rewind = z.infer<typeof Rewind>;

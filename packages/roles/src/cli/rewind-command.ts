@@ -1,24 +1,15 @@
 // The `clients rewind` command.
 
-import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { EXIT_CODES, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
 import type { Rewind } from '../api-schemas/index.js';
 import { command } from '../cli-parser/command-table-parser.js';
-import { plural } from '../http-api/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
-interface RewindFlags extends ConfigFlags {
-  readonly client: string;
-  readonly from: string;
-  readonly stream?: string | undefined;
-  readonly dryRun?: boolean | undefined;
-  readonly json?: boolean | undefined;
-}
-
-export const rewindCommand = (load: (flags: ConfigFlags) => LoadedConfig, terminal: AccessTerminal) =>
+export const rewindCommand = (load: (flags: ConfigFlags) => LoadedConfig, { print, remark }: AccessTerminal) =>
   command({
     typed: 'clients rewind <client>',
     about: 'deliver past messages of streams to a client again',
@@ -38,35 +29,18 @@ export const rewindCommand = (load: (flags: ConfigFlags) => LoadedConfig, termin
       { typed: 'clients rewind billing --from 14:00 --dry-run', does: 'show what it would receive' },
       { typed: 'clients rewind billing --from 14:00', does: 'deliver the messages since 14:00 again' },
     ],
-    run: async (flags) => rewind(load(flags), flags, terminal),
+    run: async (flags) => {
+      const { client: id, stream, dryRun, json } = flags;
+      const loaded = load(flags);
+      // Resolve the time here, because the server may be in another time zone.
+      const start = parseTime(flags.from, { nowMs: systemClock.wallTime() });
+      if (start.kind === 'invalid') throw new RuntimeError('USAGE', `--from ${start.why}`);
+      const from = start.kind === 'time' ? formatTime(start.timestampMs) : flags.from.trim();
+      (json ? remark : print)(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(id)} from ${from}`);
+      const body = { id, from, stream, dryRun };
+      const result = await callApi<Rewind>(loaded, { method: 'POST', path: '/client/rewind', body });
+      const unchanged = result.outcome === 'rewound' ? [] : ['Nothing was changed.'];
+      print(json ? JSON.stringify(result, undefined, 2) : [result.say, ...result.warnings, ...unchanged].join('\n'));
+      return EXIT_CODES.ok;
+    },
   });
-
-async function rewind(
-  loaded: LoadedConfig,
-  { client: id, from: typed, stream, dryRun, json }: RewindFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  // Resolve the time here, because the server may be in another time zone.
-  const start = parseTime(typed, { nowMs: systemClock.wallTime() });
-  if (start.kind === 'invalid') throw new RuntimeError('USAGE', `--from ${start.why}`);
-  const from = start.kind === 'time' ? formatTime(start.timestampMs) : typed.trim();
-  (json ? remark : print)(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(id)} from ${from}`);
-  const body = { id, from, stream, dryRun };
-  const result = await callApi<Rewind>(loaded, { method: 'POST', path: '/client/rewind', body });
-  print(json ? JSON.stringify(result, undefined, 2) : formatRewind(result).join('\n'));
-  return EXIT_CODES.ok;
-}
-
-function formatRewind({ say, outcome, subscriptions, warnings }: Rewind): string[] {
-  const counts = subscriptions.flatMap(({ filter, messages, firstMessageMs: ms }) =>
-    ms === undefined
-      ? []
-      : [`  ${filter}: ${plural(messages, 'message')}, the first at ${formatTime(ms - (ms % 1000))}`],
-  );
-  return [
-    say,
-    ...counts,
-    ...warnings.map((one) => one.say),
-    ...(outcome === 'rewound' ? [] : ['Nothing was changed.']),
-  ];
-}

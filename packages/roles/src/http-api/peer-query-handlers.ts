@@ -111,7 +111,11 @@ const clientHandlers = (
   'end client': async ({ id, session }) => ({
     was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
   }),
-  'rewind client': async ({ id, ...options }) => ({ result: await brokerOf(node).insight.rewindClient(id, options) }),
+  'rewind client': async ({ id, ...options }) => {
+    const { describeRewind } = await import('./rewind-descriptions.js');
+    const result = await brokerOf(node).insight.rewindClient(id, options);
+    return result.outcome === 'refused' ? result : describeRewind(id, result);
+  },
 });
 
 /** Queries about events and traces. */

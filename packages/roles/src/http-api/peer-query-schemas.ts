@@ -8,6 +8,7 @@ import {
   Payload,
   qos,
   Rewind,
+  RewindRequest,
   SilentTopics,
   TopicMessage,
   Trace,
@@ -105,32 +106,6 @@ const permissionChange = z.object({
 });
 
 const silentTopics = SilentTopics.omit({ missing: true });
-
-const rewindReport = z.object({
-  outcome: z.enum(['rewound', 'dry-run', 'unchanged']),
-  wasConnected: z.boolean(),
-  messages: z.number(),
-  isCountComplete: z.boolean(),
-  omitted: z.object({ expired: z.number(), qos0: z.number(), denied: z.number() }),
-  subscriptions: z
-    .array(
-      Rewind.shape.subscriptions.element.omit({ filter: true }).extend({
-        topicFilter: z.string(),
-        isPartial: z.boolean(),
-        streams: z
-          .array(
-            z.object({
-              name: z.string(),
-              limitedBy: z.string().optional(),
-              isStartAssumed: z.boolean(),
-              activeSinceMs: z.number().optional(),
-            }),
-          )
-          .readonly(),
-      }),
-    )
-    .readonly(),
-});
 
 export const QUERIES = {
   /** The status of the node. */
@@ -298,19 +273,17 @@ export const QUERIES = {
   },
   /** Sent only to the owner of the session. */
   'rewind client': {
-    input: z.object({
-      id: z.string(),
+    input: RewindRequest.omit({ timeZone: true }).extend({
       from: z.union([
         z.object({ kind: z.literal('earliest') }),
         z.object({ kind: z.literal('time'), timestampMs: z.number() }),
         z.object({ kind: z.literal('offset'), offset: z.number() }),
       ]),
-      stream: z.string().optional(),
-      dryRun: z.boolean(),
     }),
-    answer: z.object({
-      result: rewindReport.or(z.object({ outcome: z.literal('refused'), reason: z.string(), message: z.string() })),
-    }),
+    answer: z.union([
+      Rewind.omit({ node: true, from: true }),
+      z.object({ outcome: z.literal('refused'), reason: z.string(), message: z.string() }),
+    ]),
   },
   events: {
     input: z.object({
@@ -415,6 +388,5 @@ export type QueryName = keyof Queries;
 export type Input<Name extends QueryName> = z.output<Queries[Name]['input']>;
 export type QueryResult<Name extends QueryName> = z.output<Queries[Name]['answer']>;
 export type PermissionChange = z.output<typeof permissionChange>;
-export type RewindReport = z.output<typeof rewindReport>;
 export type BrokerEvent = z.output<typeof brokerEvent>;
 export type DeliveryOutcome = z.output<typeof deliveryOutcome>;

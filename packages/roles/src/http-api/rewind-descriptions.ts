@@ -1,48 +1,40 @@
-// Describes the result of a rewind, and the messages that it leaves out. Pure.
+// Describes the result of a rewind, for the API, the command and the dashboard. Pure.
 
+import type { RewindReport } from '@robustmq/mqtt-broker';
 import { quoteTopic } from '@robustmq/mqtt-broker/client';
-import type { Rewind, RewindRequest } from '../api-schemas/index.js';
-import type { RewindReport } from './peer-query-schemas.js';
+import type { QueryResult } from './peer-query-schemas.js';
 import { plural } from './status-descriptions.js';
 
-const WARNINGS_MAX = 20;
+const LISTED_MAX = 20;
 
-export function describeRewind(
-  { id, stream }: Pick<RewindRequest, 'id' | 'stream'>,
-  report: RewindReport,
-): Omit<Rewind, 'node' | 'from'> {
-  const { outcome, messages, isCountComplete, wasConnected, omitted } = report;
+const shortened = (items: string[], noun: string): string[] =>
+  items.length > LISTED_MAX ? [...items.slice(0, LISTED_MAX), `and ${plural(items.length - LISTED_MAX, noun)}`] : items;
+
+export function describeRewind(id: string, report: RewindReport): QueryResult<'rewind client'> {
+  const { outcome, messages, isCountComplete, subscriptions } = report;
   const count = (amount: number) => `${isCountComplete ? '' : 'at least '}${plural(amount, 'message')}`;
-  const name = JSON.stringify(id);
-  const when = wasConnected
-    ? 'It was disconnected, and receives them when it reconnects'
-    : 'It is offline, and receives them when it connects';
-  const say = {
-    'dry-run': `${name} would receive ${count(messages)}.`,
-    rewound: `${name} is rewound by ${count(messages)}. ${when}.`,
-    unchanged: `${name} has no ${report.subscriptions.length === 0 ? 'subscriptions' : 'messages'} to rewind.`,
-  }[outcome];
-  const left = Object.entries({
-    'published at QoS 0': omitted.qos0,
-    'that expired': omitted.expired,
-    'that the access rules deny': omitted.denied,
+  const omitted = Object.entries({
+    'published at QoS 0': report.omitted.qos0,
+    'that expired': report.omitted.expired,
+    'that the access rules deny': report.omitted.denied,
   }).flatMap(([why, amount]) => (amount === 0 ? [] : [`Not included: ${count(amount)} ${why}.`]));
-  const warnings = [...left, ...new Set(report.subscriptions.flatMap((one) => warningsOf(one, stream)))];
-  const more = warnings.splice(WARNINGS_MAX).length;
-  if (more > 0) warnings.push(`And ${plural(more, 'more warning')}.`);
-  return {
-    ...{ say, outcome, messages, isCountComplete, warnings: warnings.map((text) => ({ say: text })) },
-    subscriptions: report.subscriptions.map(({ topicFilter: filter, streams, isPartial: _, ...rest }) => ({
-      ...{ filter, ...rest },
-      streams: streams.map((one) => one.name),
-    })),
-  };
+  const warnings = shortened([...omitted, ...new Set(subscriptions.flatMap(warningsOf))], 'more warning');
+  const filters = subscriptions.filter(({ skipped }) => skipped === undefined).map(({ topicFilter }) => topicFilter);
+  const name = JSON.stringify(id);
+  if (filters.length === 0) {
+    const message = [`${name} has no subscription that can be rewound.`, ...warnings].join(' ');
+    return { outcome: 'refused', reason: 'no-subscription', message };
+  }
+  const what = `${count(messages)} of ${shortened(filters, 'more filter').join(', ')}`;
+  const say = {
+    'dry-run': `${name} would receive ${what}.`,
+    rewound: `${name} is rewound by ${what}. It receives them when it reconnects.`,
+    unchanged: `${name} has no messages to rewind.`,
+  }[outcome];
+  return { say, outcome, messages, isCountComplete, warnings };
 }
 
-function warningsOf(
-  { topicFilter, skipped, isPartial, streams }: RewindReport['subscriptions'][number],
-  onlyStream: string | undefined,
-): string[] {
+function warningsOf({ topicFilter, skipped, isPartial, streams }: RewindReport['subscriptions'][number]): string[] {
   const filter = JSON.stringify(topicFilter);
   if (skipped !== undefined) {
     const entry = JSON.stringify(`NAME ${quoteTopic(topicFilter)}`);
@@ -60,9 +52,6 @@ function warningsOf(
     isStartAssumed && `${filter} has no recorded start, so it may get messages from before it was subscribed.`,
     activeSinceMs !== undefined && `The stream ${name} was added or changed after that time, so it may lack messages.`,
   ]);
-  const outside =
-    onlyStream === undefined
-      ? `${filter} also matches topics without a stream, which are not rewound. To store them, extend mqtt.topics.streams.`
-      : `${filter} matches topics outside the stream ${onlyStream}, which are not rewound.`;
+  const outside = `${filter} also matches topics outside the rewound streams. See mqtt.topics.streams.`;
   return [...limits, isPartial && outside].filter((text) => text !== false);
 }

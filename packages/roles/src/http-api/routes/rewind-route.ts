@@ -35,30 +35,17 @@ export function rewindRoute(deps: RewindDeps): ApiRoute {
     ...{ input: RewindRequest, output: Rewind },
     answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
       const { start, from } = readStart(text, timeZone, deps.clock.wallTime());
-      const { describeRewind } = await import('../rewind-descriptions.js');
-      const request = { ...given, from: start };
-      const { node, report, reason } = await rewindAtOwner(request, deps);
-      /** Resolves with the warnings. A failure is no error, because the operator would then repeat the rewind. */
-      const audit = () =>
-        deps
-          .changes()
-          .add({ who, from: address, what: clientRewound({ ...given, from, isConfirmed: report !== undefined }) })
-          .then(
-            () => [],
-            (error) => [{ say: `The audit log has no entry for this rewind: ${errorMessage(error)}.` }],
-          );
-      if (report === undefined) {
-        if (!given.dryRun) await audit();
-        const effect = given.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
-        throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`, {
-          todo: 'Check the node, and then try again.',
-        });
+      const { node, result, reason } = await rewindAtOwner({ ...given, from: start }, deps);
+      const what = clientRewound({ ...given, from, isConfirmed: result !== undefined });
+      try {
+        if (!given.dryRun && result?.outcome !== 'unchanged') await deps.changes().add({ who, from: address, what });
+      } catch (error) {
+        // Not an error, because the operator would then repeat the rewind.
+        result?.warnings.push(`The audit log has no entry for this rewind: ${errorMessage(error)}.`);
       }
-      const result = { ...describeRewind(given, report), node, from };
-      if (report.outcome === 'unchanged' && report.subscriptions.every(({ skipped }) => skipped !== undefined))
-        throw new ApiFailure('NOT_REWINDABLE', [result, ...result.warnings].map(({ say }) => say).join(' '));
-      if (report.outcome === 'rewound') result.warnings.push(...(await audit()));
-      return result;
+      if (result !== undefined) return { ...result, from };
+      const effect = given.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
+      throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
     },
   });
 }
@@ -77,48 +64,31 @@ function readStart(text: string, timeZone: string, nowMs: number): { start: Star
   return { start, from: start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase() };
 }
 
-/** Resolves with the owner's report, or with the reason why there is none. Nothing has changed if it rejects. */
+/** Resolves with the owner's result, or with the reason why there is none. Nothing has changed if it rejects. */
 async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: RewindDeps) {
   const name = JSON.stringify(request.id);
+  const tryAgain = (why: string) => new ApiFailure('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
   for (let attempt = 1; ; attempt++) {
     const { node, missing } = await findClient(cluster, request.id);
     if (node !== undefined) {
       const asked = await cluster.query('rewind client', request, node);
-      const result = asked.answers[0]?.result;
+      const [result] = asked.answers;
       if (result === undefined) {
         const reason = asked.missing.find((one) => one.node === node)?.reason ?? 'it has stopped';
         if (!reason.startsWith(TOO_OLD)) return { node, reason };
-        throw new ApiFailure('NOT_REWINDABLE', `${name} is on node ${node}, whose version cannot rewind a client.`, {
-          todo: `Upgrade node ${node}, or connect the client to an upgraded node.`,
-        });
+        throw new ApiFailure('NOT_REWINDABLE', `${name} is on node ${node}, whose version cannot rewind a client.`);
       }
-      if (result.outcome !== 'refused') return { node, report: result };
-      if (result.reason === 'not-persistent')
-        throw new ApiFailure('NOT_REWINDABLE', `${name} has no persistent session.${await hint(cluster, request.id)}`, {
-          todo: 'A client needs Clean Session 0, or a Session Expiry Interval in MQTT 5.',
-        });
+      if (result.outcome !== 'refused') return { node, result };
+      const suggestion = result.reason === 'not-persistent' ? await hint(cluster, request.id) : '';
       if (result.reason !== 'busy' && result.reason !== 'unknown')
-        throw new ApiFailure('NOT_REWINDABLE', `Cannot rewind ${name}: ${result.message}.`);
+        throw new ApiFailure('NOT_REWINDABLE', `Cannot rewind: ${result.message.replace(/\.?$/, '.')}${suggestion}`);
     } else if (missing.length > 0) {
-      const nodes = missing.map((one) => `node ${one.node}, which did not respond (${one.reason})`).join(', or on ');
-      throw new ApiFailure('NODE_UNAVAILABLE', `The session of ${name} may be on ${nodes}. Nothing was changed.`, {
-        todo: 'Try again when the node is back, or when another node has adopted its sessions.',
-      });
+      const nodes = missing.map((one) => `node ${one.node}, which did not respond (${one.reason})`);
+      throw tryAgain(`The session of ${name} may be on ${nodes.join(', or on ')}`);
     }
     if (attempt < ATTEMPTS_MAX) await pause(clock, RETRY_MS);
-    else if (node === undefined)
-      throw new ApiFailure(
-        'NO_CLIENT',
-        `${name} is not connected and has no session.${await hint(cluster, request.id)}`,
-      );
-    else
-      throw new ApiFailure(
-        'NODE_UNAVAILABLE',
-        `${name} is connecting or moving to another node. Nothing was changed.`,
-        {
-          todo: 'Try again.',
-        },
-      );
+    else if (node !== undefined) throw tryAgain(`${name} is connecting or moving to another node`);
+    else throw new ApiFailure('NO_CLIENT', `${name} has no session.${await hint(cluster, request.id)}`);
   }
 }
 
