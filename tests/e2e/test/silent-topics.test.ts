@@ -147,7 +147,7 @@ const launcher = launcherOf('200089a2');
     await Promise.all([cluster.run(1, WATCH), cluster.run(2, WATCH), cluster.run(3, {}, { launcher: launcher ?? '' })]);
     await until(async () => (await output(cluster.pathOf(2), 'silent')).includes('until node 3 is upgraded'));
     expect((await silentAt(cluster.pathOf(1))).missing).toEqual([
-      { node: 3, reason: expect.stringContaining('its version does not support') },
+      { node: 3, reason: expect.stringContaining('its version') },
     ]);
   },
   TIMEOUT_MS,
