@@ -236,6 +236,20 @@ it('in standby, rejects settings with which it could not start', async () => {
   expect(serving.node.reread.config).toBeUndefined();
 });
 
+it('refuses a reload that removes the last stream of a backend, unless a storage rule keeps it open', async () => {
+  const serving = new ServingNode(await newDirectory(), [...SETTINGS, 'mqtt.topics.streams=["a store=level a/#"]']);
+  await serving.serve();
+  serving.set = SETTINGS;
+  const refused = serving.heard('not reloaded: level may hold queued messages');
+  serving.hangUp();
+  await refused;
+  serving.set = [...SETTINGS, 'storage.rules=["level"]'];
+  const applied = serving.heard('applied: mqtt.topics.streams');
+  serving.hangUp();
+  await applied;
+  expect(serving.node.facts.broker?.streams.status.active).toEqual([]);
+});
+
 it('in standby, accepts settings', async () => {
   const serving = await nodeThatStandsBy();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];

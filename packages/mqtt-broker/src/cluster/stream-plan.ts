@@ -35,7 +35,8 @@ export interface StreamPlan {
 /** The plan while the key does not exist. */
 export const NO_STREAMS: StreamPlan = { step: 0, active: { streams: [], storages: [] } };
 
-export const planKey = (tenant: string): string => `mqtt/${tenant}/streams`;
+/** A standalone broker has its own key, because its slots are not in the shard layout and may be gone. */
+export const planKey = (tenant: string, isShared = true): string => `mqtt/${tenant}/${isShared ? '' : 'own-'}streams`;
 
 /** Returns a text that is equal for streams with equal settings. */
 export const settingsOf = ({ name, topicFilter, retentionMs, retentionBytes, store }: ResolvedStreamPolicy): string =>

@@ -1,7 +1,7 @@
 // Opens the message shards at startup, determines the streams in effect, and joins the cluster.
 //
-// A broker follows the stored plan (stream-plan.ts) if a listed peer does. Otherwise its own configuration becomes the
-// plan, except for streams that cannot get a slot because brokers of an earlier version are running.
+// A broker follows the stored plan (stream-plan.ts) if a listed peer does, or has run since the plan was written.
+// Otherwise its own configuration becomes the plan, except for streams that get no slot beside an earlier version.
 
 import { type Compare, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -75,7 +75,7 @@ type Opened = Omit<JoinedShards, 'layout'> & { readonly expected: readonly Compa
 /** A standalone broker stores its plan only to remember since when each stream is active. */
 async function openAlone(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened> {
   const { meta, clock } = deps;
-  const key = planKey(options.tenant);
+  const key = planKey(options.tenant, false);
   const shards = await openMessageShards(options, deps);
   const stored = shards.ids.length === shards.spread ? NO_STREAMS : decodePlan((await meta.get(key))?.value);
   const plan = ownPlan(stored, streamSetOf(options), { shards, clock });
@@ -94,7 +94,9 @@ async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promi
   }
   const [kv, newest] = await Promise.all([meta.get(key), meta.get(BROKER_KEYS.newest)]);
   const { kvs } = await meta.range({ prefix: BROKER_KEYS.brokers });
-  const isFollowed = kvs.some(({ value }) => decodeBroker(0, value)?.streams !== undefined);
+  const isFollowed = kvs.some(
+    (one) => decodeBroker(0, one.value)?.streams || one.createRevision < (kv?.modRevision ?? 0),
+  );
   const stored = decodePlan(kv?.value);
   const shards = await openMessageShards(options, { ...deps, set: isFollowed ? routingOf(stored).written : undefined });
   const plan = isFollowed ? stored : ownPlan(stored, shards.opened(streamSetOf(options)), { shards, clock });

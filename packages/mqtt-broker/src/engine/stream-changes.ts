@@ -195,7 +195,7 @@ export class StreamChanges implements StreamControl {
   /** Returns why the step was not written, or undefined if it was, or if a peer was faster. Errors: MetaError. */
   async #write(next: StreamPlan): Promise<string | undefined> {
     const { meta, options, others, layout } = this.#deps;
-    const put = { key: planKey(options.tenant), value: encodePlan(next) };
+    const put = { key: planKey(options.tenant, others.admitsPeers), value: encodePlan(next) };
     if (!others.admitsPeers) {
       if (next.change === undefined) meta.put(put.key, put.value).catch(() => {}); // see openAlone()
       this.#plan = next;

@@ -90,6 +90,7 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
   }
   const assign = (known: SlotLabels) => withSlots(known, holders);
   const labels = (await deps.agreement?.agree({ labels: inStorage, behind: deps.behind }, assign)) ?? assign(inStorage);
+  let previous: Promise<unknown> | undefined;
   const opened = await Promise.all(
     Array.from(labels, async (label, slot) => {
       if (label === undefined)
@@ -98,7 +99,11 @@ export async function openSlots(holders: readonly SlotHolder[], deps: SlotDeps):
           `the shard of the stream in slot ${slot} is missing below ${prefix}: restore it, or configure the stream with store=memory that was there`,
         );
       const holder = holders.find((one) => labelOf(one) === label);
-      return await openSlot({ label, id: `${prefix}${slot}-${label}`, config: holder?.config }, deps);
+      const open = () => openSlot({ label, id: `${prefix}${slot}-${label}`, config: holder?.config }, deps);
+      // Without an agreement, only the shards record the slots. Open them in order, so that a failure leaves no gap.
+      const opening = previous?.then(open) ?? open();
+      if (deps.agreement === undefined) previous = opening;
+      return await opening;
     }),
   );
   return {

@@ -300,6 +300,9 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
       storages: [...otherStorages(node.config)],
     },
   );
+  for (const name of otherStorages({ ...next, mqtt: node.config.mqtt }))
+    if (!otherStorages(next).has(name))
+      problems.push(`${name} may hold queued messages, so the next start needs it: add "${name}" to storage.rules`);
   if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
 }
 
