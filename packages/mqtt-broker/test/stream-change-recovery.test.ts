@@ -19,7 +19,7 @@ async function reload({ engine }: Life, streams: readonly string[]): Promise<voi
 async function startPrevious(node: number, streams: readonly string[]): Promise<Life> {
   const life = await cluster.start(node, { streams });
   const report = life.others.reportStreams.bind(life.others);
-  life.others.reportStreams = () => report(undefined);
+  life.others.reportStreams = () => report(undefined as never);
   await reload(life, streams);
   return life;
 }

@@ -300,10 +300,10 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
       storages: [...otherStorages(node.config)],
     },
   );
-  for (const name of otherStorages({ ...next, mqtt: node.config.mqtt }))
-    if (!otherStorages(next).has(name))
-      problems.push(`${name} may hold queued messages, so the next start needs it: add "${name}" to storage.rules`);
   if (problems.length > 0) throw new RuntimeError('CONFIG_INVALID', problems.join('; '));
+  const name = [...otherStorages({ ...next, mqtt: node.config.mqtt })].find((one) => !otherStorages(next).has(one));
+  if (name !== undefined)
+    throw new RuntimeError('CONFIG_INVALID', `${name} may hold queued messages: add "${name}" to storage.rules`);
 }
 
 /** Renames the storage of storage.type to `default`, which is the broker's name for it. */
