@@ -37,6 +37,10 @@ it.each([
     (text) => [text, 'is not a time'],
   ),
   ['1h'.repeat(40), 'is not a time'],
+  ['09:00-12:00', 'is not a time'], // a range, not a UTC offset
+  ['yesterday 13:00-14:00', 'is not a time'],
+  ['14:00+02:00', 'is not a time'],
+  ['3M', 'is not a time'], // months or minutes
   ['14', 'is ambiguous'],
   ['1764000000', '1764000000000 for epoch seconds'],
   ['2026-02-30', 'not a date in the calendar'],

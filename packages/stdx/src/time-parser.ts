@@ -40,7 +40,7 @@ const DATE_AND_TIME =
 
 /** Refuses a time that is in the future, is ambiguous or does not exist. Throws RangeError for an unknown time zone. */
 export function parseTime(input: string, context: TimeContext): StartPoint | InvalidTime {
-  const text = input.length > TEXT_LENGTH_MAX ? '' : input.trim().toLowerCase();
+  const text = input.length > TEXT_LENGTH_MAX || input.includes('M') ? '' : input.trim().toLowerCase(); // 3M: months?
   if (text === 'earliest') return { kind: 'earliest' };
   const offset = Number(/^offset-(\d+)$/.exec(text)?.[1]);
   if (Number.isSafeInteger(offset)) return { kind: 'offset', offset };
@@ -76,7 +76,8 @@ function relativeTime(text: string, { nowMs }: TimeContext): number | undefined 
 
 function calendarTime(text: string, { nowMs, timeZone }: TimeContext): Parsed {
   const [, date, hours, minutes = 0, seconds = 0, zone] = DATE_AND_TIME.exec(text) ?? [];
-  if (date === undefined && hours === undefined) return `is not a time: ${EXAMPLES}`;
+  const isRange = /\d/.test(zone ?? '') && !/\d/.test(date ?? ''); // 09:00-12:00 does not mean UTC-12
+  if (isRange || (date === undefined && hours === undefined)) return `is not a time: ${EXAMPLES}`;
   const offsetAt = (ms: number) => (zone === undefined ? utcOffsetAt(ms, timeZone) : parseUtcOffset(zone));
   const timeOfDayMs = (Number(hours ?? 0) * 60 + Number(minutes)) * 60_000 + Math.round(Number(seconds) * 1000);
   // A "local" time is the reading of the local clock, encoded as if it were UTC.
