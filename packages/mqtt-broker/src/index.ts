@@ -3,14 +3,7 @@ export type { Authentication, Authenticator, Credentials } from './access/authen
 export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js';
 export { hashPassword } from './access/password-hash.js';
 export { AccessStore } from './access/user-and-acl-store.js';
-export type {
-  RewindOptions,
-  RewindRefusal,
-  RewindReport,
-  RewindResult,
-  RewoundStream,
-  RewoundSubscription,
-} from './admin/rewind-types.js';
+export type { RewindOptions, RewindResult } from './admin/rewind-client.js';
 export { installPlugins } from './aedes/plugin-chaining.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';

@@ -2,7 +2,7 @@
 
 import { describe, expect, it, jest } from '@jest/globals';
 import { StorageError } from '@robustmq/storage-adapter';
-import { EARLIEST, numbered, useRewind } from './rewind-fixture.js';
+import { numbered, useRewind } from './rewind-fixture.js';
 import type { ScriptedClient } from './scripted-client.js';
 
 const ALL = numbered(0, 50);
@@ -103,7 +103,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     storage.append = counted(storage.append.bind(storage));
     storage.commitOffsets = counted(storage.commitOffsets.bind(storage));
     meta.transact = counted(meta.transact);
-    const rewound = engine.insight.rewindClient('billing', { from: EARLIEST }).then(() => false);
+    const rewound = engine.insight.rewindClient('billing', { from: 'earliest' }).then(() => false);
     const isInterrupted = await run.cluster.during(Promise.race([reached, rewound]), 1);
     await run.kill();
     return isInterrupted;
@@ -138,6 +138,23 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     expect((await run.connect()).payloads).toEqual([]);
     await run.kill();
     expect((await run.connect()).payloads).toEqual([]);
+  });
+
+  it('is refused if the session leaves while its messages are counted', async () => {
+    await run.subscribe(['orders/#']);
+    await run.publish(ALL);
+    const { storage, engine } = run.home;
+    const describeShard = storage.describeShard.bind(storage);
+    let onLeft = () => {};
+    const left = new Promise<void>((resolve) => {
+      onLeft = resolve;
+    });
+    jest.spyOn(storage, 'describeShard').mockImplementationOnce((id) => left.then(() => describeShard(id)));
+    const rewinding = engine.insight.rewindClient('billing', { from: 'earliest' });
+    run.move();
+    await run.connect({ cleanStart: brokers === 1 });
+    onLeft();
+    expect(await run.cluster.during(rewinding, 1)).toMatchObject({ outcome: 'refused', reason: 'busy' });
   });
 
   it('either happens or is refused if the client connects meanwhile', async () => {

@@ -7,7 +7,6 @@ import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 
-export const EARLIEST = { kind: 'earliest' } as const;
 export const OPTIONS: EngineOptions = { streams: ['orders orders/#', 'audit audit/#'], indexCheckpointBytes: 1 };
 
 export const numbered = (from: number, to: number): string[] =>
@@ -73,12 +72,12 @@ export class RewindFixture {
     await this.cluster.pass(50);
   }
 
-  now(): RewindOptions['from'] {
-    return { kind: 'time', timestampMs: this.cluster.clock.wallTime() };
+  now(): string {
+    return new Date(this.cluster.clock.wallTime()).toISOString();
   }
 
   rewind(options: Partial<RewindOptions> = {}, clientId = 'billing'): Promise<RewindResult> {
-    return this.cluster.during(this.home.engine.insight.rewindClient(clientId, { from: EARLIEST, ...options }), 1);
+    return this.cluster.during(this.home.engine.insight.rewindClient(clientId, { from: 'earliest', ...options }), 1);
   }
 }
 

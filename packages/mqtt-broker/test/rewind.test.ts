@@ -9,6 +9,8 @@ import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { will } from './engine-fixture.js';
 import { numbered, OPTIONS, useRewind } from './rewind-fixture.js';
 
+const saying = (text: string) => expect.stringContaining(text);
+
 describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
   const run = useRewind(brokers);
 
@@ -19,7 +21,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       await run.publish(numbered(0, 5));
       const from = run.now();
       await run.publish(numbered(5, 20));
-      expect(await run.rewind({ from })).toMatchObject({ outcome: 'rewound', wasConnected: true, messages: 15 });
+      expect(await run.rewind({ from })).toMatchObject({ outcome: 'rewound', messages: 15 });
       expect(client.closedWith).toBe(ReasonCode.administrativeAction);
       await run.publish(numbered(20, 25));
       const again = await run.connect();
@@ -28,7 +30,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       expect(again.received.filter(({ dup }) => dup)).toEqual([]);
       expect((await run.connect()).payloads).toEqual([]);
       expect(run.home.engine.insight.events({ kind: 'rewound', limit: 9 })).toMatchObject([
-        { client: 'billing', reason: expect.stringMatching(/^rewound to \d{4}.*Z; messages to deliver: 15$/) },
+        { client: 'billing', reason: `rewound to ${from}` },
       ]);
     },
   );
@@ -42,8 +44,8 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.cluster.during(client.disconnect());
     await run.publish(numbered(5, 60));
     await run.publish(['queued'], { topicName: 'plain' });
-    const from = { kind: 'offset', offset } as const;
-    expect(await run.rewind({ from })).toMatchObject({ outcome: 'rewound', wasConnected: false });
+    const from = `offset-${offset}`;
+    expect(await run.rewind({ from })).toMatchObject({ outcome: 'rewound' });
     await run.rewind({ from });
     expect((await run.connect()).payloads).toEqual(['queued', ...expected]);
   });
@@ -51,9 +53,45 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
   it('resends an unacknowledged message with DUP only if it precedes the start', async () => {
     await run.subscribe(['orders/#'], 1, { acks: 'manual' });
     await run.publish(numbered(0, 3));
-    await run.rewind({ from: { kind: 'offset', offset: 1 } });
+    await run.rewind({ from: 'offset-1' });
     const { received } = await run.connect();
     expect(received.map(({ payload, dup }) => `${payload} ${dup}`)).toEqual(['0 true', '1 false', '2 false']);
+  });
+
+  it('is not undone by a rewind to a later start, even at the same moment', async () => {
+    await run.subscribe(['orders/#'], 2, { version: 4 });
+    await run.publish(numbered(0, 9));
+    const { insight } = run.home.engine;
+    const rewinds = [4, 2, 7].map((offset) => insight.rewindClient('billing', { from: `offset-${offset}` }));
+    const outcomes = (await run.cluster.during(Promise.all(rewinds), 1)).map(({ outcome }) => outcome);
+    expect(outcomes).toEqual(['rewound', 'rewound', 'rewound']);
+    await run.kill();
+    expect((await run.connect({ version: 4 })).payloads).toEqual(numbered(2, 9));
+  });
+
+  it('honors No Local, and delivers a message of overlapping subscriptions once', async () => {
+    const client = await run.subscribe(['orders/both'], 2);
+    client.subscribe('orders/#', { noLocal: true });
+    await run.cluster.pass(50);
+    for (const name of ['own', 'both']) client.publish(`orders/${name}`, name, { qos: 2 });
+    await run.cluster.pass(50);
+    await run.publish(['other'], { topicName: 'orders/both' });
+    await run.publish(['one']);
+    expect(await run.rewind()).toMatchObject({ messages: 3 });
+    const { received } = await run.connect();
+    expect(received.map(({ payload, qos }) => `${payload} ${qos}`)).toEqual(['both 2', 'other 2', 'one 1']);
+  });
+
+  it('is completed in order if its stream is replaced before the client returns', async () => {
+    await run.subscribe(['orders/#'], 2);
+    await run.publish(numbered(0, 3));
+    await run.rewind();
+    for (const { engine } of run.brokers) void engine.streams.set(['renamed orders/#']);
+    while (run.brokers.some(({ engine }) => engine.streams.status.active.length > 1)) await run.cluster.pass(100);
+    await run.publish(['3']);
+    await run.cluster.pass(60_000); // trims what no session needs
+    await run.kill();
+    expect((await run.connect()).payloads).toEqual(numbered(0, 4));
   });
 
   it('does not publish the will', async () => {
@@ -77,13 +115,8 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.cluster.pass(50);
     await run.publish(['b'], { topicName: 'orders/b' });
     await run.subscribe(['orders/a', 'orders/b'], 2);
-    const limited = { limitedBy: 'subscription', isStartAssumed: false };
-    expect(await run.rewind()).toMatchObject({
-      subscriptions: [
-        { topicFilter: 'orders/a', messages: 2, streams: [{ name: 'orders', offset: 1, ...limited }] },
-        { topicFilter: 'orders/b', messages: 1, streams: [{ name: 'orders', offset: 4, ...limited }] },
-      ],
-    });
+    const warnings = ['a', 'b'].map((name) => `"orders/${name}" is rewound only to the start of the subscription.`);
+    expect(await run.rewind()).toMatchObject({ messages: 3, warnings });
     const stalled = await run.subscribe(['orders/a', 'orders/b'], 1, { acks: 'manual', receiveMaximum: 1 });
     await run.cluster.during(stalled.drop());
     expect([stalled.payloads, (await run.connect()).payloads]).toEqual([['a'], ['a2', 'b']]);
@@ -101,7 +134,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       await meta.put(key, Buffer.from(JSON.stringify({ ...JSON.parse(`${value}`), since: undefined })));
     run.brokers = [await run.cluster.start(1)];
     await run.connect();
-    expect(await run.rewind()).toMatchObject({ subscriptions: [{ streams: [{ offset: 1, isStartAssumed: true }] }] });
+    expect(await run.rewind()).toMatchObject({ messages: 1, warnings: [saying('has no recorded start')] });
     expect((await run.connect()).payloads).toEqual(['0']);
   });
 
@@ -118,7 +151,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.publish(['0']);
     await run.cluster.pass(1000);
     acl.set(['deny subscribe orders/secret', 'deny subscribe audit/#', 'allow all #'].map(parseAclRule));
-    expect(await run.rewind()).toMatchObject({ messages: 1, omitted: { expired: 1, qos0: 1, denied: 2 } });
+    expect(await run.rewind()).toMatchObject({ messages: 1, warnings: [saying('the access rules: 4.')] });
     expect((await run.connect()).payloads).toEqual(['0']);
   });
 
@@ -128,15 +161,17 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     client.subscribe('orders/2', { qos: 0 });
     await run.publish(numbered(0, 3));
     await run.publish(['entry'], { topicName: 'audit/1' });
-    const firstMessageMs = expect.any(Number);
     expect(await run.rewind({ dryRun: true })).toMatchObject({
       outcome: 'dry-run',
       messages: 4,
       isCountComplete: true,
-      subscriptions: [
-        { topicFilter: 'orders/1', messages: 3, isPartial: false, firstMessageMs, streams: [{ limitedBy: undefined }] },
-        { topicFilter: '+/1', messages: 4, isPartial: true, streams: [{ name: 'orders' }, { name: 'audit' }] },
-        ...['no-stream', 'shared', 'replay', 'qos0'].map((skipped) => ({ skipped, messages: 0, streams: [] })),
+      filters: ['orders/1', '+/1'],
+      warnings: [
+        saying('"+/1" also matches topics without a stream'),
+        saying('"plain" is not rewound: no stream stores its topics. To store them from now on, add "NAME plain"'),
+        saying('"$share/g/orders/#" is not rewound: a shared subscription'),
+        saying('"$replay/latest/orders/#" is not rewound: a replay subscription'),
+        saying('"orders/2" is not rewound: nothing is queued at QoS 0'),
       ],
     });
     expect(client.state).toBe('open');
@@ -145,15 +180,15 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     expect((await run.connect()).payloads).toEqual(numbered(0, 3));
   });
 
-  it('covers a stream that was added at run time, and reports since when it exists', async () => {
+  it('covers a stream that was added at run time, and warns that it is new', async () => {
     await run.subscribe(['late/#'], 2);
     const from = run.now();
     await run.publish(['before the stream'], { topicName: 'late/1' });
     for (const { engine } of run.brokers) void engine.streams.set([...(OPTIONS.streams ?? []), 'late late/#']);
     while (run.brokers.some(({ engine }) => engine.streams.status.active.length < 3)) await run.cluster.pass(100);
     await run.publish(numbered(0, 3), { topicName: 'late/1' });
-    const streams = [{ name: 'late', isStartAssumed: false, activeSinceMs: expect.any(Number) }];
-    expect(await run.rewind({ from })).toMatchObject({ messages: 3, subscriptions: [{ streams }] });
+    const warnings = [saying('The stream late was added or changed after that time')];
+    expect(await run.rewind({ from })).toMatchObject({ messages: 3, warnings });
     await run.kill();
     expect((await run.connect()).payloads).toEqual(numbered(0, 3));
   });
@@ -184,8 +219,8 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       const { end } = await run.home.storage.describeShard(shard);
       if (end === 5) await run.home.storage.trim(shard, (end - 2) as typeof end); // an offset
     }
-    const streams = [{ offset: 3, limitedBy: 'retention' }];
-    expect(await run.rewind({ from })).toMatchObject({ messages: 2, subscriptions: [{ streams }] });
+    const warnings = ['The stream orders has deleted its older messages.'];
+    expect(await run.rewind({ from })).toMatchObject({ messages: 2, warnings });
     expect((await run.connect()).payloads).toEqual(['3', '4']);
   });
 
@@ -197,18 +232,23 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     const refused = (reason: string, text = '') => ({
       outcome: 'refused',
       reason,
-      message: expect.stringContaining(text),
+      message: saying(text),
     });
     expect(await run.rewind({}, 'biling')).toEqual(refused('unknown', '"biling"'));
     expect(await run.rewind({}, 'clean')).toEqual(refused('not-persistent'));
     expect(await run.rewind({}, '$bridge/cloud')).toEqual(refused('bridge'));
-    const from = { kind: 'offset', offset: 2 } as const;
-    expect(await run.rewind({ from })).toEqual(refused('invalid-start', 'several (orders, audit)'));
+    const from = 'offset-2';
+    expect(await run.rewind({ from })).toEqual(
+      refused('invalid-start', 'one of the streams that the client reads (orders, audit)'),
+    );
     expect(await run.rewind({ from, stream: 'orders' })).toEqual(refused('invalid-start', 'at offset 1'));
-    expect(await run.rewind({ stream: 'order' })).toEqual(refused('invalid-start', 'no stream "order"'));
+    expect(await run.rewind({ stream: 'order' })).toEqual(refused('invalid-start', '(orders, audit)'));
     expect(await run.rewind({ from: run.now() })).toMatchObject({ outcome: 'unchanged', messages: 0 });
-    for (const invalid of ['2h', { kind: 'invalid' }, { kind: 'time', timestampMs: Number.NaN }])
-      await expect(run.rewind({ from: invalid } as RewindOptions)).rejects.toMatchObject({ code: 'INVALID_OPTION' });
+    const beforeQoS0 = run.now();
+    await run.publish(['at most once'], { qos: 0 });
+    expect(await run.rewind({ from: beforeQoS0 })).toMatchObject({ outcome: 'unchanged', warnings: [saying('QoS 0')] });
+    for (const invalid of ['soon', '2999-01-01', undefined, { kind: 'earliest' }])
+      expect(await run.rewind({ from: invalid } as RewindOptions)).toEqual(refused('invalid-start'));
     expect(client.state).toBe('open');
   });
 

@@ -77,7 +77,7 @@ it('names the subscriptions that are not rewound, and what to configure', async 
   await using api = await start({ filters: ['+/new', 'list prices', '$share/g/orders/#', '$replay/latest/orders/#'] });
   const { body } = await api.rewind({ from: '1s', dryRun: true });
   expect(body.warnings).toEqual([
-    expect.stringMatching(/^"\+\/new" also matches topics outside the rewound streams.* mqtt\.topics\.streams\.$/),
+    expect.stringMatching(/^"\+\/new" also matches topics without a stream.* mqtt\.topics\.streams\.$/),
     expect.stringMatching(
       /^"list prices" is not rewound: .* add "NAME #\\"list prices\\"" to mqtt\.topics\.streams\.$/,
     ),
@@ -94,7 +94,7 @@ it('says that it stops at the start of a subscription, and counts the messages t
   expect((await api.rewind({ from: 'offset-0', dryRun: true })).body).toMatchObject({
     messages: 0,
     warnings: [
-      'Not included: 1 message published at QoS 0.',
+      'Messages left out because of QoS 0, expiry or the access rules: 1.',
       '"orders/#" is rewound only to the start of the subscription.',
     ],
   });

@@ -3,219 +3,137 @@
 
 import { at } from '@robustmq/stdx/at';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { formatTime, type StartPoint } from '@robustmq/stdx/time-parser';
+import { parseTime } from '@robustmq/stdx/time-parser';
 import { isBridge } from '../access/bridge-client-id.js';
 import { OFFLINE_CLIENT } from '../access/permission-recheck.js';
-import type { StoredAt } from '../log/message-position.js';
-import type { Stream } from '../log/stream-shards.js';
-import { MqttError } from '../protocol/errors.js';
-import type { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { covers } from '../protocol/topic-filter.js';
-import { TopicTrie } from '../routing/topic-trie.js';
+import type { StreamShards } from '../log/stream-shards.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
+import { quoteTopic } from '../protocol/config-entry-parser.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { SessionServicesDeps } from '../session-lifecycle/session-component-wiring.js';
 import { rewindSession, type SessionRewindDeps } from '../session-lifecycle/session-rewind.js';
-import type {
-  RewindOptions,
-  RewindRefusal,
-  RewindReport,
-  RewindResult,
-  RewoundStream,
-  RewoundSubscription,
-} from './rewind-types.js';
 
-/** Counting stops at either limit. The time limit keeps the response within the timeout of a query between nodes. */
-const COUNT_MAX = { ms: 700, records: 1_000_000 } as const;
+export interface RewindOptions {
+  /** The start, in UTC unless it names an offset: `14:00`, `2h`, `2026-11-24T18:00:00Z`, `earliest`, `offset-4711`. */
+  readonly from: string;
+  /** Rewinds only the stream with this name. Required for an offset if the client reads several streams. */
+  readonly stream?: string | undefined;
+  /** Reports what the rewind would do, and changes nothing. */
+  readonly dryRun?: boolean | undefined;
+}
+
+interface RewindReport {
+  /** `unchanged`: there is no message to deliver, so the client was not disconnected. */
+  readonly outcome: 'rewound' | 'dry-run' | 'unchanged';
+  /** The messages from the start on, including those still queued. A lower bound if the count is incomplete. */
+  readonly messages: number;
+  readonly isCountComplete: boolean;
+  /** The subscriptions that can be rewound. */
+  readonly filters: string[];
+  /** Sentences that explain what is left out. */
+  readonly warnings: string[];
+}
+
+/** `unknown`: a peer may have the session. `busy`: it is migrating or its client is connecting, so try again. */
+type Refusal = 'unknown' | 'not-persistent' | 'bridge' | 'busy' | 'invalid-start';
+export type RewindResult = RewindReport | ReturnType<typeof refuse>;
+
+const refuse = (reason: Refusal, message: string) => ({ outcome: 'refused', reason, message }) as const;
+
+/** Keeps the response within the timeout of a query between nodes. */
+const COUNT_MS_MAX = 700;
 /** Records per event-loop iteration. Decoding and matching them takes about a millisecond. */
 const PAGE_RECORDS = 1024;
 
-/** The requested start in one stream, and the stream's bounds. */
-interface StreamRange {
-  readonly stream: Stream;
-  readonly requested: number;
-  readonly logStart: number;
-  readonly end: number;
-  readonly activeSinceMs: number | undefined;
-}
-
-/** A subscription, with its effective start by message shard and its running count. */
-interface Planned extends ActiveSubscription {
-  readonly streams: readonly Stream[];
-  readonly starts: Map<number, RewoundStream>;
-  messages: number;
-  firstMessageMs: number | undefined;
-}
-
-type Counts = Pick<RewindReport, 'messages' | 'omitted' | 'isCountComplete'>;
-
 /** See EngineQueries.rewindClient(). */
-export async function rewindClient(
-  clientId: string,
-  options: RewindOptions,
-  deps: SessionRewindDeps,
-): Promise<RewindResult> {
-  const { registry, services } = deps;
-  const { shards, reached } = services.deps;
-  checkStart(options.from);
-  const client = `client ${JSON.stringify(clientId)}`;
-  const session = registry.get(clientId);
+export async function rewindClient(id: string, options: RewindOptions, deps: SessionRewindDeps): Promise<RewindResult> {
+  const { clock, shards, storage, reached } = deps.services.deps;
+  const start = parseTime(String(options.from), { nowMs: clock.wallTime(), timeZone: 'UTC' });
+  if (start.kind === 'invalid') return refuse('invalid-start', start.why);
+  const client = `client ${JSON.stringify(id)}`;
+  const session = deps.registry.get(id);
   if (session === undefined) return refuse('unknown', `${client} has no session`);
-  if (isBridge(clientId)) return refuse('bridge', `${client} is a bridge, which cannot be rewound`);
+  if (isBridge(id)) return refuse('bridge', `${client} is a bridge, which cannot be rewound`);
   if (session.durable === undefined || session.expirySeconds === 0)
     return refuse('not-persistent', `${client} has no persistent session: its session ends with its connection`);
-  const isSelected = ({ name }: Stream) => (options.stream ?? name) === name;
-  const plan = Array.from(session.subscriptions.values(), (subscription): Planned => {
-    const streams = shards.streams.overlapping(subscription.target.filter);
-    return { ...subscription, streams, starts: new Map(), messages: 0, firstMessageMs: undefined };
-  });
-  const rewound = plan.filter((planned) => whySkipped(planned) === undefined);
-  const streams = [...new Set(rewound.flatMap((planned) => planned.streams))];
-  const ranges = await Promise.all(streams.filter(isSelected).map((one) => rangeOf(one, options.from, services.deps)));
-  const invalid = whyInvalid(options, streams, ranges);
-  if (invalid !== undefined) return refuse('invalid-start', invalid);
-  const from = ranges.flatMap((range) => planStream(range, rewound, session));
-  const counts = await countMessages({ session, rewound, from, ranges }, services.deps);
-  const report = { wasConnected: session.link !== undefined, ...counts, subscriptions: plan.map(reportOf) };
+  const warnings = new Set<string>();
+  const reads = [...session.subscriptions.values()].flatMap((one) => streamsOf(one, shards.streams, warnings));
+  const all = [...new Set(reads.map(({ stream }) => stream))];
+  const streams = all.filter(({ name }) => name === (options.stream ?? name));
+  const names = all.map(({ name }) => name).join(', ') || 'none';
+  if (streams.length === 0 ? options.stream !== undefined : streams.length > 1 && start.kind === 'offset')
+    return refuse('invalid-start', `name one of the streams that the client reads (${names})`);
+  const ranges: UnreadRange[] = [];
+  const filters = new Set<string>();
+  for (const { shard, name, sinceMs = 0 } of streams) {
+    let first = start.kind === 'offset' ? start.offset : 0;
+    if (start.kind === 'time') first = await storage.offsetAtTime(at(shards.ids, shard), start.timestampMs);
+    const { logStart, end } = await storage.describeShard(at(shards.ids, shard));
+    if (start.kind === 'offset' && first > end)
+      return refuse('invalid-start', `the stream ${name} ends at offset ${end}`);
+    if (start.kind === 'time' && first <= logStart) first = 0; // the time may also cover deleted messages
+    if (start.kind === 'time' && start.timestampMs < sinceMs)
+      warnings.add(`The stream ${name} was added or changed after that time, so it may lack messages.`);
+    let offset: number = end;
+    for (const { filter, since } of reads.filter(({ stream }) => stream.shard === shard)) {
+      const began = Math.max(since.get(shard) ?? 0, session.beginnings[shard] ?? 0);
+      const quoted = JSON.stringify(filter);
+      if (logStart > Math.max(first, began)) warnings.add(`The stream ${name} has deleted its older messages.`);
+      // Version 0.2.0 recorded no start. A session that predates the stream has normally subscribed before it.
+      if (!since.has(shard) && shard < session.beginnings.length)
+        warnings.add(`${quoted} has no recorded start, so it may get messages from before it was subscribed.`);
+      else if (began > first) warnings.add(`${quoted} is rewound only to the start of the subscription.`);
+      offset = Math.min(offset, Math.max(first, began, logStart));
+      filters.add(filter);
+    }
+    if (offset < end) ranges.push({ shard, offset, to: end });
+  }
+  const { omitted, ...count } = await countMessages(session, ranges, deps.services.deps);
+  const busy = refuse('busy', `${client} is connecting or moving to another node: try again`);
+  if (session.state === 'ended') return busy; // it lost its subscriptions during the count
+  const leftOut = omitted === 0 ? [] : [`Messages left out because of QoS 0, expiry or the access rules: ${omitted}.`];
+  const report = { ...count, filters: [...filters], warnings: [...leftOut, ...warnings] };
   if (options.dryRun) return { outcome: 'dry-run', ...report };
-  if (from.length === 0) return { outcome: 'unchanged', ...report };
-  if ((await rewindSession(session, from, deps)) === 'busy')
-    return refuse('busy', `${client} is connecting or moving to another node: try again`);
-  const amount = `${counts.isCountComplete ? '' : 'at least '}${counts.messages}`;
-  const reason = `rewound to ${describe(options.from)}; messages to deliver: ${amount}`;
-  reached.events.add('rewound', { client: clientId, user: session.username, reason });
+  if (count.messages === 0 && count.isCountComplete) return { outcome: 'unchanged', ...report };
+  if ((await rewindSession(session, ranges, deps)) === 'busy') return busy;
+  reached.events.add('rewound', { client: id, user: session.username, reason: `rewound to ${options.from}` });
   return { outcome: 'rewound', ...report };
 }
 
-function refuse(reason: RewindRefusal['reason'], message: string): RewindRefusal {
-  return { outcome: 'refused', reason, message };
-}
-
-/** A caller without type checks must not get `earliest` for a start that is not understood. */
-function checkStart(from: StartPoint | undefined): void {
-  const number = from?.kind === 'time' ? from.timestampMs : from?.kind === 'offset' ? from.offset : Number.NaN;
-  const isValid = Number.isSafeInteger(number) && number >= 0 && (from?.kind !== 'time' || number <= 8e15);
-  if (isValid || from?.kind === 'earliest') return;
-  throw new MqttError(
-    'INVALID_OPTION',
-    "from must be { kind: 'earliest' }, { kind: 'time', timestampMs } or { kind: 'offset', offset }, with a whole number",
-  );
-}
-
-function describe(from: StartPoint): string {
-  if (from.kind === 'time') return formatTime(from.timestampMs, 'UTC');
-  return from.kind === 'offset' ? `offset-${from.offset}` : from.kind;
-}
-
-function whySkipped({ record, target, streams }: Planned): RewoundSubscription['skipped'] {
-  if (target.kind === 'shared' || target.kind === 'replay') return target.kind;
-  if (record.qos === 0) return 'qos0';
-  return streams.length === 0 ? 'no-stream' : undefined;
-}
-
-async function rangeOf(stream: Stream, from: StartPoint, deps: SessionServicesDeps): Promise<StreamRange> {
-  const id = at(deps.shards.ids, stream.shard);
-  const offset = from.kind === 'time' ? await deps.storage.offsetAtTime(id, from.timestampMs) : 0;
-  const { logStart, end } = await deps.storage.describeShard(id);
-  // A time at or before the oldest stored message also asks for the deleted ones.
-  const requested = from.kind === 'offset' ? from.offset : offset > logStart ? offset : 0;
-  const isNewer = from.kind === 'time' && from.timestampMs < (stream.sinceMs ?? 0);
-  return { stream, requested, logStart, end, activeSinceMs: isNewer ? stream.sinceMs : undefined };
-}
-
-function whyInvalid(
-  { from, stream }: RewindOptions,
-  streams: readonly Stream[],
-  [first, second]: readonly StreamRange[],
-): string | undefined {
-  const names = streams.map(({ name }) => name).join(', ') || 'none';
-  if (first === undefined)
-    return stream === undefined
-      ? undefined
-      : `the client reads no stream ${JSON.stringify(stream)} (it reads: ${names})`;
-  if (from.kind !== 'offset') return undefined;
-  if (second !== undefined) return `an offset belongs to one stream, and the client reads several (${names}): name one`;
-  if (from.offset <= first.end) return undefined;
-  return `offset ${from.offset} is beyond the end of stream ${first.stream.name}, which is at offset ${first.end}`;
-}
-
-/** Sets each subscription's start in a stream. Returns the lowest of them, unless it is at the end of the stream. */
-function planStream(range: StreamRange, rewound: readonly Planned[], { beginnings }: Session): StoredAt[] {
-  const { stream, requested, logStart, end, activeSinceMs } = range;
-  const { shard, name } = stream;
-  let lowest = end;
-  for (const { record, streams, starts } of rewound) {
-    if (!streams.includes(stream)) continue;
-    const began = Math.max(record.since.get(shard) ?? 0, beginnings[shard] ?? 0);
-    const offset = Math.max(requested, began, logStart);
-    const limitedBy = offset === requested ? undefined : offset === began ? 'subscription' : 'retention';
-    // If the stream is newer than the session, the subscription normally predates the stream too.
-    const isStartAssumed = !record.since.has(shard) && shard < beginnings.length;
-    starts.set(shard, { name, offset, limitedBy, isStartAssumed, activeSinceMs });
-    lowest = Math.min(lowest, offset);
+/** Returns the streams in which a subscription can be rewound, and adds a warning for what cannot. */
+function streamsOf({ record, target }: ActiveSubscription, streams: StreamShards, warnings: Set<string>) {
+  const { topicFilter: filter, since, qos } = record;
+  const quoted = JSON.stringify(filter);
+  if (target.kind === 'shared' || target.kind === 'replay' || qos === 0) {
+    const why = qos === 0 ? 'nothing is queued at QoS 0' : `a ${target.kind} subscription has its own cursor`;
+    warnings.add(`${quoted} is not rewound: ${why}.`);
+    return [];
   }
-  return lowest < end ? [{ shard, offset: lowest }] : [];
+  const overlapping = streams.overlapping(target.filter);
+  const advice = `To store them from now on, add ${JSON.stringify(`NAME ${quoteTopic(target.filter)}`)}`;
+  if (overlapping.length === 0)
+    warnings.add(`${quoted} is not rewound: no stream stores its topics. ${advice} to mqtt.topics.streams.`);
+  else if (streams.covering(target.filter) === undefined)
+    warnings.add(`${quoted} also matches topics without a stream. To store them, extend mqtt.topics.streams.`);
+  return overlapping.map((stream) => ({ filter, since, stream }));
 }
 
-interface CountRequest {
-  readonly session: Session;
-  readonly rewound: readonly Planned[];
-  readonly from: readonly StoredAt[];
-  readonly ranges: readonly StreamRange[];
-}
-
-/** Counts the messages that the client would receive, in total and for each subscription. Holds one page at a time. */
-async function countMessages(request: CountRequest, { clock, messages, rights }: SessionServicesDeps): Promise<Counts> {
-  const { session, rewound, from, ranges } = request;
-  const { clientId, username } = session;
-  const identity = session.link?.port ?? { ...OFFLINE_CLIENT, clientId, username };
-  const filters = new TopicTrie<Planned>();
-  for (const planned of rewound) filters.set(planned.target.filter, planned);
-  const counts = { messages: 0, omitted: { expired: 0, qos0: 0, denied: 0 } };
-  const count = (message: OutgoingMessage, { shard, offset }: StoredAt): void => {
-    const found: Planned[] = [];
-    filters.collect(message.topicName, found);
-    const matching = found.filter(
-      ({ starts, record }) =>
-        offset >= (starts.get(shard)?.offset ?? offset + 1) && !(record.noLocal && message.publisherId === clientId),
-    );
-    if (matching.length === 0) return;
-    if (message.qos === 0) counts.omitted.qos0++;
-    else if (message.isExpiredAt(clock.wallTime())) counts.omitted.expired++;
-    else if (rights.mayRead(identity, message.topicName) !== 'allow') counts.omitted.denied++;
-    else {
-      counts.messages++;
-      for (const planned of matching) {
-        planned.messages++;
-        planned.firstMessageMs = Math.min(planned.firstMessageMs ?? message.publishedAtMs, message.publishedAtMs);
+/** Counts the messages that the client would receive, and the matching ones that it would not. */
+async function countMessages(session: Session, ranges: readonly UnreadRange[], deps: SessionServicesDeps) {
+  const { clock, messages, rights } = deps;
+  const identity = session.link?.port ?? { ...OFFLINE_CLIENT, clientId: session.clientId, username: session.username };
+  const count = { messages: 0, omitted: 0 };
+  const untilMs = clock.now() + COUNT_MS_MAX;
+  for (const { shard, offset: first, to } of ranges)
+    for (let from = first; from < to; await nextTurn(clock)) {
+      if (clock.now() >= untilMs) return { ...count, isCountComplete: false };
+      const page = await messages.reader.read(shard, { from, maxRecords: PAGE_RECORDS, consumer: 'rewind' });
+      for (const { offset, message } of page.messages) {
+        if (offset >= to || !session.grantFor(message, { shard, offset }, messages.index)?.qos) continue;
+        const isQueued = message.qos > 0 && !message.isExpiredAt(clock.wallTime());
+        count[isQueued && rights.mayRead(identity, message.topicName) === 'allow' ? 'messages' : 'omitted']++;
       }
+      from = page.next;
     }
-  };
-  const untilMs = clock.now() + COUNT_MAX.ms;
-  let records = 0;
-  for (const { stream, end } of ranges) {
-    const { shard } = stream;
-    for (let next = from.find((start) => start.shard === shard)?.offset ?? end; next < end; await nextTurn(clock)) {
-      if (records >= COUNT_MAX.records || clock.now() >= untilMs) return { ...counts, isCountComplete: false };
-      const page = await messages.reader.read(shard, { from: next, maxRecords: PAGE_RECORDS, consumer: 'rewind' });
-      for (const { offset, message } of page.messages) if (offset < end) count(message, { shard, offset });
-      records += page.messages.length;
-      next = page.next;
-    }
-  }
-  return { ...counts, isCountComplete: true };
-}
-
-function reportOf(planned: Planned): RewoundSubscription {
-  const { record, target, streams, starts, messages, firstMessageMs } = planned;
-  const skipped = whySkipped(planned);
-  const isCovered = streams.some(({ shard, topicFilter }) => starts.has(shard) && covers(topicFilter, target.filter));
-  const isPartial = skipped === undefined && !isCovered;
-  return {
-    topicFilter: record.topicFilter,
-    skipped,
-    isPartial,
-    streams: [...starts.values()],
-    messages,
-    firstMessageMs,
-  };
+  return { ...count, isCountComplete: true };
 }

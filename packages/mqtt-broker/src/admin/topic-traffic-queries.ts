@@ -36,7 +36,7 @@ import { comparePermissions, type PermissionChanges, type PermissionComparison }
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import { type ClientDetails, ClientReports, type ClientsQuery } from './client-status-queries.js';
 import { RetainedReports } from './retained-list-and-delete.js';
-import type { RewindOptions, RewindResult } from './rewind-types.js';
+import type { RewindOptions, RewindResult } from './rewind-client.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly clock: Clock;
@@ -164,7 +164,7 @@ export class EngineQueries {
   /**
    * Delivers the messages of streams to a persistent session again, as if its client had been offline since `from`. A
    * connected client is disconnected, without its will, and receives the messages when it reconnects. Resolves when the
-   * rewind is durable. Only the broker that owns the session can rewind it. Errors: INVALID_OPTION, StorageError,
+   * rewind is durable. Only the broker that owns the session can rewind it. Errors: StorageError,
    * MetaError. After an error the session is not rewound, unless the broker fails before it can undo a metadata write.
    */
   rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {

@@ -2,8 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import { rewindClient } from '../admin/rewind-client.js';
-import type { RewindOptions, RewindResult } from '../admin/rewind-types.js';
+import { type RewindOptions, type RewindResult, rewindClient } from '../admin/rewind-client.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';

@@ -60,10 +60,9 @@ async function rewindOffline(
   const isOwned = session.state === 'open' && !registry.isArriving(session) && !registry.isClosed;
   if (!isOwned || session.link !== undefined || isOver(session)) return 'busy';
   const before = session.rewind;
-  const earlier = before?.pending?.filter(
-    (old) => !from.some((at) => at.shard === old.shard && at.offset <= old.offset),
-  );
-  session.rewind = { atMs: before?.atMs ?? 0, pending: [...(earlier ?? []), ...from] };
+  const pending = new Map(before?.pending);
+  for (const { shard, offset } of from) pending.set(shard, Math.min(offset, pending.get(shard) ?? offset));
+  session.rewind = { atMs: before?.atMs ?? 0, pending };
   try {
     await registry.saveOffline(session);
   } catch (error) {
@@ -73,10 +72,7 @@ async function rewindOffline(
   }
   await completeRewind(session, services).catch((error: unknown) => {
     const fields = { clientId: session.clientId, error: errorMessage(error) };
-    services.deps.logger.warn(
-      fields,
-      'a rewind is stored, but could not be applied; retrying when the client connects',
-    );
+    services.deps.logger.warn(fields, 'a stored rewind could not be applied; retrying when the client connects');
   });
   return 'rewound';
 }
@@ -91,8 +87,8 @@ export async function completeRewind(session: Session, services: SessionServices
   if (durable === undefined || rewind?.pending === undefined) return;
   await sessionLog.appendState({ kind: 'state', clientId, epoch, kept: [] }); // waits for the session's earlier steps
   const ends = messages.dispatched.ends();
-  const from = rewind.pending.filter(({ shard, offset }) => offset < (ends[shard] ?? 0));
-  for (const at of from) session.rewindTo(at);
+  const from = [...rewind.pending].filter(([shard, offset]) => offset < (ends[shard] ?? 0));
+  for (const [shard, offset] of from) session.rewindTo({ shard, offset });
   const atMs = Math.max(Math.floor(clock.wallTime()), rewind.atMs + 1);
   session.rewind = { atMs, pending: rewind.pending };
   services.checkpoints.onArrived(); // the session's entry in the last checkpoint no longer applies
@@ -101,7 +97,7 @@ export async function completeRewind(session: Session, services: SessionServices
   durable.committedAt = undefined; // write every cursor, because a failed commit may have been applied
   await messages.cursors.commitAllShards(durable);
   const committed = messages.cursors.committedOf(durable);
-  if (committed === undefined || from.some(({ shard, offset }) => (committed[shard] ?? 0) > offset))
+  if (committed === undefined || from.some(([shard, offset]) => (committed[shard] ?? 0) > offset))
     throw new MqttError('CONNECTION_CLOSED', 'the cursors of a rewound session could not be committed');
   // The session log lists the QoS 2 messages that the client has received.
   await sessionLog.snapshotNow(() => {

@@ -8,16 +8,15 @@
 //
 // `late` lists wills of earlier connections that are not stored as messages yet, usually none. `untold` is true in
 // records written before the first CONNACK, and absent afterwards. `imported` is described in imported-queue.ts.
-// `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":[{"shard":1,"offset":40}]}.
+// `rewind` is present once the session has been rewound: {"atMs":1764000000000,"pending":{"1":40}}.
 //
 // Subscriptions have their own keys (subscription-record.ts). Format 1 stored them in this record, as `subscriptions`.
 
-import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Properties, QoS, Will } from '../protocol/packets.js';
 import { decodeImportedQueue, type ImportedQueue } from './imported-queue.js';
 import { list, object, text, wholeNumber } from './json-field-validators.js';
-import { decodeSubscriptionFields, type SubscriptionRecord } from './subscription-record.js';
+import { decodeSince, decodeSubscriptionFields, type SubscriptionRecord } from './subscription-record.js';
 
 export interface WillRecord {
   readonly will: Will;
@@ -59,8 +58,8 @@ export function holderFor(broker: number, since: number): SessionHolder | undefi
 export interface RewindRecord {
   /** When the last rewind was applied. It changes with each rewind, and so invalidates older index checkpoints. */
   readonly atMs: number;
-  /** The positions of a rewind that must be applied before the client is admitted. */
-  readonly pending?: readonly StoredAt[] | undefined;
+  /** By message shard, the offsets of a rewind that must be applied before the client is admitted. */
+  readonly pending?: ReadonlyMap<number, number> | undefined;
 }
 
 export interface SessionRecord {
@@ -104,6 +103,7 @@ const FORMAT_WITH_SUBSCRIPTIONS = 1;
 export function encodeSessionRecord(record: SessionRecord): Buffer {
   const { username, born, beginnings, epoch, expirySeconds, offlineSinceMs, will, lateWills, holder, isUntold } =
     record;
+  const { imported, rewind } = record;
   return Buffer.from(
     JSON.stringify({
       v: FORMAT,
@@ -115,8 +115,8 @@ export function encodeSessionRecord(record: SessionRecord): Buffer {
       offlineSince: offlineSinceMs,
       will: will && encodeWill(will),
       late: lateWills?.map(encodeWill),
-      imported: record.imported,
-      rewind: record.rewind,
+      imported,
+      rewind: rewind && { atMs: rewind.atMs, pending: rewind.pending && Object.fromEntries(rewind.pending) },
       at: holder?.broker,
       since: holder?.since,
       untold: isUntold,
@@ -206,14 +206,8 @@ export function decodeSessionRecord(clientId: string, bytes: Buffer): WrittenRec
 
 function decodeRewind(written: unknown): RewindRecord {
   const { atMs, pending } = object(written, 'rewind');
-  const decodePosition = (position: unknown): StoredAt => {
-    const { shard, offset } = object(position, 'pending');
-    return { shard: wholeNumber(shard, 'shard'), offset: wholeNumber(offset, 'offset') };
-  };
-  return {
-    atMs: wholeNumber(atMs, 'atMs'),
-    pending: pending === undefined ? undefined : list(pending, 'pending').map(decodePosition),
-  };
+  const offsets = pending === undefined ? undefined : decodeSince(object(pending, 'pending'));
+  return { atMs: wholeNumber(atMs, 'atMs'), pending: offsets };
 }
 
 /** The record fields that adoption needs for every session of a stopped broker. */

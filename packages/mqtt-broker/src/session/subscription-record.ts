@@ -113,7 +113,7 @@ function decodeEarlier(written: unknown): EarlierGrant {
   };
 }
 
-function decodeSince(since: Readonly<Record<string, unknown>>): SubscriptionRecord['since'] {
+export function decodeSince(since: Readonly<Record<string, unknown>>): SubscriptionRecord['since'] {
   return new Map(
     Object.entries(since).map(([shard, offset]) => [
       wholeNumber(Number(shard), 'a shard of since'),

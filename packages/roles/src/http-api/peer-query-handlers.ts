@@ -113,8 +113,7 @@ const clientHandlers = (
   }),
   'rewind client': async ({ id, ...options }) => {
     const { describeRewind } = await import('./rewind-descriptions.js');
-    const result = await brokerOf(node).insight.rewindClient(id, options);
-    return result.outcome === 'refused' ? result : describeRewind(id, result);
+    return describeRewind(id, await brokerOf(node).insight.rewindClient(id, options));
   },
 });
 

@@ -273,13 +273,7 @@ export const QUERIES = {
   },
   /** Sent only to the owner of the session. */
   'rewind client': {
-    input: RewindRequest.omit({ timeZone: true }).extend({
-      from: z.union([
-        z.object({ kind: z.literal('earliest') }),
-        z.object({ kind: z.literal('time'), timestampMs: z.number() }),
-        z.object({ kind: z.literal('offset'), offset: z.number() }),
-      ]),
-    }),
+    input: RewindRequest.omit({ timeZone: true }),
     answer: z.union([
       Rewind.omit({ node: true, from: true }),
       z.object({ outcome: z.literal('refused'), reason: z.string(), message: z.string() }),

@@ -5,7 +5,7 @@
 //   - A message arrives at most once more for each rewind that may have covered it.
 
 import type { SimWorld } from '@robustmq/meta-raft/testing';
-import type { RewindOptions, RunningBroker } from '@robustmq/mqtt-broker';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { BrokerLife } from './broker-program.js';
@@ -90,10 +90,7 @@ export class Rewinder {
 
   async #rewind({ process, clock }: BrokerLife, broker: RunningBroker, depthMs: number | undefined): Promise<void> {
     const { world, say, violate } = this.#deps;
-    const from: RewindOptions['from'] =
-      depthMs === undefined
-        ? { kind: 'earliest' }
-        : { kind: 'time', timestampMs: Math.round(clock.wallTime() - depthMs) };
+    const from = depthMs === undefined ? 'earliest' : new Date(Math.round(clock.wallTime() - depthMs)).toISOString();
     const rewind: Rewind = { process, fromMs: world.nowMs - (depthMs ?? Number.POSITIVE_INFINITY), endedMs: undefined };
     const promised = [...this.#received.values()]
       .filter(({ message }) => message.sentMs > rewind.fromMs + CLOCKS_MS)

@@ -4,7 +4,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import { formatTime, parseTime, type StartPoint } from '@robustmq/stdx/time-parser';
+import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
 import { Rewind, RewindRequest } from '../../api-schemas/index.js';
 import type { AuditLog } from '../../node/audit-log.js';
 import { clientRewound } from '../../node/audit-messages.js';
@@ -34,8 +34,8 @@ export function rewindRoute(deps: RewindDeps): ApiRoute {
     ...{ method: 'POST', path: '/client/rewind', role: 'operate', about: 'Delivers past messages to a client again' },
     ...{ input: RewindRequest, output: Rewind },
     answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
-      const { start, from } = readStart(text, timeZone, deps.clock.wallTime());
-      const { node, result, reason } = await rewindAtOwner({ ...given, from: start }, deps);
+      const from = readStart(text, timeZone, deps.clock.wallTime());
+      const { node, result, reason } = await rewindAtOwner({ ...given, from }, deps);
       const what = clientRewound({ ...given, from, isConfirmed: result !== undefined });
       try {
         if (!given.dryRun && result?.outcome !== 'unchanged') await deps.changes().add({ who, from: address, what });
@@ -50,8 +50,8 @@ export function rewindRoute(deps: RewindDeps): ApiRoute {
   });
 }
 
-/** `from` is the start as text that means the same at any time and in any time zone. Errors: WRONG_INPUT. */
-function readStart(text: string, timeZone: string, nowMs: number): { start: StartPoint; from: string } {
+/** Returns the start as text that means the same at any time and in any time zone. Errors: WRONG_INPUT. */
+function readStart(text: string, timeZone: string, nowMs: number): string {
   const invalid = (field: string, say: string) =>
     new ApiFailure('WRONG_INPUT', `${say}.`, { fields: [{ field, say }] });
   try {
@@ -61,7 +61,7 @@ function readStart(text: string, timeZone: string, nowMs: number): { start: Star
   }
   const start = parseTime(text, { nowMs, timeZone });
   if (start.kind === 'invalid') throw invalid('from', start.why);
-  return { start, from: start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase() };
+  return start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase();
 }
 
 /** Resolves with the owner's result, or with the reason why there is none. Nothing has changed if it rejects. */
