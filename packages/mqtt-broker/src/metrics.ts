@@ -5,10 +5,21 @@ import { LIMIT_NAMES } from './limits/limit-violation-reporter.js';
 import { PROTOCOL_CHECKS } from './limits/protocol-strictness.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 
+const SILENCE_GAUGES = [
+  ['silent', 'mqtt_silent_topics', 'Topics that have stopped. One node reports them for the whole cluster.'],
+  ['watched', 'mqtt_watched_topics', 'Topics with a learned or configured limit on silence.'],
+  ['omitted', 'mqtt_watch_omitted_topics', 'Topics that are not watched because of the topic limit (estimate).'],
+  [
+    'omittedPublishers',
+    'mqtt_watch_omitted_publishers',
+    'Publishers that are not watched because of the message rate.',
+  ],
+] as const;
+
 export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {
   registerConnectionMetrics(metrics, numbers);
-  registerSilenceMetrics(metrics, numbers);
   const { engine } = numbers;
+  for (const [count, name, help] of SILENCE_GAUGES) metrics.gauge({ name, help }, () => engine().silence[count]);
   metrics.gauge({ name: 'mqtt_sessions', help: 'Sessions known to this node.' }, () => engine().sessions);
   metrics.gauge({ name: 'mqtt_sessions_online', help: 'Sessions with a connection.' }, () => engine().sessionsOnline);
   metrics.gauge({ name: 'mqtt_subscriptions', help: 'Subscriptions of all sessions.' }, () => engine().subscriptions);
@@ -80,25 +91,6 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
       help: 'Messages that did not reach a matching session, by reason; revoked includes wills.',
     },
     () => Object.entries(engine().messagesDropped).map(([reason, value]) => ({ labels: { reason }, value })),
-  );
-}
-
-function registerSilenceMetrics(metrics: MetricsRegistry, { engine }: BrokerNumbers): void {
-  metrics.gauge(
-    { name: 'mqtt_silent_topics', help: 'Topics that have stopped. One node reports them for the whole cluster.' },
-    () => engine().silence.silent,
-  );
-  metrics.gauge(
-    { name: 'mqtt_watched_topics', help: 'Topics with a learned or configured limit on silence.' },
-    () => engine().silence.watched,
-  );
-  metrics.gauge(
-    { name: 'mqtt_watch_omitted_topics', help: 'Topics that are not watched because of the topic limit (estimate).' },
-    () => engine().silence.omitted,
-  );
-  metrics.gauge(
-    { name: 'mqtt_watch_omitted_publishers', help: 'Publishers that are not watched because of the message rate.' },
-    () => engine().silence.omittedPublishers,
   );
 }
 

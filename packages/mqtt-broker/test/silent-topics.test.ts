@@ -65,7 +65,7 @@ describe(`an alarm ${ALONE}`, () => {
       '$silent/freezer/1 {"silent":"freezer/1","client":"gateway","lastPublishedAt":"2026-01-01T00:00:02.000Z","limitSeconds":60,"topics":1}',
     ]);
     expect(report(broker)).toMatchObject({
-      ...{ state: 'watching', watched: 1, learning: 0, silent: 1, alarmCount: 1 },
+      ...{ state: 'watching', watched: 1, learning: 0, silent: 1 },
       alarms: [{ alarmTopic: '$silent/freezer/1', topics: [{ silentMs: 75_000, limitSource: 'configured' }] }],
     });
     expect(broker.broker.stats.silence.silent).toBe(1);
@@ -136,6 +136,7 @@ describe(`an alarm ${ALONE}`, () => {
   it('ends when the operator forgets the topic, also across a crash', async () => {
     await using broker = await withAlarm();
     await expect(broker.broker.insight.silence.forget('a/#/b')).rejects.toMatchObject({ code: 'TOPIC_FILTER_INVALID' });
+    expect(await broker.broker.insight.silence.forget('$SYS/#')).toBe(0);
     expect(await broker.broker.insight.silence.forget('freezer/+')).toBe(1);
     expect(await retained(broker)).toEqual([]);
     await broker.kill();
@@ -151,7 +152,7 @@ describe(`an alarm ${ALONE}`, () => {
     expect(await retained(broker)).toEqual([]);
   });
 
-  it('is delivered once while the disk is full, and retained afterwards', async () => {
+  it('is published once when a full disk has space again', async () => {
     await using broker = await start();
     const phone = await broker.connect({ keepAlive: 0 });
     await phone.subscribe('$silent/#');

@@ -136,7 +136,7 @@ export class ClusterWiring {
     });
     if (this.#state === 'closed') return;
     await others.serve();
-    messages.silence.start();
+    messages.silence.onBrokersChanged();
     messages.delayed.start((clientId, packetId, at) => sessions.storeIncoming(clientId, packetId, at), duty);
   }
 

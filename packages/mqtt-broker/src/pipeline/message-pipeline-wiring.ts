@@ -85,7 +85,7 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
   });
   const { tenant } = options;
   const delayed = new DelayedPublisher({ ...deps, ...delivery, tenant, store: delayedStore, publishPath: path });
-  const publish = path.publishWill.bind(path);
+  const publish = path.publishLocal.bind(path);
   const watching = { ...deps, tenant, live, publish, others: deps.cluster.others, events: deps.reached.events };
   return {
     ...log,

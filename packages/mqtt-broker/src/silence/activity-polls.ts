@@ -1,113 +1,50 @@
 // In a cluster, one broker watches all topics. It polls each peer every second for the topics that were published
 // there, and raises an alarm only for a time that all responses cover.
 //
-// Requests and responses are JSON in an unnumbered frame, which earlier releases ignore. A request confirms the
-// previous response. If it does not, the peer includes those topics again.
+// Requests and responses are JSON in an unnumbered frame, which earlier releases ignore. A peer reports a topic until
+// a request confirms the round that included it, so a lost frame loses nothing.
 
 import { encodeFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
-import type { SilenceReport } from './silence-report.js';
 import { LEARNED } from './topic-history.js';
 import { TOPICS_MAX } from './topic-table.js';
 import type { WatchRule } from './watch-rules.js';
 
 export type Peer = Pick<PeerConnection, 'node' | 'epoch' | 'isHeard' | 'sendFleeting'>;
+export type Activity = ReturnType<ActivityBuffer['collect']>;
 
-export interface Activity {
-  readonly topics: readonly (readonly [topic: string, client: string])[];
-  /** Clients with topics that did not fit. */
-  readonly omitted: readonly string[];
-}
+/** `at` is the time of the request on the watching broker. */
+export type Poll =
+  | { readonly kind: 'request'; readonly at: number; readonly confirmed: number; readonly rules: readonly WatchRule[] }
+  | ({ readonly kind: 'response'; readonly at: number } & Activity);
 
-export interface PollRequest {
-  readonly kind: 'request';
-  /** The time of the request on the watching broker. */
-  readonly at: number;
-  /** The `at` of the last response received. */
-  readonly confirmed: number | undefined;
-  readonly rules: readonly WatchRule[];
-}
-
-export interface PollResponse extends Activity {
-  readonly kind: 'response';
-  readonly at: number;
-}
-
-export function sendPoll(peer: Peer, poll: PollRequest | PollResponse): void {
+export function sendPoll(peer: Peer, poll: Poll): void {
   peer.sendFleeting(encodeFrame(FrameType.activity, Buffer.from(JSON.stringify(poll))));
 }
 
-const OMITTED_CLIENTS_MAX = 100_000;
-/** Seconds after which a request counts as lost. */
-export const POLL_TIMEOUT = 5;
-
-/** The topics published on this broker that the watching broker has not collected yet. */
+/** The topics published on this broker that the watching broker has not confirmed yet. */
 export class ActivityBuffer {
-  #topics = new Map<string, string>();
-  #omitted = new Set<string>();
+  readonly #topics = new Map<string, { readonly client: string; readonly round: number }>();
+  /** Clients with topics that did not fit, and the round of the last one. */
+  readonly #omitted = new Map<string, number>();
+  #round = 1;
+  /** The number of topics in the last response, which do not count against the limit. */
+  #reported = 0;
 
   add(topic: string, client: string, limit: number): void {
     // Topics with a configured limit have extra room, so that other traffic cannot displace them.
-    const capacity = limit === LEARNED ? TOPICS_MAX : 2 * TOPICS_MAX;
-    if (this.#topics.size < capacity || this.#topics.has(topic)) this.#topics.set(topic, client);
-    else if (this.#omitted.size < OMITTED_CLIENTS_MAX) this.#omitted.add(client);
+    const capacity = (limit === LEARNED ? 1 : 2) * TOPICS_MAX + Math.min(this.#reported, TOPICS_MAX);
+    const round = this.#round;
+    if (this.#topics.size < capacity || this.#topics.has(topic)) this.#topics.set(topic, { client, round });
+    else if (this.#omitted.size < 5 * TOPICS_MAX) this.#omitted.set(client, round);
   }
 
-  /** Takes back activity whose response was lost. */
-  restore({ topics, omitted }: Activity): void {
-    for (const [topic, client] of topics) if (!this.#topics.has(topic)) this.add(topic, client, 1);
-    for (const client of omitted) if (this.#omitted.size < OMITTED_CLIENTS_MAX) this.#omitted.add(client);
-  }
-
-  take(): Activity {
-    const activity = { topics: [...this.#topics], omitted: [...this.#omitted] };
-    this.#topics = new Map();
-    this.#omitted = new Set();
-    return activity;
-  }
-}
-
-interface PollState {
-  readonly since: number;
-  requestedAt: number | undefined;
-  confirmed: number | undefined;
-}
-
-/** The watching broker's polls. */
-export class Poller {
-  readonly #peers = new Map<Peer, PollState>();
-
-  /** Polls the peers that have responded. Returns the node ids of the peers that have left. */
-  poll(peers: readonly Peer[], rules: readonly WatchRule[], now: number): readonly number[] {
-    const left = [...this.#peers.keys()].filter((peer) => !peers.includes(peer));
-    for (const peer of left) this.#peers.delete(peer);
-    for (const peer of peers) {
-      const state = this.#peers.get(peer) ?? { since: now, requestedAt: undefined, confirmed: undefined };
-      this.#peers.set(peer, state);
-      const { requestedAt, confirmed } = state;
-      if (requestedAt !== undefined && now - requestedAt < (confirmed === requestedAt ? 1 : POLL_TIMEOUT)) continue;
-      state.requestedAt = now;
-      sendPoll(peer, { kind: 'request', at: now, confirmed, rules });
-    }
-    return left.map(({ node }) => node);
-  }
-
-  onResponse(peer: Peer, { at }: PollResponse): void {
-    const state = this.#peers.get(peer);
-    if (state !== undefined) state.confirmed = at;
-  }
-
-  /** Returns the time before which the messages of all peers are known. */
-  knownUntil(now: number): number {
-    return Math.min(now, ...Array.from(this.#peers.values(), ({ confirmed, since }) => confirmed ?? since - 2));
-  }
-
-  waitingFor(now: number): SilenceReport['waitingFor'] {
-    return [...this.#peers]
-      .filter(([, { confirmed, since }]) => now - (confirmed ?? since) > 2 * POLL_TIMEOUT)
-      .map(([{ node, isHeard }, { confirmed }]) => ({
-        node,
-        reason: isHeard && confirmed === undefined ? 'too old' : 'unreachable',
-      }));
+  /** Drops the rounds up to `confirmed`, and returns the rest. */
+  collect(confirmed: number) {
+    for (const [topic, { round }] of this.#topics) if (round <= confirmed) this.#topics.delete(topic);
+    for (const [client, round] of this.#omitted) if (round <= confirmed) this.#omitted.delete(client);
+    const topics = Array.from(this.#topics, ([topic, { client }]) => [topic, client] as const);
+    this.#reported = topics.length;
+    return { round: this.#round++, topics, omitted: [...this.#omitted.keys()] };
   }
 }

@@ -1,246 +1,186 @@
 // Runs the topic table on the watching broker: maintains the uptime clock, polls peers, sweeps and saves.
 
-import type { Timer } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { EventLog } from '../diagnostics/event-log.js';
-import { type Activity, type Peer, Poller, type PollResponse } from './activity-polls.js';
-import { AlarmPublisher, type AlarmPublisherDeps } from './alarm-publisher.js';
-import type { SilenceCounts, SilenceQuery, SilenceReport } from './silence-report.js';
+import { type Activity, type Peer, sendPoll } from './activity-polls.js';
+import type { AlarmStore } from './alarm-store.js';
+import type { SilenceReport } from './silence-report.js';
 import { DAY, LEARNED } from './topic-history.js';
 import { TOPICS_MAX, TopicTable } from './topic-table.js';
 import { limitLookup, type WatchRule } from './watch-rules.js';
 
-export interface SilenceMonitorDeps extends AlarmPublisherDeps {
+export interface SilenceMonitorDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
   readonly events: Pick<EventLog, 'add'>;
-  /** Returns the peers that may have clients, or undefined for a standalone broker. */
-  readonly peers: () => readonly Peer[] | undefined;
+  readonly store: Pick<AlarmStore, 'load' | 'save'>;
+  /** Returns the peers that may have clients. */
+  readonly peers: () => readonly Peer[];
   /** Starts a new second, in which each published topic is recorded again. */
   readonly nextSecond: () => void;
-  /** Returns what was published on this broker before the table was loaded. */
-  readonly takeBuffered: () => Activity;
+  readonly onLoaded: () => void;
 }
 
-const TICK_MS = 1000;
 /** A longer process pause or system suspend disconnects clients, like a restart. */
 const PAUSE_MS_MAX = 30_000;
 const CLOSE_TIMEOUT_MS = 2000;
-// In seconds:
-const SAVE_INTERVAL = 300;
-const RETRY_INTERVAL = 10;
-const SWEEP_INTERVAL_MAX = 10;
-/** No alarm is raised for this long after a peer has left, because a client may just have moved to it. */
-const DEPARTURE_DELAY = 30;
-/** If a peer has not responded for this long, all topics count as interrupted. */
-const UNKNOWN_MAX = 60;
+/**
+ * In seconds. After a peer's `departure`, no alarm is raised for a while, because a client may just have moved to it.
+ * If a peer's topics are `unknown` for that long, all topics count as interrupted.
+ */
+export const TIMES = { save: 300, retry: 10, sweepMax: 10, poll: 5, departure: 30, unknown: 60 } as const;
 
 export class SilenceMonitor {
+  readonly table: TopicTable;
+  isLoaded = false;
   readonly #deps: SilenceMonitorDeps;
-  readonly #table: TopicTable;
-  readonly #publisher: AlarmPublisher;
-  readonly #poller = new Poller();
+  /** By peer: the time of the last request, and the time and round of the last response. */
+  readonly #polls = new Map<Peer, { requestedAt: number; knownUntil: number; round: number }>();
+  readonly #due = { sweep: 0, save: 0, storage: 0 };
   #rules: readonly WatchRule[];
-  #state: 'new' | 'loading' | 'running' | 'closed' = 'new';
-  #loading: Promise<void> | undefined;
   #timer: Timer | undefined;
-  #delayMs = 0;
   #uptimeMs = 0;
-  /** Both clocks at the last update of the uptime. */
-  #updated: { readonly nowMs: number; readonly wallMs: number };
-  /** Reused for every topic of a second. */
-  readonly #second = { client: '', node: 0, now: 0, wall: 0 };
-  readonly #due = { sweep: 0, sync: 0, save: SAVE_INTERVAL, retry: 0, alarms: 0 };
-  #activeAt = 0;
+  #tickedAt: { readonly nowMs: number; readonly wallMs: number };
+  /** The last queued load or save, until it has finished. */
+  #saving: Promise<void> | undefined;
 
   constructor(deps: SilenceMonitorDeps, rules: readonly WatchRule[]) {
     this.#deps = deps;
     this.#rules = rules;
-    this.#table = new TopicTable(limitLookup(rules));
-    this.#publisher = new AlarmPublisher(deps, this.#table, () => this.#second.now);
-    this.#updated = { nowMs: deps.clock.now(), wallMs: deps.clock.wallTime() };
-    this.#schedule(TICK_MS); // loads after startup
+    this.table = new TopicTable(limitLookup(rules));
+    this.#tickedAt = { nowMs: deps.clock.now(), wallMs: deps.clock.wallTime() };
+    this.#timer = deps.clock.setTimer(1000, () => this.#tick()); // loads after startup
   }
 
-  get isRunning(): boolean {
-    return this.#state === 'running';
+  get #now(): number {
+    return Math.floor(this.#uptimeMs / 1000);
   }
 
   record(topicName: string, client: string, node: number): void {
-    this.#wake();
-    const second = this.#second;
-    second.client = client;
-    second.node = node;
-    this.#activeAt = second.now;
-    this.#table.record(topicName, second);
+    this.table.record(topicName, { client, node, now: this.#now, wall: Math.floor(this.#tickedAt.wallMs / 1000) });
   }
 
-  onResponse(peer: Peer, response: PollResponse): void {
-    if (!this.isRunning) return;
-    this.#recordAll(response, peer.node);
-    this.#poller.onResponse(peer, response);
-  }
-
-  #recordAll({ topics, omitted }: Activity, node: number): void {
+  recordAll({ topics, omitted }: Activity, node: number): void {
     for (const [topicName, client] of topics) this.record(topicName, client, node);
-    for (const client of omitted) this.#table.unobserved(this.#second.now + 1, client);
+    for (const client of omitted) this.table.interrupt(this.#now + 1, client);
+  }
+
+  onResponse(peer: Peer, response: Activity & { readonly at: number }): void {
+    const poll = this.#polls.get(peer);
+    if (poll === undefined) return;
+    this.recordAll(response, peer.node);
+    Object.assign(poll, { knownUntil: response.at, round: response.round });
   }
 
   configure(rules: readonly WatchRule[]): void {
-    this.#wake();
     this.#rules = rules;
-    this.#table.configure(limitLookup(rules), this.#second.now);
+    this.table.configure(limitLookup(rules), this.#now);
     this.#due.sweep = 0;
-    if (this.isRunning) void this.#publisher.sync('all');
   }
 
-  /** Errors: StorageError. */
   async forget(filter: string): Promise<number> {
-    this.#wake();
-    if (this.#state === 'new') await this.#load();
-    else await this.#loading;
-    const count = this.#table.forget(filter, this.#second.now);
-    const error = count === 0 ? undefined : await this.#publisher.sync('changed');
-    if (error !== undefined) throw error;
+    if (!this.isLoaded) await this.#save();
+    const count = this.table.forget(filter, this.#now);
+    if (count > 0) await this.#save();
     return count;
   }
 
-  get counts(): SilenceCounts {
-    return this.#table.counts;
-  }
-
-  report({ limit }: SilenceQuery): SilenceReport {
-    this.#wake();
-    const { now } = this.#second;
-    const waitingFor = this.#poller.waitingFor(now);
+  report(): SilenceReport {
+    const waitingFor = [...this.#polls]
+      .filter(([, { knownUntil }]) => this.#now - knownUntil > 2 * TIMES.poll)
+      .map(
+        ([{ node, isHeard }, { round }]) => ({ node, reason: isHeard && !round ? 'too old' : 'unreachable' }) as const,
+      );
     const running = waitingFor.length > 0 ? 'paused' : 'watching';
-    const state = this.#rules.length === 0 ? 'off' : this.isRunning ? running : 'loading';
-    const graceMs = this.#table.graceLeft(now) * 1000;
-    return { state, waitingFor, graceMs, ...this.counts, ...this.#table.alarms(now, limit) };
+    const state = this.#rules.length === 0 ? 'off' : this.isLoaded ? running : 'loading';
+    const graceMs = this.table.graceLeft(this.#now) * 1000;
+    return { state, waitingFor, graceMs, ...this.table.counts, alarms: this.table.alarms(this.#now) };
   }
 
   /** Stops without saving, because another broker has taken over. */
   stop(): void {
-    this.#state = 'closed';
-    this.#publisher.isClosed = true;
     this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   async close(): Promise<void> {
-    const { isRunning } = this;
-    this.#updateUptime();
     this.stop();
-    if (isRunning) await waitAtMost(this.#deps.clock, CLOSE_TIMEOUT_MS, this.#publisher.sync('all'));
-  }
-
-  #load(): Promise<void> {
-    this.#state = 'loading';
-    this.#loading = this.#publisher.load().then(
-      () => {
-        if (this.#state === 'closed') return;
-        this.#state = 'running';
-        this.#updateUptime();
-        this.#recordAll(this.#deps.takeBuffered(), this.#deps.node);
-        void this.#publisher.sync('changed'); // clears the alarms of topics that are no longer watched
-      },
-      (error: unknown) => {
-        if (this.#state === 'loading') this.#state = 'new';
-        this.#due.retry = this.#second.now + RETRY_INTERVAL;
-        throw error;
-      },
-    );
-    return this.#loading;
-  }
-
-  #schedule(delayMs: number): void {
-    this.#timer?.cancel();
-    this.#delayMs = delayMs;
-    this.#timer = this.#deps.clock.setTimer(delayMs, () => this.#tick());
-  }
-
-  /** Resumes the ticks of an idle monitor. */
-  #wake(): void {
-    if (this.#delayMs === TICK_MS || this.#state === 'closed') return;
-    this.#updateUptime();
-    this.#schedule(TICK_MS);
-  }
-
-  /** Counts only the time in which the process ran. */
-  #updateUptime(): void {
-    const { clock } = this.#deps;
-    const before = this.#updated;
-    this.#updated = { nowMs: clock.now(), wallMs: clock.wallTime() };
-    const { nowMs, wallMs } = this.#updated;
-    const countedMs = Math.min(nowMs - before.nowMs, this.#delayMs + TICK_MS);
-    this.#uptimeMs += countedMs;
-    this.#second.now = Math.floor(this.#uptimeMs / 1000);
-    this.#second.wall = Math.floor(wallMs / 1000);
-    const pausedMs = Math.max(nowMs - before.nowMs, wallMs - before.wallMs) - countedMs;
-    if (pausedMs > PAUSE_MS_MAX && this.#table.size > 0) this.#table.interrupt(this.#second.now);
+    if (this.isLoaded) await waitAtMost(this.#deps.clock, CLOSE_TIMEOUT_MS, this.#save()).catch(() => {}); // logged
   }
 
   #tick(): void {
-    const { nextSecond, peers, logger } = this.#deps;
-    this.#updateUptime();
+    const { clock, nextSecond } = this.#deps;
+    const { table } = this;
+    this.#timer = clock.setTimer(1000, () => this.#tick());
+    const [before, nowMs, wallMs] = [this.#tickedAt, clock.now(), clock.wallTime()];
+    this.#tickedAt = { nowMs, wallMs };
+    this.#uptimeMs += Math.min(nowMs - before.nowMs, 2000); // only the time in which the process ran
+    const now = this.#now;
+    if (Math.max(nowMs - before.nowMs, wallMs - before.wallMs) > PAUSE_MS_MAX && table.size > 0) table.interrupt(now);
     nextSecond();
-    const { now } = this.#second;
-    if (this.#state === 'new' && now >= this.#due.retry)
-      this.#load().catch((error: unknown) =>
-        logger.warn({ error: errorMessage(error) }, 'the topic history cannot be read; retrying'),
-      );
-    const others = peers();
-    if (this.isRunning) {
-      if (others !== undefined) this.#poll(this.#rules.length === 0 ? [] : others, now);
-      if (now >= this.#due.sweep) this.#sweep(now);
-      this.#sync(now);
-    }
-    // A standalone broker on which no topic has a limit sleeps until the next message or save.
-    const isBusy = !this.isRunning || now - this.#activeAt <= SWEEP_INTERVAL_MAX || this.#publisher.hasFailed;
-    const isIdle = !isBusy && others === undefined && this.counts.watched === 0;
-    this.#schedule(isIdle ? Math.max(2, this.#due.save - now) * 1000 : TICK_MS);
+    if (this.isLoaded) this.#poll(now);
+    if (this.isLoaded && now >= this.#due.sweep) this.#sweep(now);
+    const hasWork = !this.isLoaded || table.isChanged || now >= this.#due.save;
+    if (hasWork && this.#saving === undefined && now >= this.#due.storage) void this.#save();
   }
 
-  #poll(peers: readonly Peer[], now: number): void {
-    const table = this.#table;
-    table.capacity = TOPICS_MAX * (1 + peers.length);
-    if (now - this.#poller.knownUntil(now) > UNKNOWN_MAX) table.unobserved(now);
-    for (const node of this.#poller.poll(peers, this.#rules, now)) {
-      table.interrupt(now + 1, node);
-      this.#due.alarms = now + DEPARTURE_DELAY;
+  #poll(now: number): void {
+    const peers = this.#rules.length === 0 ? [] : this.#deps.peers();
+    this.table.capacity = TOPICS_MAX * (1 + peers.length);
+    for (const [peer, { knownUntil }] of this.#polls) {
+      if (now - knownUntil > TIMES.unknown) this.table.interrupt(now);
+      if (peers.includes(peer)) continue;
+      this.#polls.delete(peer);
+      this.table.interrupt(now + 1, peer.node);
+      this.#due.sweep = now + TIMES.departure;
+    }
+    for (const peer of peers) {
+      const poll = this.#polls.get(peer) ?? { requestedAt: now - 2, knownUntil: now - 2, round: 0 };
+      if (poll.knownUntil < poll.requestedAt && now - poll.requestedAt < TIMES.poll) continue;
+      this.#polls.set(peer, { ...poll, requestedAt: now });
+      sendPoll(peer, { kind: 'request', at: now, confirmed: poll.round, rules: this.#rules });
     }
   }
 
   #sweep(now: number): void {
-    const table = this.#table;
     // A short configured limit is checked more often, unless the table is large.
     const shortest = Math.min(...this.#rules.map(({ limit }) => (limit === LEARNED ? DAY : limit)));
-    this.#due.sweep = now + Math.min(Math.ceil(Math.max(shortest / 10, table.size / 1000)), SWEEP_INTERVAL_MAX);
-    if (now < this.#due.alarms) return;
-    for (const name of table.sweep(now, this.#poller.knownUntil(now))) {
-      const { clientId: client, limitMs = 0 } = table.describe(name, now) ?? {};
-      this.#deps.events.add('silent', {
-        client,
-        topic: name,
-        reason: `no message for ${durationText(limitMs / 1000)}`,
-      });
+    this.#due.sweep = now + Math.min(Math.max(shortest / 10, this.table.size / 1000), TIMES.sweepMax);
+    const knownUntil = Math.min(now, ...Array.from(this.#polls.values(), (poll) => poll.knownUntil));
+    for (const [topic, { client, limit = 0 }] of this.table.sweep(now, knownUntil)) {
+      const time = limit < 120 ? `${limit} s` : `${Math.floor(limit / 60)} min`;
+      this.#deps.events.add('silent', { client, topic, reason: `no message for ${time}` });
     }
   }
 
-  #sync(now: number): void {
-    const publisher = this.#publisher;
-    if (publisher.pending > 0) return;
-    const isSaveDue = now >= this.#due.save;
-    const hasWork = publisher.hasFailed
-      ? now >= this.#due.retry
-      : this.#table.changed.size > 0 && now >= this.#due.sync;
-    if (!isSaveDue && !hasWork) return;
-    if (isSaveDue) this.#due.save = now + SAVE_INTERVAL;
-    this.#due.retry = now + RETRY_INTERVAL;
-    this.#due.sync = now + Math.min(this.#table.size / 4000, SWEEP_INTERVAL_MAX); // a save scans the table
-    void publisher.sync(isSaveDue ? 'all' : 'changed');
+  /** Queues a save, which first loads the table if necessary. Errors: StorageError. */
+  #save(): Promise<void> {
+    const { store, logger, onLoaded } = this.#deps;
+    const saved = (async (earlier) => {
+      await earlier;
+      if (!this.isLoaded) {
+        await store.load(this.table, () => this.#now);
+        if (this.#timer === undefined) return; // stopped meanwhile
+        this.isLoaded = true;
+        onLoaded();
+      }
+      this.table.isChanged = false;
+      this.#due.save = this.#now + TIMES.save;
+      this.#due.storage = this.#now + Math.min(this.table.size / 2000, TIMES.retry); // a large table is saved less often
+      await store.save(this.table, this.#now);
+    })(this.#saving);
+    const saving = saved.catch((error: unknown) => {
+      this.table.isChanged = true;
+      this.#due.storage = this.#now + TIMES.retry;
+      logger.warn({ error: errorMessage(error) }, 'the topic history cannot be read or stored; retrying');
+    });
+    this.#saving = saving;
+    void saving.then(() => {
+      if (this.#saving === saving) this.#saving = undefined;
+    });
+    return saved;
   }
-}
-
-function durationText(seconds: number): string {
-  if (seconds < 120) return `${seconds} s`;
-  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
 }

@@ -20,7 +20,7 @@ export interface SilenceAlarm {
   readonly clientId: string;
   /** The topic of the retained alarm. Undefined while the first silent topic is back and the others are not. */
   readonly alarmTopic: string | undefined;
-  /** At most 100, starting with the topic that raised the alarm. */
+  /** Starting with the topic that raised the alarm. */
   readonly topics: readonly SilentTopic[];
   readonly topicCount: number;
 }
@@ -31,7 +31,7 @@ export interface SilenceCounts {
   /** Topics without a limit: too new, irregular, or with a gap above a day. */
   readonly learning: number;
   readonly silent: number;
-  /** Estimated number of topics that were published in the last one to two days and did not fit in the table. */
+  /** Estimated number of topics that did not fit in the table. It is reset once a day. */
   readonly omitted: number;
   /** Publishers whose topics cannot raise an alarm, because their node exceeded 20,000 distinct topics a second. */
   readonly omittedPublishers: number;
@@ -47,10 +47,4 @@ export interface SilenceReport extends SilenceCounts {
   readonly graceMs: number;
   /** Newest first. */
   readonly alarms: readonly SilenceAlarm[];
-  readonly alarmCount: number;
-}
-
-export interface SilenceQuery {
-  /** The maximum number of alarms. */
-  readonly limit: number;
 }

@@ -7,6 +7,8 @@
 //   - That interval fills a quarter of the time. This excludes bursts.
 //   - No gap exceeded a day.
 
+import type { SilentTopic } from './silence-report.js';
+
 export const DAY = 86_400;
 /** The time that clients have to reconnect after an interruption, such as a restart. */
 export const GRACE = 600;
@@ -41,7 +43,7 @@ export class TopicHistory {
   last: number;
   wall: number;
   /** The configured limit, or LEARNED. */
-  configured = LEARNED;
+  configured: number;
   /** The longest gap of today and the seven days before. Days are counted from `first`. */
   longest = 0;
   #today = 0;
@@ -53,7 +55,8 @@ export class TopicHistory {
   /** Three times the time spent at the usual interval, minus the time spent in longer gaps. */
   #balance = 0;
 
-  constructor({ client, node, now, wall }: Publication) {
+  constructor({ client, node, now, wall }: Publication, configured = LEARNED) {
+    this.configured = configured;
     this.client = client;
     this.node = node;
     this.first = now;
@@ -67,10 +70,6 @@ export class TopicHistory {
     const isRegular = this.#votes >= VOTES.needed && this.#balance > BALANCE.needed;
     if (!isRegular || this.last - this.first < DAY || this.longest > DAY) return undefined;
     return Math.max(LEARNED_LIMIT_MIN, 2 * this.longest);
-  }
-
-  get interval(): number | undefined {
-    return this.#votes >= VOTES.needed ? this.#usual : undefined;
   }
 
   /** `interruptedAt` is the last time at which messages of this topic may have been missed. */
@@ -111,6 +110,17 @@ export class TopicHistory {
     this.longest = 0;
     for (let rest = this.#earlierDays; rest > 0n; rest >>= GAP_BITS)
       this.longest = Math.max(this.longest, Number(rest & BigInt(GAP_MAX)));
+  }
+
+  describe(topic: string, now: number): SilentTopic {
+    return {
+      ...{ topic, lastPublishedAtMs: this.wall * 1000, silentMs: (now - this.last) * 1000 },
+      ...{ limitMs: (this.limit ?? 0) * 1000, limitSource: this.configured === LEARNED ? 'learned' : 'configured' },
+      ...{
+        intervalMs: this.#votes >= VOTES.needed ? this.#usual * 1000 : undefined,
+        longestGapMs: this.longest * 1000,
+      },
+    };
   }
 
   toRow(now: number): HistoryRow {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { DAY, GRACE, LEARNED } from './topic-history.js';
+import { DAY, GRACE, LEARNED, TopicHistory } from './topic-history.js';
 import { TopicTable } from './topic-table.js';
 
 const HOUR = 3600;
@@ -22,7 +22,8 @@ class Topic {
 
   /** In seconds, or 0 if the topic has none. */
   get limit(): number {
-    return (this.table.describe('t', this.now)?.limitMs ?? 0) / 1000;
+    const [[, row] = []] = this.table.rows(this.now);
+    return (row && TopicHistory.fromRow(row, this.now).limit) ?? 0;
   }
 
   isSilentAfter(seconds: number): boolean {
@@ -31,10 +32,10 @@ class Topic {
   }
 
   restart(): void {
-    const row = JSON.parse(JSON.stringify(this.table.rowOf('t', this.now)));
+    const rows = JSON.parse(JSON.stringify(this.table.rows(this.now)));
     this.table = new TopicTable(() => LEARNED);
     this.now = 0;
-    this.table.restore([row], new Set(), 0);
+    this.table.restore(rows, new Set(), 0);
   }
 }
 
@@ -79,15 +80,10 @@ describe('the learned limit', () => {
   });
 });
 
-it('the silence of an omitted publisher starts when it is observed again', () => {
+it('an omitted publisher raises no alarm until ten minutes after it is observed again', () => {
   const topic = new Topic(repeat(48, HOUR));
-  topic.table.unobserved(topic.now + 5 * HOUR, 'c');
-  expect([5 * HOUR, 6 * HOUR, 7 * HOUR - 1, 8 * HOUR].map((after) => topic.isSilentAfter(after))).toEqual([
-    false,
-    false,
-    false,
-    true,
-  ]);
+  topic.table.interrupt(topic.now + 5 * HOUR, 'c');
+  expect([topic.isSilentAfter(5 * HOUR + GRACE), topic.isSilentAfter(5 * HOUR + GRACE + 2)]).toEqual([false, true]);
 });
 
 it('topics without a limit are dropped after seven days, and one-off topics after one', () => {
@@ -96,7 +92,7 @@ it('topics without a limit are dropped after seven days, and one-off topics afte
   table.sweep(DAY);
   expect(table.size).toBe(2);
   table.sweep(DAY + 1);
-  expect([...table.names()]).toEqual(['t']);
+  expect(table.rows(DAY).map(([name]) => name)).toEqual(['t']);
   table.sweep(8 * DAY);
   expect(table.size).toBe(0);
 });

@@ -3,7 +3,7 @@
 //
 // An alarm is named after its first silent topic, the head. Another topic of that client joins the alarm unless it was
 // published after the alarm was raised. A gateway that fails is thus one alarm, but a sensor that has been dead for
-// days does not hide the next one.
+// days does not hide the next one. When the head returns, the other topics have their limit to follow.
 
 import { DistinctCount } from '../diagnostics/distinct-count.js';
 import { topicMatches } from '../protocol/topic-filter.js';
@@ -13,41 +13,32 @@ import type { LimitLookup } from './watch-rules.js';
 
 /** Per node. */
 export const TOPICS_MAX = 20_000;
-/** Topics with longer names are omitted, and longer client ids are truncated. */
+/** Topics with longer names are omitted. */
 export const NAME_LENGTH_MAX = 512;
-export const ALARM_PREFIX = '$silent/';
 /** How long an alarm lasts, and how long a topic without a limit is remembered. A single message counts for a day. */
 const RETENTION = 7 * DAY;
-/** A message is dated to the start of its second. */
-const RESOLUTION = 1;
-const LISTED_TOPICS_MAX = 100;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 interface Alarm {
   readonly head: string;
   readonly client: string;
-  readonly raisedAt: number;
-  readonly topics: Map<string, TopicHistory>;
-  /** When the head was published again. The other topics then have their limit to follow. */
-  endedAt: number | undefined;
+  /** When the alarm was raised, or when its head returned. */
+  since: number;
 }
 
 export type TopicRow = readonly [topic: string, history: HistoryRow, alarm?: readonly [head: string, age: number]];
 
 export class TopicTable {
   capacity = TOPICS_MAX;
-  /** Topics whose change must not wait for the periodic save. The caller stores them and clears the set. */
-  readonly changed = new Set<string>();
-  /** Alarms that need a retained message, by head. */
-  readonly #raised = new Map<string, Alarm>();
+  /** Set by a change that must not wait for the periodic save. The caller resets it. */
+  isChanged = false;
   readonly #topics = new Map<string, TopicHistory>();
   readonly #silent = new Map<string, Alarm>();
   #limitOf: LimitLookup;
-  /** When messages may last have been missed: of all topics, by node id and by client id. */
+  /** When messages may last have been missed: of all topics, and by node id or client id. */
   #interruptedAt = NEVER;
   readonly #interrupted = new Map<number | string, number>();
-  #unobservedAt = NEVER;
-  #omitted = { today: new DistinctCount(), yesterday: 0, day: 0 };
+  #omitted = { topics: new DistinctCount(), since: 0 };
   /** Continues the search for a topic to evict, so that the table is scanned at most once per sweep. */
   #evictable: MapIterator<[string, TopicHistory]> | undefined;
   #watched = 0;
@@ -63,34 +54,26 @@ export class TopicTable {
   record(name: string, publication: Publication): void {
     const topic = this.#topics.get(name);
     if (topic === undefined) this.#admit(name, publication);
-    else {
-      topic.record(publication, this.#interruptionOf(topic));
-      if (this.#silent.size > 0) this.#endSilence(name, publication.now);
-    }
+    else topic.record(publication, this.#interruptionOf(topic));
+    this.#endSilence(name, publication.now);
   }
 
   #admit(name: string, publication: Publication): void {
     const limit = this.#limitOf(name);
     if (limit === undefined) return;
-    const hasRoom = () => this.size < this.capacity || (limit !== LEARNED && this.#evictOne(publication.now));
-    if (name.length > NAME_LENGTH_MAX || !hasRoom()) {
-      this.#omitted.today.add(name);
-      return;
-    }
-    const topic = new TopicHistory(publication);
-    topic.configured = limit;
-    this.#topics.set(name, topic);
-    if (limit !== LEARNED) this.changed.add(name); // it must be watched after a crash
+    if (name.length <= NAME_LENGTH_MAX && (this.size < this.capacity || (limit !== LEARNED && this.#evictOne()))) {
+      this.#topics.set(name, new TopicHistory(publication, limit));
+      this.isChanged ||= limit !== LEARNED; // it must be watched after a crash
+    } else this.#omitted.topics.add(name);
   }
 
   /** Makes room for a topic with a configured limit. */
-  #evictOne(now: number): boolean {
+  #evictOne(): boolean {
     this.#evictable ??= this.#topics.entries();
     for (const [name, { configured }] of this.#evictable) {
       if (configured !== LEARNED || this.#silent.has(name)) continue;
-      this.#remove(name, now);
-      this.#omitted.today.add(name);
-      return true;
+      this.#omitted.topics.add(name);
+      return this.#topics.delete(name);
     }
     return false;
   }
@@ -101,16 +84,8 @@ export class TopicTable {
     else this.#interrupted.set(nodeOrClient, at);
   }
 
-  /** Like interrupt(), but any number of messages may have been missed, so the silence restarts. */
-  unobserved(at: number, client?: string): void {
-    this.interrupt(at, client);
-    if (client === undefined) this.#unobservedAt = at;
-  }
-
   #interruptionOf({ node, client }: TopicHistory): number {
-    const some = this.#interrupted;
-    if (some.size === 0) return this.#interruptedAt;
-    return Math.max(this.#interruptedAt, some.get(node) ?? NEVER, some.get(client) ?? NEVER);
+    return Math.max(this.#interruptedAt, this.#interrupted.get(node) ?? NEVER, this.#interrupted.get(client) ?? NEVER);
   }
 
   graceLeft(now: number): number {
@@ -120,68 +95,56 @@ export class TopicTable {
   #deadlineOf(topic: TopicHistory, limit: number): number {
     const interruptedAt = this.#interruptionOf(topic);
     if (topic.last >= interruptedAt) return topic.last + limit;
-    // A learned limit has just enough margin for one missed message, so the time to reconnect is added to it.
-    return Math.max(interruptedAt + GRACE, topic.last + limit + (topic.configured === LEARNED ? GRACE : 0));
+    // Allow for one missed message, and for the time to reconnect.
+    return Math.max(interruptedAt + GRACE, topic.last + Math.max(limit, 2 * Math.min(topic.longest, limit) + GRACE));
   }
 
   /**
    * Raises alarms and drops old topics. All messages before `knownUntil` must have been recorded. Returns the topics
    * that became silent.
    */
-  sweep(now: number, knownUntil = now): readonly string[] {
+  sweep(now: number, knownUntil = now): readonly (readonly [string, TopicHistory])[] {
     const due: [string, TopicHistory][] = [];
     this.#watched = 0;
+    this.#evictable = undefined;
     this.#topics.forEach((topic, name) => {
       const { limit, first, last } = topic;
-      if (limit === undefined) {
-        if (now - last > (first === last ? DAY : RETENTION)) this.#remove(name, now);
-        return;
-      }
+      if (limit === undefined && now - last > (first === last ? DAY : RETENTION)) this.#topics.delete(name);
+      if (limit === undefined) return;
       this.#watched++;
-      const unobservedAt = Math.max(this.#unobservedAt, this.#interrupted.get(topic.client) ?? NEVER);
-      if (last < unobservedAt && !this.#silent.has(name)) topic.last = unobservedAt - 1;
-      if (knownUntil <= this.#deadlineOf(topic, limit) + RESOLUTION) return;
+      // A message is dated to the start of its second, hence the extra second.
+      if (knownUntil <= last + limit || knownUntil <= this.#deadlineOf(topic, limit) + 1) return;
       const alarm = this.#silent.get(name);
-      if (alarm === undefined || knownUntil > (alarm.endedAt ?? now) + limit) due.push([name, topic]);
-      else if (now - alarm.raisedAt > RETENTION) this.#remove(name, now);
+      if (alarm === undefined || (!this.#isRaised(alarm) && knownUntil > alarm.since + limit)) due.push([name, topic]);
+      else if (now - alarm.since > RETENTION) this.#remove(name, now);
     });
     if (due.length > 0) this.#raise(due, now);
-    this.#expire(now);
-    return due.map(([name]) => name);
+    for (const [source, at] of this.#interrupted)
+      if (now - at > (typeof source === 'string' ? GRACE : RETENTION)) this.#interrupted.delete(source);
+    if (now - this.#omitted.since > DAY) this.#omitted = { topics: new DistinctCount(), since: now };
+    return due;
+  }
+
+  #isRaised(alarm: Alarm): boolean {
+    return this.#silent.get(alarm.head) === alarm;
   }
 
   #raise(due: readonly [string, TopicHistory][], now: number): void {
-    const latest = new Map(Array.from(this.#raised.values(), (alarm) => [alarm.client, alarm]));
-    for (const [name, topic] of due) {
-      this.#endSilence(name, now);
-      let alarm = latest.get(topic.client);
-      if (alarm === undefined || topic.last > alarm.raisedAt) {
-        alarm = { head: name, client: topic.client, raisedAt: now, topics: new Map(), endedAt: undefined };
-        latest.set(topic.client, alarm);
-        this.#raised.set(name, alarm);
-      }
-      alarm.topics.set(name, topic);
+    const raised = [...new Set(this.#silent.values())].filter((alarm) => this.#isRaised(alarm));
+    const latest = new Map(raised.sort((one, other) => one.since - other.since).map((alarm) => [alarm.client, alarm]));
+    for (const [name, { client, last }] of due) {
+      const earlier = latest.get(client);
+      const alarm = earlier !== undefined && last <= earlier.since ? earlier : { head: name, client, since: now };
+      latest.set(client, alarm);
       this.#silent.set(name, alarm);
-      this.changed.add(name);
     }
-  }
-
-  #expire(now: number): void {
-    this.#evictable = undefined;
-    for (const [source, at] of this.#interrupted)
-      if (now - at > (typeof source === 'string' ? GRACE : RETENTION)) this.#interrupted.delete(source);
-    const { today, day } = this.#omitted;
-    if (now >= (day + 1) * DAY)
-      this.#omitted = { today: new DistinctCount(), yesterday: today.value, day: Math.floor(now / DAY) };
+    this.isChanged = true;
   }
 
   #endSilence(name: string, now: number): void {
     const alarm = this.#silent.get(name);
-    if (alarm === undefined) return;
-    this.#silent.delete(name);
-    alarm.topics.delete(name);
-    this.changed.add(name);
-    if (alarm.head === name && this.#raised.delete(name)) alarm.endedAt = now;
+    if (alarm?.head === name) alarm.since = now;
+    if (this.#silent.delete(name)) this.isChanged = true;
   }
 
   #remove(name: string, now: number): void {
@@ -192,16 +155,14 @@ export class TopicTable {
   /** Returns the number of forgotten topics. */
   forget(filter: string, now: number): number {
     const names = [...this.#topics.keys()].filter((name) => topicMatches(filter, name));
-    for (const name of names) {
-      this.#remove(name, now);
-      this.changed.add(name);
-    }
+    for (const name of names) this.#remove(name, now);
     return names.length;
   }
 
   /** Applies new rules, and ends the silence of topics that are within their new limit. */
   configure(limitOf: LimitLookup, now: number): void {
     this.#limitOf = limitOf;
+    this.isChanged = true;
     for (const [name, topic] of this.#topics) {
       const configured = limitOf(name);
       topic.configured = configured ?? LEARNED;
@@ -210,101 +171,48 @@ export class TopicTable {
     }
   }
 
-  /** The heads of the alarms that need a retained message. */
-  get heads(): Pick<ReadonlyMap<string, unknown>, 'has' | 'keys'> {
-    return this.#raised;
-  }
-
-  /** Returns the alarm that a silent topic belongs to. */
-  alarmOf(name: string, now: number): SilenceAlarm | undefined {
-    const alarm = this.#silent.get(name);
-    return alarm && describeAlarm(alarm, now);
-  }
-
-  describe(name: string, now: number): (SilentTopic & { readonly clientId: string }) | undefined {
-    const topic = this.#topics.get(name);
-    return topic && { ...describeTopic(name, topic, now), clientId: topic.client };
-  }
-
-  alarms(now: number, limit: number): { readonly alarms: readonly SilenceAlarm[]; readonly alarmCount: number } {
-    const all = [...new Set(this.#silent.values())].sort((one, other) => other.raisedAt - one.raisedAt);
-    return { alarms: all.slice(0, limit).map((alarm) => describeAlarm(alarm, now)), alarmCount: all.length };
+  /** Newest first. */
+  alarms(now: number): readonly SilenceAlarm[] {
+    const members = new Map<Alarm, SilentTopic[]>(Array.from(this.#silent.values(), (alarm) => [alarm, []]));
+    for (const [name, alarm] of this.#silent) {
+      const topic = this.#topics.get(name)?.describe(name, now);
+      if (topic !== undefined) members.get(alarm)?.[name === alarm.head ? 'unshift' : 'push'](topic);
+    }
+    return [...members]
+      .sort(([one], [other]) => other.since - one.since)
+      .map(([alarm, topics]) => ({
+        ...{ clientId: alarm.client, topics, topicCount: topics.length },
+        alarmTopic: this.#isRaised(alarm) ? `$silent/${alarm.head}` : undefined,
+      }));
   }
 
   /** `watched` is as of the last sweep. */
   get counts(): SilenceCounts {
     const watched = Math.min(this.#watched, this.size);
-    const omitted = Math.max(0, this.#omitted.today.value, this.#omitted.yesterday);
-    let omittedPublishers = 0;
-    for (const source of this.#interrupted.keys()) if (typeof source === 'string') omittedPublishers++;
+    const omitted = Math.max(0, this.#omitted.topics.value);
+    const omittedPublishers = [...this.#interrupted.keys()].filter((source) => typeof source === 'string').length;
     return { watched, learning: this.size - watched, silent: this.#silent.size, omitted, omittedPublishers };
   }
 
-  names(): Iterable<string> {
-    return this.#topics.keys();
+  rows(now: number): readonly TopicRow[] {
+    return Array.from(this.#topics, ([name, topic]): TopicRow => {
+      const alarm = this.#silent.get(name);
+      return alarm ? [name, topic.toRow(now), [alarm.head, now - alarm.since]] : [name, topic.toRow(now)];
+    });
   }
 
-  rowOf(name: string, now: number): TopicRow | undefined {
-    const history = this.#topics.get(name)?.toRow(now);
-    const alarm = this.#silent.get(name);
-    return history && (alarm === undefined ? [name, history] : [name, history, [alarm.head, now - alarm.raisedAt]]);
-  }
-
-  /**
-   * Loads stored topics after an interruption. `published` has the heads whose retained message exists. The topics of
-   * any other alarm are evaluated again.
-   */
+  /** Loads stored topics after an interruption. A head whose alarm is not among `published` is evaluated again. */
   restore(rows: Iterable<TopicRow>, published: ReadonlySet<string>, now: number): void {
     const alarms = new Map<string, Alarm>();
-    const clients = new Map<string, string>(); // shares equal strings
-    for (const [name, row, silence] of rows) {
+    for (const [name, row, [head, age = 0] = []] of rows) {
       const topic = TopicHistory.fromRow(row, now);
-      topic.client = clients.get(topic.client) ?? topic.client;
-      clients.set(topic.client, topic.client);
       this.#topics.set(name, topic);
-      if (silence === undefined || !published.has(silence[0])) continue;
-      const [head, age] = silence;
-      const alarm = alarms.get(head) ?? {
-        head,
-        client: topic.client,
-        raisedAt: now - age - 1,
-        topics: new Map(),
-        endedAt: now,
-      };
+      if (head === undefined || (head === name && !published.has(`$silent/${head}`))) continue;
+      const alarm = alarms.get(head) ?? { head, client: topic.client, since: now - age - 1 };
       alarms.set(head, alarm);
-      alarm.topics.set(name, topic);
       this.#silent.set(name, alarm);
-    }
-    for (const alarm of [...alarms.values()].sort((one, other) => one.raisedAt - other.raisedAt)) {
-      if (!alarm.topics.has(alarm.head)) continue;
-      alarm.endedAt = undefined;
-      this.#raised.set(alarm.head, alarm);
     }
     if (this.size > 0) this.interrupt(now);
     this.configure(this.#limitOf, now);
   }
-}
-
-function describeAlarm({ head, client, topics, endedAt }: Alarm, now: number): SilenceAlarm {
-  const first = topics.get(head);
-  const listed = first === undefined ? [] : [describeTopic(head, first, now)];
-  for (const [name, topic] of topics) {
-    if (listed.length === LISTED_TOPICS_MAX) break;
-    if (name !== head) listed.push(describeTopic(name, topic, now));
-  }
-  const alarmTopic = endedAt === undefined ? ALARM_PREFIX + head : undefined;
-  return { clientId: client, alarmTopic, topics: listed, topicCount: topics.size };
-}
-
-function describeTopic(name: string, topic: TopicHistory, now: number): SilentTopic {
-  const { wall, last, limit = 0, configured, interval, longest } = topic;
-  return {
-    topic: name,
-    lastPublishedAtMs: wall * 1000,
-    silentMs: (now - last) * 1000,
-    limitMs: limit * 1000,
-    limitSource: configured === LEARNED ? 'learned' : 'configured',
-    intervalMs: interval === undefined ? undefined : interval * 1000,
-    longestGapMs: longest * 1000,
-  };
 }

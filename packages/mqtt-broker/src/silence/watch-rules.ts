@@ -54,15 +54,15 @@ const WATCH: EntrySyntax<WatchRule> = {
     const limit = time === undefined ? LEARNED : (parseDuration(time) ?? 0) / 1000;
     if (time !== undefined && (limit < 1 || limit > LIMIT_MAX))
       return 'silent must be a time from 1s to 30d, such as 10m';
+    if (isReserved(filter)) return 'reserved topics are not watched';
     return whyInvalid(filter) ?? { filter, limit: Math.ceil(limit) };
   },
 };
 
-/** Returns why topics cannot be watched or forgotten by this filter, or undefined if they can. */
+/** Returns undefined for a valid filter. */
 export function whyInvalid(filter: string): string | undefined {
   const target = parseTopicFilter(filter, { bytesMax: 65_535, levelsMax: 65_535 });
-  if (target.kind === 'invalid') return target.why;
-  return isReserved(filter) ? `topics below ${filter.split('/', 1)[0]} are reserved, and are not watched` : undefined;
+  return target.kind === 'invalid' ? target.why : undefined;
 }
 
 /** Returns a topic's limit in seconds, LEARNED, or undefined if the topic is not watched. */

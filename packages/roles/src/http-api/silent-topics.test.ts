@@ -13,7 +13,7 @@ const alarm = (clientId: string, topicCount: number) => ({
 function report({ alarms = [], ...more }: Partial<SilenceReport>) {
   const silent = alarms.reduce((sum, { topicCount }) => sum + topicCount, 0);
   return describeSilence({
-    ...{ state: 'watching', waitingFor: [], graceMs: 0, alarms, alarmCount: alarms.length },
+    ...{ state: 'watching', waitingFor: [], graceMs: 0, alarms },
     ...{ silent, watched: silent, learning: 0, omitted: 0, omittedPublishers: 0, ...more },
   });
 }

@@ -10,7 +10,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { encodeStoredMessage } from '../../../../packages/mqtt-broker/src/log/stored-message-codec.js';
 import { RetainedTrie } from '../../../../packages/mqtt-broker/src/retained/retained-trie.js';
-import { HistoryStore } from '../../../../packages/mqtt-broker/src/silence/history-store.js';
+import { AlarmStore } from '../../../../packages/mqtt-broker/src/silence/alarm-store.js';
 import { SilenceMonitor } from '../../../../packages/mqtt-broker/src/silence/silence-monitor.js';
 import { resolveWatchRules } from '../../../../packages/mqtt-broker/src/silence/watch-rules.js';
 import { DAY, DEVICE_KINDS, type DeviceKind, HOUR } from './devices.js';
@@ -91,7 +91,7 @@ class SilenceSimulation {
       await this.#runUntil(this.#now + HOUR, monitor);
       this.#clock.setWallTime(this.#clock.wallTime() + prng.between(-HOUR, 0) * 1000);
       await this.#runUntil(this.#stopsAt, monitor);
-      watched = monitor.counts.watched;
+      watched = monitor.table.counts.watched;
       if (prng.between(0, 1) === 0) await monitor.close();
       else monitor.stop();
       const downtime = prng.between(0, 1) === 0 ? prng.between(5, 60) : prng.between(60, 3 * HOUR);
@@ -109,23 +109,27 @@ class SilenceSimulation {
 
   #startMonitor(): SilenceMonitor {
     const [clock, retained, logger] = [this.#clock, this.#retained, nullLogger];
-    const store = new HistoryStore({ storage: this.#storage, clock, logger, tenant: 'default' });
+    const store = new AlarmStore({
+      ...{ storage: this.#storage, clock, logger, tenant: 'default' },
+      retained: { match: (filter) => retained.match(filter), settledSoon: async () => 'all' },
+      publish: async (message) => {
+        const { topicName, payload } = message;
+        const origin = { properties: undefined, publisherId: '', publishedAtMs: 0, expiresAtMs: undefined };
+        if (payload.length === 0) retained.delete(topicName);
+        else if (retained.get(topicName) !== undefined) this.#violate(`${topicName} was published twice`);
+        else retained.set(topicName, encodeStoredMessage({ ...message, ...origin }));
+      },
+    });
+    let silent = 0;
+    // Periodic saves that a later one overwrites are skipped, because they would take most of the run time.
+    const save: AlarmStore['save'] = async (table, now) => {
+      if (this.#stopsAt - this.#now < 900 || table.counts.silent !== silent) await store.save(table, now);
+      silent = table.counts.silent;
+    };
     return new SilenceMonitor(
       {
-        ...{ clock, logger, node: 1, peers: () => undefined, nextSecond: () => {} },
-        takeBuffered: () => ({ topics: [], omitted: [] }),
-        history: {
-          load: () => store.load(),
-          // Saves that a later one overwrites are skipped, because they would take most of the run time.
-          save: async (...given) => (this.#stopsAt - this.#now < 900 ? await store.save(...given) : undefined),
-        },
-        retained: { match: (filter) => retained.match(filter), settledSoon: async () => 'all' },
-        publish: async (message) => {
-          const { topicName, payload } = message;
-          if (payload.length === 0) retained.delete(topicName);
-          else if (retained.get(topicName) !== undefined) this.#violate(`${topicName} was published twice`);
-          else retained.set(topicName, encodeStoredMessage(message));
-        },
+        ...{ clock, logger, peers: () => [], nextSecond: () => {}, onLoaded: () => {} },
+        store: { load: (...given) => store.load(...given), save },
         events: { add: (_kind, { topic = '' }) => this.#onSilent(topic) },
       },
       resolveWatchRules(['#']),
@@ -136,7 +140,7 @@ class SilenceSimulation {
     while (this.#now < end && this.#violation === undefined) {
       const now = ++this.#now;
       this.#clock.advance(1000);
-      if (monitor?.isRunning === false) for (let i = 0; i < 100; i++) await turn();
+      if (monitor?.isLoaded === false) for (let i = 0; i < 100; i++) await turn();
       for (const device of this.#schedule.get(now) ?? []) this.#publish(device, monitor);
       this.#schedule.delete(now);
       if (now % 10 !== 0 || monitor === undefined) continue;
