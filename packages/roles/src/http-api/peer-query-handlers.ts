@@ -2,7 +2,6 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { CodedError } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { retryBridge } from '../node/retry-bridge.js';
 import { closestMatch } from './closest-match.js';
@@ -39,9 +38,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
     }),
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
     'silent topics': (query) => describeSilence(brokerOf(node).insight.silence.report(query)),
-    'forget topics': async ({ filter }) => ({
-      forgotten: await brokerOf(node).insight.silence.forget(filter).catch(noneIfReserved),
-    }),
+    'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => node.history.topics.of(brokerOf(node), input),
     ...topicHandlers(node),
@@ -197,12 +194,6 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
     };
   },
 });
-
-/** Reserved topics, such as those under `$SYS`, are never watched. */
-function noneIfReserved(error: unknown): number {
-  if (error instanceof CodedError && error.code === 'TOPIC_FILTER_INVALID') return 0;
-  throw error;
-}
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
