@@ -39,7 +39,7 @@ export class SilenceMonitor {
   readonly #deps: SilenceMonitorDeps;
   /** By peer: the time of the last request, and the time and round of the last response. */
   readonly #polls = new Map<Peer, { requestedAt: number; knownUntil: number; round: number }>();
-  readonly #due = { sweep: 0, save: 0, storage: 0 };
+  readonly #due = { sweep: 0, save: Number(TIMES.save), storage: 0 };
   #rules: readonly WatchRule[];
   #timer: Timer | undefined;
   #uptimeMs = 0;
@@ -166,6 +166,7 @@ export class SilenceMonitor {
         if (this.#timer === undefined) return; // stopped meanwhile
         this.isLoaded = true;
         onLoaded();
+        if (!this.table.isChanged) return;
       }
       this.table.isChanged = false;
       this.#due.save = this.#now + TIMES.save;

@@ -150,6 +150,7 @@ export class TopicTable {
   #remove(name: string, now: number): void {
     this.#endSilence(name, now);
     this.#topics.delete(name);
+    this.isChanged = true;
   }
 
   /** Returns the number of forgotten topics. */
@@ -162,7 +163,6 @@ export class TopicTable {
   /** Applies new rules, and ends the silence of topics that are within their new limit. */
   configure(limitOf: LimitLookup, now: number): void {
     this.#limitOf = limitOf;
-    this.isChanged = true;
     for (const [name, topic] of this.#topics) {
       const configured = limitOf(name);
       topic.configured = configured ?? LEARNED;
@@ -213,6 +213,7 @@ export class TopicTable {
       this.#silent.set(name, alarm);
     }
     if (this.size > 0) this.interrupt(now);
+    this.isChanged = published.size > 0; // some alarms may have to be cleared
     this.configure(this.#limitOf, now);
   }
 }
