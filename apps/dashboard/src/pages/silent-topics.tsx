@@ -14,6 +14,7 @@ const FORGET = { label: 'Forget…', verb: 'Forget', question: 'The alarm and th
 export function SilentTopics(): JSX.Element {
   const { data, error, refetch } = usePolling<Answer>('/silent', 3_000);
   const forget = async (filter: string) => (await post<Done>('/silent/forget', { filter }).finally(refetch)).say;
+  const missing = (data?.missing ?? []).map(({ node, reason }) => `Node ${node} did not respond: ${reason}`);
   return (
     <div class="silence">
       <Problems />
@@ -32,18 +33,13 @@ export function SilentTopics(): JSX.Element {
           {topics.map(({ topic, say }) => (
             <div key={topic} class="row">
               <b>{nameLink(topic, 'topics', { name: topic })}</b>
-              <span>{say}</span>
+              <span class="push">{say}</span>
               {hasRole('operate') && <Confirm {...FORGET} isPlain act={() => forget(topic)} />}
             </div>
           ))}
         </section>
       ))}
-      {data?.missing.map(({ node, reason }) => (
-        <p key={node} class="after lost-t">
-          Node {node} did not respond: {reason}
-        </p>
-      ))}
-      {data?.notes.map((note) => (
+      {[...missing, ...(data?.notes ?? [])].map((note) => (
         <p key={note} class="after">
           {note}
         </p>

@@ -45,10 +45,7 @@ const ROWS: readonly (readonly [readonly string[], string])[] = [
   [['↑', '↓'], 'move in the tree and in lists'],
   [['→', '←'], 'expand or collapse a branch'],
   [['Enter'], 'open the selected item'],
-  [
-    ['g', 'o', 't', 'c', 's', 'w', 'a', 'n'],
-    'go to a page: g, then its first letter (s for Watch, w for Troubleshoot)',
-  ],
+  [['g', 'o', 't', 'c', 's', 'w', 'a', 'n'], 'go to a page: g, then its initial (s for Watch, w for Troubleshoot)'],
   [['Esc'], 'close or go back'],
 ];
 
