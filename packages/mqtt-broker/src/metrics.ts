@@ -9,11 +9,6 @@ const SILENCE_GAUGES = [
   ['silent', 'mqtt_silent_topics', 'Topics that have stopped. One node reports them for the whole cluster.'],
   ['watched', 'mqtt_watched_topics', 'Topics with a learned or configured limit on silence.'],
   ['omitted', 'mqtt_watch_omitted_topics', 'Topics that are not watched because of the topic limit (estimate).'],
-  [
-    'omittedPublishers',
-    'mqtt_watch_omitted_publishers',
-    'Publishers that are not watched because of the message rate.',
-  ],
 ] as const;
 
 export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {

@@ -35,8 +35,8 @@ export class AlarmStore {
   readonly #deps: AlarmStoreDeps;
   readonly #name: string;
   #id: ShardId | undefined;
-  /** The topics of the alarms that were published and not yet cleared. */
-  readonly #published = new Set<string>();
+  /** The alarms that may be retained, by topic. A failed publish leaves its outcome `unknown`. */
+  readonly #published = new Map<string, 'retained' | 'unknown'>();
 
   constructor(deps: AlarmStoreDeps) {
     this.#deps = deps;
@@ -58,7 +58,7 @@ export class AlarmStore {
       const { values, state } = match.next({ valuesMax: BATCH, visitsMax: 8 * BATCH });
       // Other messages come from a bridge, or predate the reservation of the prefix.
       for (const { topicName, publisherId, payload } of values.map((bytes) => new StoredMessage(bytes)))
-        if (publisherId === '' && payload.indexOf('{"silent":') === 0) this.#published.add(topicName);
+        if (publisherId === '' && payload.indexOf('{"silent":') === 0) this.#published.set(topicName, 'retained');
       if (state === 'done') break;
     }
     table.restore(rows, this.#published, now());
@@ -79,11 +79,11 @@ export class AlarmStore {
 
   /** Stores the table, and then publishes and clears alarms. */
   async save(table: TopicTable, now: number): Promise<void> {
-    const raised = new Map(
-      table.alarms(now).flatMap((one) => (one.alarmTopic ? [[one.alarmTopic, one] as const] : [])),
-    );
+    const raised = new Map<string, SilenceAlarm>();
+    for (const alarm of table.alarms(now)) if (alarm.alarmTopic) raised.set(alarm.alarmTopic, alarm);
     if (table.size > 0 || this.#id !== undefined) await this.#write(table.rows(now));
-    const topics = [...this.#published, ...raised.keys()].filter((one) => raised.has(one) !== this.#published.has(one));
+    const isCurrent = (topic: string) => raised.has(topic) && this.#published.get(topic) === 'retained';
+    const topics = [...new Set([...this.#published.keys(), ...raised.keys()])].filter((topic) => !isCurrent(topic));
     for (let at = 0; at < topics.length; at += BATCH)
       await Promise.all(topics.slice(at, at + BATCH).map((topic) => this.#publish(topic, raised.get(topic))));
   }
@@ -108,8 +108,9 @@ export class AlarmStore {
       ...{ silent: head.topic, client: alarm.clientId, lastPublishedAt: new Date(head.lastPublishedAtMs) },
       ...{ limitSeconds: head.limitMs / 1000, topics: alarm.topicCount },
     };
+    this.#published.set(topicName, 'unknown');
     await this.#deps.publish({ topicName, payload: Buffer.from(JSON.stringify(fields) ?? ''), qos: 1, retain: true });
     if (head === undefined) this.#published.delete(topicName);
-    else this.#published.add(topicName);
+    else this.#published.set(topicName, 'retained');
   }
 }

@@ -35,7 +35,7 @@ class Topic {
     const rows = JSON.parse(JSON.stringify(this.table.rows(this.now)));
     this.table = new TopicTable(() => LEARNED);
     this.now = 0;
-    this.table.restore(rows, new Set(), 0);
+    this.table.restore(rows, new Map(), 0);
   }
 }
 
@@ -95,4 +95,12 @@ it('topics without a limit are dropped after seven days, and one-off topics afte
   expect(table.rows(DAY).map(([name]) => name)).toEqual(['t']);
   table.sweep(8 * DAY);
   expect(table.size).toBe(0);
+});
+
+it('all topics of an alarm expire together', () => {
+  const table = new TopicTable(() => 60);
+  for (const name of ['a', 'b', 'c']) table.record(name, { client: 'gateway', node: 1, now: 0, wall: 0 });
+  expect(table.sweep(100)).toHaveLength(3);
+  table.sweep(8 * DAY);
+  expect([table.size, table.sweep(9 * DAY)]).toEqual([0, []]);
 });

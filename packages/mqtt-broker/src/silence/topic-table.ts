@@ -115,8 +115,9 @@ export class TopicTable {
       // A message is dated to the start of its second, hence the extra second.
       if (knownUntil <= last + limit || knownUntil <= this.#deadlineOf(topic, limit) + 1) return;
       const alarm = this.#silent.get(name);
-      if (alarm === undefined || (!this.#isRaised(alarm) && knownUntil > alarm.since + limit)) due.push([name, topic]);
-      else if (now - alarm.since > RETENTION) this.#remove(name, now);
+      // Passing `since` leaves it unchanged, so the other topics of the alarm expire too.
+      if (alarm !== undefined && now - alarm.since > RETENTION) this.#remove(name, alarm.since);
+      else if (!alarm || (!this.#isRaised(alarm) && knownUntil > alarm.since + limit)) due.push([name, topic]);
     });
     if (due.length > 0) this.#raise(due, now);
     for (const [source, at] of this.#interrupted)
@@ -202,7 +203,7 @@ export class TopicTable {
   }
 
   /** Loads stored topics after an interruption. A head whose alarm is not among `published` is evaluated again. */
-  restore(rows: Iterable<TopicRow>, published: ReadonlySet<string>, now: number): void {
+  restore(rows: Iterable<TopicRow>, published: ReadonlyMap<string, unknown>, now: number): void {
     const alarms = new Map<string, Alarm>();
     for (const [name, row, [head, age = 0] = []] of rows) {
       const topic = TopicHistory.fromRow(row, now);

@@ -14,7 +14,7 @@ const SilentTopic = z.object({
 const SilentAlarm = z.object({
   clientId: z.string().describe('The client that last published the topics. Empty for the HTTP API and plug-ins.'),
   topicCount: z.number().describe('The number of its silent topics.'),
-  topics: z.array(SilentTopic).describe('At most 100, and 1,000 in the whole response.'),
+  topics: z.array(SilentTopic).describe('At most 1,000 in the whole response.'),
 });
 
 export const SilentTopics = z.object({
