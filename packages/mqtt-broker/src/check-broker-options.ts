@@ -5,10 +5,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { checkAuth } from './access/validate-auth-options.js';
-import { DEFAULT_STORAGE } from './log/storage-routing-rules.js';
-import { checkStreamChange, isKindOfStore, resolveStreamPolicies } from './log/stream-config-parser.js';
+import { holdersOf, streamSetOf } from './log/open-message-shards.js';
+import { checkStreamChange, resolveStreamPolicies } from './log/stream-config-parser.js';
+import { checkStorages } from './log/stream-shard-assignment.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
-import { MqttError } from './protocol/errors.js';
 import { TlsCredentials } from './transport/tls-credentials.js';
 import { TrustedAddressSet } from './transport/trusted-address-set.js';
 
@@ -37,8 +37,8 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   await check(() => resolveBrokerOptions({ ...rest, engine: others }));
   for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
-  for (const rule of storageRules) await check(() => checkStorages({ storageRules: [rule] }, deps));
-  for (const stream of streams) await check(() => checkStorages({ streams: [stream] }, deps));
+  for (const rule of storageRules) await check(() => checkHolders({ storageRules: [rule] }, deps));
+  for (const stream of streams) await check(() => checkHolders({ streams: [stream] }, deps));
   for (const entry of watch) await check(() => resolveBrokerOptions({ engine: { watch: [entry] } }));
   // Counts and overlaps can only be checked on the complete options.
   if (problems.length === 0)
@@ -52,20 +52,9 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
   return problems;
 }
 
-function checkStorages(
-  given: NonNullable<BrokerOptions['engine']>,
-  { storages, runningStreams }: CheckBrokerDeps,
-): void {
-  const { streams, storageRules } = resolveBrokerOptions({ engine: given }).engine;
-  const named = [
-    ...streams.map(({ store }) => store).filter((store) => !isKindOfStore(store)),
-    ...storageRules.map(({ storage }) => storage).filter((storage) => storage !== DEFAULT_STORAGE),
-  ];
-  const unknown = named.find((name) => !storages.includes(name));
-  if (unknown === undefined) return;
-  const known = storages.length === 0 ? 'only the default storage exists' : `there are ${storages.join(', ')}`;
-  const remedy = runningStreams === undefined ? '' : '. Opening another storage requires a restart';
-  throw new MqttError('INVALID_OPTION', `a stream or a storage rule names the storage "${unknown}": ${known}${remedy}`);
+function checkHolders(given: NonNullable<BrokerOptions['engine']>, { storages }: CheckBrokerDeps): void {
+  const { engine } = resolveBrokerOptions({ engine: given });
+  checkStorages(holdersOf(streamSetOf(engine), engine), storages);
 }
 
 async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): Promise<void> {

@@ -137,8 +137,8 @@ describe.each(['one', 'many'] as const)(
           beforeWrite();
           return transact(...given);
         };
-        const layoutDeps = { beforeNewSlots: async () => {} };
-        const agreement = mode === 'many' ? new ShardLayout(meta, 'default', layoutDeps) : undefined;
+        const beforeNewSlots = async () => {};
+        const agreement = mode === 'many' ? new ShardLayout(meta, 'default', beforeNewSlots) : undefined;
         const before = await shards();
         const opened = openMessageShards(resolveEngineOptions({}), { storage, otherStorages: [], agreement });
         const outcome = await Promise.race([opened, settle().then(() => 'killed' as const)]);

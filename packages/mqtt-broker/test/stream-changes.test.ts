@@ -162,10 +162,9 @@ describe('in a cluster', () => {
     await reload(LOGS, [a]);
     expect(statusOf(a).pending).toEqual({
       changes: ['add logs'],
-      reason: 'nodes 2, 3 have other streams configured than this node',
-      otherConfiguration: [2, 3],
+      reason: [2, 3].map((node) => `node ${node} has other streams configured than this node`).join('; '),
     });
-    expect(statusOf(b).pending?.otherConfiguration).toEqual([1]);
+    expect(statusOf(b).pending?.reason).toMatch(/^node 1 has other streams[^;]*$/);
     await reload([], [a]);
     expect([statusOf(c).pending, await cluster.listShards('mqtt/default/streams/')]).toEqual([undefined, []]);
   });
@@ -190,7 +189,7 @@ describe('in a cluster', () => {
     const back = await cluster.start(3);
     await publish(back, 'logs/1', 'kept');
     expect([await stored(a), await retentionOf('0-x')]).toEqual([['kept'], 7_200_000]);
-    expect(statusOf(a).pending?.otherConfiguration).toEqual([3]);
+    expect(statusOf(a).pending?.reason).toMatch(/^node 3 has other streams[^;]*$/);
   });
 
   it('a rolling restart starts a stream and a storage rule', async () => {

@@ -30,23 +30,19 @@ interface FoundLayout extends Layout {
   readonly isCurrent: Compare;
 }
 
-export interface ShardLayoutDeps {
-  /** Awaited while no broker is running, before the shard numbers from `shard` upwards are reassigned. */
-  readonly beforeNewSlots: (shard: number) => Promise<void>;
-}
-
 export class ShardLayout implements SlotAgreement, SpreadAgreement {
   readonly #meta: MetaClient;
   readonly #key: string;
-  readonly #deps: ShardLayoutDeps;
+  /** Awaited while no broker is running, before the shard numbers from `shard` upwards are reassigned. */
+  readonly #beforeNewSlots: (shard: number) => Promise<void>;
   #revision = 0;
   /** The `spread` field of the layout, as it was after agreeOnSpread(). */
   #spread: { readonly agreed: number | undefined } | undefined;
 
-  constructor(meta: MetaClient, tenant: string, deps: ShardLayoutDeps) {
+  constructor(meta: MetaClient, tenant: string, beforeNewSlots: (shard: number) => Promise<void>) {
     this.#meta = meta;
     this.#key = `mqtt/${tenant}/layout`;
-    this.#deps = deps;
+    this.#beforeNewSlots = beforeNewSlots;
   }
 
   /** The condition that no broker has assigned a slot or removed shards since agree() and agreeOnSpread(). */
@@ -79,7 +75,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
       const slots = found.isAnyListed ? known : assign(known);
       assert(slots.length >= known.length, 'slots must not be removed: sessions have cursors in them');
       const isOutOfDate = this.#spread !== undefined && this.#spread.agreed !== found.spread;
-      if (slots.length > known.length && !isOutOfDate) await this.#deps.beforeNewSlots(behind + known.length);
+      if (slots.length > known.length && !isOutOfDate) await this.#beforeNewSlots(behind + known.length);
       if (!isOutOfDate && !(await this.#write(found, { slots, spread: found.spread }))) continue; // lost a race
       this.#spread = undefined;
       return slots; // if out of date, isUnchanged fails and the caller retries

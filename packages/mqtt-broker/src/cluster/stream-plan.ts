@@ -13,7 +13,7 @@
 //   - A change can be cancelled during `prepare`. After that it runs to completion.
 
 import { createHash } from 'node:crypto';
-import type { StreamSet } from '../log/open-message-shards.js';
+import type { MessageShards, StreamSet } from '../log/open-message-shards.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../log/stream-config-parser.js';
 import { labelOf } from '../log/stream-shard-assignment.js';
 import { holderOf } from '../log/stream-shards.js';
@@ -55,13 +55,22 @@ export function routingOf({ active, change }: StreamPlan): Record<'active' | 'wr
 }
 
 /** Returns the plan in which these streams are active. A stream whose shard and filter are unchanged keeps its time. */
-export function activated({ step, active }: StreamPlan, { streams, storages }: StreamSet, nowMs?: number): StreamPlan {
+function activated({ step, active }: StreamPlan, { streams, storages }: StreamSet, nowMs?: number): StreamPlan {
   const identity = (stream: ResolvedStreamPolicy) => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
   const dated = streams.map((stream) => {
     const before = active.streams.find((one) => identity(one) === identity(stream));
     return { ...stream, sinceMs: before === undefined ? nowMs : before.sinceMs };
   });
   return { step: step + 1, active: { streams: dated, storages } };
+}
+
+/** Returns the plan in which the wanted streams that have shards are active. That is `stored` if nothing differs. */
+export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageShards, nowMs: number): StreamPlan {
+  const own = shards.opened(wanted);
+  if (stored.change === undefined && digestOf(stored.active) === digestOf(own)) return stored;
+  // Without a plan, it is unknown since when a slot with messages has been in use.
+  const isOlder = stored === NO_STREAMS && shards.ends.some((end, n) => n >= shards.spread && end !== shards.starts[n]);
+  return activated(stored, own, isOlder ? undefined : Math.floor(nowMs));
 }
 
 /**

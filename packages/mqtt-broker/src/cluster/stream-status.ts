@@ -6,48 +6,26 @@ import { type ActiveStream, digestOf, type StreamPlan, settingsOf } from './stre
 
 export interface StreamsStatus {
   readonly active: readonly ActiveStream[];
-  /** Absent if all nodes are configured with the active streams. */
-  readonly pending?: {
-    /** What differs from the active streams, such as `add sensors`. Empty if only other nodes differ. */
-    readonly changes: readonly string[];
-    readonly reason: string;
-    /** The nodes whose streams differ from those of this node. */
-    readonly otherConfiguration: readonly number[];
-  };
+  /** Absent if all nodes have the active streams. `changes`, such as `add logs`, is empty if only peers differ. */
+  readonly pending?: { readonly changes: readonly string[]; readonly reason: string };
   /** The nodes whose version cannot change streams at runtime. They route by their own configuration. */
   readonly previousVersion: readonly number[];
 }
 
-interface StatusInputs {
-  readonly wanted: StreamSet;
-  readonly peers: readonly ListedBroker[];
-  /** Why this broker has not completed the current step. */
-  readonly obstacle: string | undefined;
-}
-
-export function statusOf(plan: StreamPlan, { wanted, peers, obstacle }: StatusInputs): StreamsStatus {
-  const { active, change, step } = plan;
-  const nodesWhere = (is: (peer: ListedBroker) => boolean) =>
-    peers.flatMap((peer) => (is(peer) ? peer.node : [])).sort((a, b) => a - b);
+/** `obstacle` is why this broker has not completed the current step. */
+export function statusOf(plan: StreamPlan, wanted: StreamSet, peers: ListedBroker[], obstacle?: string): StreamsStatus {
   const digest = digestOf(wanted);
-  const previousVersion = nodesWhere(({ streams }) => streams === undefined);
-  const otherConfiguration = nodesWhere(({ streams }) => streams !== undefined && streams.wanted !== digest);
-  const changes = changesBetween(active, change?.to ?? wanted);
-  if (changes.length + otherConfiguration.length === 0) return { active: active.streams, previousVersion };
-  const behind = nodesWhere(({ streams }) => change !== undefined && streams !== undefined && streams.step !== step);
-  const reasons = [
-    ...about(previousVersion, 'runs', 'run', 'a previous version, which cannot change streams: upgrade first'),
-    ...about(otherConfiguration, 'has', 'have', 'other streams configured than this node'),
-    ...about(behind, 'has', 'have', 'not completed the current step'),
-    ...(obstacle === undefined ? [] : [obstacle]),
-  ];
-  const reason = reasons.join('; ') || 'the change is in progress';
-  return { active: active.streams, pending: { changes, reason, otherConfiguration }, previousVersion };
-}
-
-function about(nodes: readonly number[], singular: string, plural: string, rest: string): string[] {
-  if (nodes.length === 0) return [];
-  return [nodes.length === 1 ? `node ${nodes[0]} ${singular} ${rest}` : `nodes ${nodes.join(', ')} ${plural} ${rest}`];
+  const previousVersion = peers.flatMap(({ node, streams }) => (streams ? [] : node));
+  const status = { active: plan.active.streams, previousVersion };
+  const changes = changesBetween(plan.active, plan.change?.to ?? wanted);
+  if (changes.length === 0 && peers.every(({ streams }) => !streams || streams.wanted === digest)) return status;
+  const reasons = peers.flatMap(({ node, streams }) => {
+    if (!streams) return `node ${node} runs a previous version, which cannot change streams: upgrade first`;
+    if (streams.wanted !== digest) return `node ${node} has other streams configured than this node`;
+    return plan.change && streams.step !== plan.step ? `node ${node} has not completed the current step` : [];
+  });
+  const reason = reasons.concat(obstacle ?? []).join('; ') || 'the change is in progress';
+  return { ...status, pending: { changes, reason } };
 }
 
 export function changesBetween(from: StreamSet, to: StreamSet): string[] {
@@ -58,8 +36,6 @@ export function changesBetween(from: StreamSet, to: StreamSet): string[] {
 }
 
 function settingsByName({ streams, storages }: StreamSet): ReadonlyMap<string, string> {
-  return new Map([
-    ...streams.map((stream) => [stream.name, settingsOf(stream)] as const),
-    ...storages.map((storage) => [`the storage rules for ${storage}`, storage] as const),
-  ]);
+  const rules = storages.map((storage) => [`the storage rules for ${storage}`, storage] as const);
+  return new Map([...streams.map((stream) => [stream.name, settingsOf(stream)] as const), ...rules]);
 }

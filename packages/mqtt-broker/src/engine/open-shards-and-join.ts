@@ -11,23 +11,17 @@ import { BROKER_KEYS, decodeBroker } from '../cluster/broker-list.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { ShardLayout } from '../cluster/shard-numbering.js';
 import {
-  activated,
   decodePlan,
   digestOf,
   encodePlan,
   NO_STREAMS,
+  ownPlan,
   planKey,
   routingOf,
   type StreamPlan,
 } from '../cluster/stream-plan.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import {
-  holdersOf,
-  type MessageShards,
-  openMessageShards,
-  type StreamSet,
-  streamSetOf,
-} from '../log/open-message-shards.js';
+import { holdersOf, type MessageShards, openMessageShards, streamSetOf } from '../log/open-message-shards.js';
 import { checkStorages } from '../log/stream-shard-assignment.js';
 import { resetOffsetsFrom } from '../session/load-sessions.js';
 import { SessionStore } from '../session/session-store.js';
@@ -53,9 +47,7 @@ export interface JoinedShards {
 export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: JoinDeps): Promise<JoinedShards> {
   const { meta, others, clock, logger } = deps;
   const kept = new SessionStore(deps.sessions ?? meta, options.tenant, { clock, logger });
-  const layout = new ShardLayout(others.meta, options.tenant, {
-    beforeNewSlots: (shard) => resetOffsetsFrom(shard, kept, deps.onProgress),
-  });
+  const layout = new ShardLayout(others.meta, options.tenant, (n) => resetOffsetsFrom(n, kept, deps.onProgress));
   checkStorages(holdersOf(streamSetOf(options), options), deps.otherStorages);
   const report = { wanted: digestOf(streamSetOf(options)), step: 0 };
   for (;;) {
@@ -78,7 +70,7 @@ async function openAlone(options: ResolvedEngineOptions, deps: OpenDeps): Promis
   const key = planKey(options.tenant, false);
   const shards = await openMessageShards(options, deps);
   const stored = shards.ids.length === shards.spread ? NO_STREAMS : decodePlan((await meta.get(key))?.value);
-  const plan = ownPlan(stored, streamSetOf(options), { shards, clock });
+  const plan = ownPlan(stored, streamSetOf(options), shards, clock.wallTime());
   if (plan !== stored) meta.put(key, encodePlan(plan)).catch(() => {}); // a full disk must not prevent startup
   return { shards, plan, expected: [] };
 }
@@ -99,25 +91,12 @@ async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promi
   );
   const stored = decodePlan(kv?.value);
   const shards = await openMessageShards(options, { ...deps, set: isFollowed ? routingOf(stored).written : undefined });
-  const plan = isFollowed ? stored : ownPlan(stored, shards.opened(streamSetOf(options)), { shards, clock });
+  const plan = isFollowed ? stored : ownPlan(stored, streamSetOf(options), shards, clock.wallTime());
   if (plan === stored) return { shards, plan, expected: [unchanged(key, kv)] };
   const { succeeded, revision } = await meta.transact({
     when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest)],
     then: [{ put: { key, value: encodePlan(plan) } }],
   });
-  return succeeded
-    ? { shards, plan, expected: [{ key, target: 'modRevision', is: 'equal', than: revision }] }
-    : undefined;
-}
-
-/** Returns the plan in which `own` is active. That is the stored plan if nothing differs. */
-function ownPlan(
-  stored: StreamPlan,
-  own: StreamSet,
-  { shards, clock }: { readonly shards: MessageShards; readonly clock: Clock },
-): StreamPlan {
-  if (stored.change === undefined && digestOf(stored.active) === digestOf(own)) return stored;
-  // Without a plan, a slot with messages dates from an earlier version, which did not record when a stream began.
-  const isOlder = stored === NO_STREAMS && shards.ends.some((end, n) => n >= shards.spread && end !== shards.starts[n]);
-  return activated(stored, own, isOlder ? undefined : Math.floor(clock.wallTime()));
+  if (!succeeded) return undefined;
+  return { shards, plan, expected: [{ key, target: 'modRevision', is: 'equal', than: revision }] };
 }

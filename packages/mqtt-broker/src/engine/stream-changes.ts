@@ -70,12 +70,12 @@ export class StreamChanges implements StreamControl {
   }
 
   get status(): StreamsStatus {
-    return statusOf(this.#applied, { wanted: this.#wanted, peers: this.#peers, obstacle: this.#obstacle });
+    return statusOf(this.#applied, this.#wanted, this.#peers, this.#obstacle);
   }
 
-  get #peers(): readonly ListedBroker[] {
+  get #peers(): ListedBroker[] {
     const { others } = this.#deps;
-    return others.listed.filter(({ epoch }) => epoch !== others.epoch);
+    return others.listed.filter(({ epoch }) => epoch !== others.epoch).sort((a, b) => a.node - b.node);
   }
 
   /** Called once the broker has joined and has adopted the sessions of stopped brokers. */
@@ -186,7 +186,7 @@ export class StreamChanges implements StreamControl {
       if (others.admitsPeers) clusterWiring.follow(shard, at(shards.ids, shard));
     }
     shards.route(routing);
-    messages.onStreamsChanged();
+    messages.onStreamsChanged((shard) => at(slots.shards.ends, shard - shards.spread));
     const changes = changesBetween(this.#applied.active, plan.active);
     if (changes.length > 0) logger.info(`a stream change is complete: ${changes.join(', ')}`);
     this.#applied = plan;

@@ -96,11 +96,9 @@ export class MessageShards implements OpenShards {
 
   /** Maps topics to shards. See StreamShards for the three sets. */
   route(sets: Readonly<Record<'active' | 'written' | 'next', StreamSet>>): void {
-    const of = ({ streams }: StreamSet) => streams.map((one) => ({ ...one, shard: this.#shardOf(holderOf(one)) }));
-    this.streams.set({ active: of(sets.active), written: of(sets.written), next: of(sets.next) });
-    this.rules.shards = new Map(
-      sets.written.storages.map((storage) => [storage, this.#shardOf({ name: '', storage })]),
-    );
+    for (const kind of ['active', 'written', 'next'] as const)
+      this.streams[kind] = sets[kind].streams.map((one) => ({ ...one, shard: this.#shardOf(holderOf(one)) }));
+    this.rules.shards = new Map(sets.written.storages.map((one) => [one, this.#shardOf({ name: '', storage: one })]));
   }
 
   #shardOf(holder: Pick<SlotHolder, 'name' | 'storage'>): number {
@@ -110,10 +108,7 @@ export class MessageShards implements OpenShards {
   }
 }
 
-export function streamSetOf({
-  streams,
-  storageRules,
-}: Pick<MessageShardOptions, 'streams' | 'storageRules'>): StreamSet {
+export function streamSetOf({ streams, storageRules }: MessageShardOptions): StreamSet {
   const storages = new Set(storageRules.map(({ storage }) => storage).filter((name) => name !== DEFAULT_STORAGE));
   return { streams: streams.toSorted((a, b) => (a.name < b.name ? -1 : 1)), storages: [...storages].sort() };
 }

@@ -74,7 +74,7 @@ export function checkStorages(holders: readonly SlotHolder[], otherStorages: rea
   for (const { name, storage } of holders) {
     if (storage === DEFAULT_STORAGE || otherStorages.includes(storage)) continue;
     const who = name === '' ? 'a storage rule' : `the stream ${name}`;
-    const given = otherStorages.join(', ') || 'only the default storage';
+    const given = `${otherStorages.join(', ') || 'only the default storage'}. Storages are opened at startup`;
     throw new MqttError('INVALID_OPTION', `${who} names the storage "${storage}"; given: ${given}`);
   }
 }

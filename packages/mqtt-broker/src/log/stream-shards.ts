@@ -22,35 +22,29 @@ export interface Stream extends ResolvedStreamPolicy {
 
 export class StreamShards {
   /** The streams that hold every message of their topics. */
-  #streams: readonly Stream[] = [];
+  active: readonly Stream[] = [];
   /** The streams to which this broker appends. */
-  #written: readonly Stream[] = [];
+  written: readonly Stream[] = [];
   /** The streams after the change in progress (cluster/stream-plan.ts). Without a change, the active streams. */
-  #next: readonly Stream[] = [];
-
-  set(streams: Readonly<Record<'active' | 'written' | 'next', readonly Stream[]>>): void {
-    this.#streams = streams.active;
-    this.#written = streams.written;
-    this.#next = streams.next;
-  }
+  next: readonly Stream[] = [];
 
   get isEmpty(): boolean {
-    return this.#streams.length === 0;
+    return this.active.length === 0;
   }
 
   /** Returns the shard of the topic's stream, or undefined if no stream matches. */
   shardOf(topicName: string): number | undefined {
-    return this.#written.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
+    return this.written.find(({ topicFilter }) => topicMatches(topicFilter, topicName))?.shard;
   }
 
   /** Returns the stream that contains every topic that the filter can match. */
   covering(topicFilter: string): Stream | undefined {
-    return this.#streams.find((stream) => covers(stream.topicFilter, topicFilter));
+    return this.active.find((stream) => covers(stream.topicFilter, topicFilter));
   }
 
   /** Like covering(), after the change in progress. */
   coveringNext(topicFilter: string): Stream | undefined {
-    return this.#next.find((stream) => covers(stream.topicFilter, topicFilter));
+    return this.next.find((stream) => covers(stream.topicFilter, topicFilter));
   }
 
   /** Like covering(), unless the change in progress takes topics of the filter out of that stream. */
@@ -61,19 +55,19 @@ export class StreamShards {
 
   /** Returns the streams that contain a topic that the filter can match. */
   overlapping(topicFilter: string): Stream[] {
-    return this.#streams.filter((stream) => overlaps(stream.topicFilter, topicFilter));
+    return this.active.filter((stream) => overlaps(stream.topicFilter, topicFilter));
   }
 
   /** Returns whether the shard belongs to a configured stream that does not overlap the filter. */
   excludes(shard: number, filter: string): boolean {
-    return this.#streams.some((stream) => stream.shard === shard && !overlaps(stream.topicFilter, filter));
+    return this.active.some((stream) => stream.shard === shard && !overlaps(stream.topicFilter, filter));
   }
 
   /** Errors: STREAM_NOT_KEPT. */
   coveringOrThrow(filter: string): Stream {
     const stream = this.covering(filter);
     if (stream !== undefined) return stream;
-    const kept = this.#streams.map(({ topicFilter }) => topicFilter).join(', ') || 'there is none';
+    const kept = this.active.map(({ topicFilter }) => topicFilter).join(', ') || 'there is none';
     throw new MqttError('STREAM_NOT_KEPT', `no single stream covers ${JSON.stringify(filter)} (streams: ${kept})`);
   }
 }

@@ -16,7 +16,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
@@ -64,14 +64,12 @@ export interface ReplayRequest {
 }
 
 const NONE: ReadonlySet<number> = new Set();
-const RETRY_MS = 1000;
 
 export class ReplaySubscriptions {
   readonly #deps: ReplaySubscriptionsDeps;
   readonly #bySession = new Map<Session, Map<string, Replay>>();
   readonly #byShard = new Map<number, Set<Replay>>();
   #size = 0;
-  #retry: Timer | undefined;
   #lastNumbered: { readonly of: OutgoingMessage; readonly numbered: OutgoingMessage } | undefined;
 
   constructor(deps: ReplaySubscriptionsDeps) {
@@ -284,24 +282,12 @@ export class ReplaySubscriptions {
   }
 
   /** Finds the replays whose filter now belongs to another stream. */
-  onStreamsChanged(): void {
-    const { storage, streams, ids, clock } = this.#deps;
-    for (const [shard, replays] of this.#byShard) {
-      const moved = [...replays].filter(
-        ({ record, filter }) => record.shard === undefined && (streams.covering(filter)?.shard ?? shard) !== shard,
-      );
-      if (moved.length === 0) continue;
-      // Ask storage, because this broker may not know of its peers' last appends yet.
-      storage.describeShard(at(ids, shard)).then(
-        ({ end }) => {
-          for (const replay of moved) replay.leavesAt = end;
-          for (const replay of moved) this.#moveIfFinished(replay);
-        },
-        () => {
-          this.#retry?.cancel();
-          this.#retry = clock.setTimer(RETRY_MS, () => this.onStreamsChanged());
-        },
-      );
+  onStreamsChanged(endOf: (shard: number) => number): void {
+    for (const replay of [...this.#byShard.values()].flatMap((replays) => [...replays])) {
+      const { record, filter, shard } = replay;
+      if (record.shard !== undefined || (this.#deps.streams.covering(filter)?.shard ?? shard) === shard) continue;
+      replay.leavesAt = endOf(shard);
+      this.#moveIfFinished(replay);
     }
   }
 
@@ -314,14 +300,8 @@ export class ReplaySubscriptions {
       const to = this.#deps.streams.covering(filter)?.shard ?? shard;
       if (replay.state === 'ended' || to === shard) return;
       this.#drop(replay);
-      const next = this.#add(session, {
-        record,
-        filter,
-        shard: to,
-        isAcknowledged,
-        resentOffsets: NONE,
-        until: undefined,
-      });
+      const fields = { record, filter, isAcknowledged, resentOffsets: NONE, until: undefined };
+      const next = this.#add(session, { ...fields, shard: to });
       next.earlier = new Map(replay.earlier).set(shard, cursor);
       next.findPosition = () =>
         this.#findPosition(next, { kind: 'offset', offset: next.earlier?.get(to) ?? 0 }, 'resume');
@@ -331,7 +311,6 @@ export class ReplaySubscriptions {
 
   close(): void {
     for (const replays of this.#byShard.values()) for (const { reader } of replays) reader?.cancelRetry();
-    this.#retry?.cancel();
   }
 
   #add(

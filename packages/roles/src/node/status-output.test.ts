@@ -117,7 +117,7 @@ it('shows since when each stream is active, and why a change is pending', () => 
   const logs = { name: 'logs', topicFilter: 'logs/#', retentionMs: 0, retentionBytes: 0, store: 'strict' };
   const shown = (streams: NonNullable<ServerStatus['streams']>) =>
     formatStatus({ ...READY, streams }, NOW_MS).slice(4, -3);
-  const pending = { changes: ['add x'], reason: 'node 3 has other streams', otherConfiguration: [3] };
+  const pending = { changes: ['add x'], reason: 'node 3 has other streams' };
   expect(shown({ active: [{ ...logs, sinceMs: NOW_MS - 60_000 }], pending, previousVersion: [] })).toEqual([
     '  Streams    logs (logs/#) is active since 02:17',
     '             a change is pending (add x): node 3 has other streams',

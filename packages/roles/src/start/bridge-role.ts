@@ -17,17 +17,13 @@ const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length
 export const bridgeStreams = (config: Config, hasQueues = false): readonly string[] =>
   hasQueues || hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
 
-/** Whether the metadata has any bridge queue, including orphaned queues. */
-export const hasBridgeQueues = async (meta: MetaClient): Promise<boolean> =>
-  (await new BridgeMetadataStore(meta).names().catch(() => [])).length > 0;
-
-/** Like bridgeStreams(), for a reload. A reload must not depend on the metadata unless there may be bridge queues. */
-export async function reloadedBridgeStreams(config: Config, { streams }: RunningBroker, meta: MetaClient) {
-  const { active, pending } = streams.status;
-  const isActive = active.some(({ topicFilter }) => topicFilter === '$refused/#');
-  if (hasBridges(config) || (!isActive && !pending?.otherConfiguration.length)) return bridgeStreams(config);
+/** Whether any bridge or orphaned queue exists. A reload reads the metadata only if there may be such a queue. */
+export async function hasBridgeQueues(config: Config, meta: MetaClient, running?: RunningBroker): Promise<boolean> {
+  const { active, pending } = running?.streams.status ?? {};
+  const isActive = active?.some(({ topicFilter }) => topicFilter === '$refused/#') ?? false;
+  if (hasBridges(config) || (running && !isActive && !pending)) return hasBridges(config);
   const names = await new BridgeMetadataStore(meta).names().catch(() => undefined);
-  return bridgeStreams(config, names === undefined ? isActive : names.length > 0);
+  return names === undefined ? isActive : names.length > 0;
 }
 
 /** Implements StartBrokerDeps.bridgesReading. It covers all bridges of the cluster. Errors: MetaError. */

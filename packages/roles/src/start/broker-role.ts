@@ -37,14 +37,7 @@ import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { exampleCommands } from './banner-example-commands.js';
-import {
-  bridgeStreams,
-  bridgesReading,
-  hasBridgeQueues,
-  prepareBridges,
-  reloadedBridgeStreams,
-  startBridgeRole,
-} from './bridge-role.js';
+import { bridgeStreams, bridgesReading, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { BrokerDrain } from './broker-drain.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
@@ -143,7 +136,7 @@ export async function startBrokerRole(
   const initialConfig = node.reread.config ?? config;
   const options = brokerOptions(
     { ...node, config: withReloaded(config, initialConfig) },
-    await hasBridgeQueues(meta.client),
+    await hasBridgeQueues(config, meta.client),
   );
   const starting = startClaimedBroker(options, { ...deps, claim, isImpaired: impairmentOf(node) }, signal);
   const broker = await starting.catch(async (error: unknown) => {
@@ -181,7 +174,7 @@ async function applyReloaded(broker: RunningBroker, config: Config, meta: MetaCl
   const { acl, topics } = config.mqtt;
   await broker.reconfigure({ rules: acl.rules, limits: optionsFromSettings(config).limits });
   broker.insight.silence.configure(topics.watch);
-  await broker.streams.set([...topics.streams, ...(await reloadedBridgeStreams(config, broker, meta))]);
+  await broker.streams.set([...topics.streams, ...bridgeStreams(config, await hasBridgeQueues(config, meta, broker))]);
 }
 
 /** Adds the health checks and operator commands of a broker that has peers. */
