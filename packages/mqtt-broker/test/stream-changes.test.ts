@@ -102,6 +102,31 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
     expect([...reader.payloads, ...moved.payloads]).toEqual([...'01234']);
   });
 
+  it('a replay finishes a renamed stream after its broker has restarted, and only once', async () => {
+    const [a, b] = await start(nodes, { streams: LOGS });
+    const reader = await cluster.connect(a, durable('reader'));
+    reader.subscribe('$replay/latest/logs/1', { qos: 2 });
+    await cluster.pass(100);
+    await publish(b, 'logs/1', '0');
+    await cluster.during(reader.disconnect());
+    await publish(b, 'logs/1', '1');
+    const streams = ['more logs/#'];
+    await reload(streams);
+    await publish(b, 'logs/1', '2');
+    const received = [...reader.payloads];
+    let life = a;
+    for (const payload of ['3', '4']) {
+      await cluster.stop(life);
+      life = await cluster.start(1, { streams });
+      const back = await cluster.connect(life, durable('reader'));
+      await publish(life, 'logs/1', payload);
+      await cluster.pass(1_000);
+      await cluster.during(back.disconnect());
+      received.push(...back.payloads);
+    }
+    expect(received).toEqual([...'01234']);
+  });
+
   it('consume() yields the rest of a removed stream and then fails', async () => {
     const [a, b] = await start(nodes, { streams: LOGS });
     for (const payload of ['1', '2']) await publish(b, 'logs/1', payload);

@@ -292,21 +292,26 @@ export class ReplaySubscriptions {
   }
 
   #moveIfFinished(replay: Replay): void {
-    const { session, record, filter, shard, isAcknowledged, leavesAt } = replay;
-    const cursor = at(replay.cursors(), shard);
-    if (leavesAt === undefined || cursor < leavesAt) return;
+    const { filter, shard, leavesAt } = replay;
+    if (leavesAt === undefined || at(replay.cursors(), shard) < leavesAt) return;
     replay.leavesAt = undefined;
     void this.#deps.cursors.commit(replay).then(() => {
       const to = this.#deps.streams.covering(filter)?.shard ?? shard;
-      if (replay.state === 'ended' || to === shard) return;
-      this.#drop(replay);
-      const fields = { record, filter, isAcknowledged, resentOffsets: NONE, until: undefined };
-      const next = this.#add(session, { ...fields, shard: to });
-      next.earlier = new Map(replay.earlier).set(shard, cursor);
-      next.findPosition = () =>
-        this.#findPosition(next, { kind: 'offset', offset: next.earlier?.get(to) ?? 0 }, 'resume');
-      this.#pump(next);
+      if (replay.state === 'open' && to !== shard) this.#move(replay, to);
     });
+  }
+
+  /** Replaces a replay with one that reads another shard. With `leavesAt`, it resumes an unfinished stream. */
+  #move(replay: Replay, shard: number, leavesAt?: number): void {
+    const { session, record, filter, isAcknowledged } = replay;
+    this.#drop(replay);
+    const resentOffsets = (leavesAt && session.durable?.resentOffsets(shard)) || NONE;
+    const next = this.#add(session, { record, filter, shard, isAcknowledged, resentOffsets, until: undefined });
+    next.leavesAt = leavesAt;
+    next.earlier = new Map(replay.earlier).set(replay.shard, at(replay.cursors(), replay.shard));
+    next.findPosition = () =>
+      this.#findPosition(next, { kind: 'offset', offset: next.earlier?.get(shard) ?? 0 }, 'resume');
+    this.#pump(next);
   }
 
   close(): void {
@@ -391,7 +396,7 @@ export class ReplaySubscriptions {
     assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
     replay.position = position;
     replay.findPosition = undefined;
-    if (replay.until === undefined) return;
+    if (replay.until === undefined) return this.#moveIfFinished(replay);
     replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the log may be truncated
     this.#onRangesChanged(replay.session);
   }
@@ -402,7 +407,13 @@ export class ReplaySubscriptions {
     const id = at(ids, shard);
     const end = () => knownEndOf(shard);
     if (how === 'resume') {
-      const stored = (await storage.committedOffsets(consumer)).find((place) => place.shard === id);
+      const offsets = await storage.committedOffsets(consumer);
+      // A cursor in another shard shows that the filter has changed its stream.
+      const isUnread = (n: number, offset: number) => n >= 0 && n !== shard && offset > 0 && offset < knownEndOf(n);
+      const old = offsets.map((one) => ids.indexOf(one.shard)).find((n, i) => isUnread(n, at(offsets, i).offset));
+      if (old !== undefined && replay.state === 'open' && replay.record.shard === undefined && !replay.earlier)
+        this.#move(replay, old, knownEndOf(old));
+      const stored = offsets.find((place) => place.shard === id);
       if (stored !== undefined) {
         const position = await findReplayStart({ kind: 'offset', offset: stored.offset }, { storage, shard: id, end });
         replay.position = position;
