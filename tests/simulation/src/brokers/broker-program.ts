@@ -2,15 +2,13 @@
 // clients, faults and checks.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { ClientTransport } from '@robustmq/mqtt-broker';
+import type { ClientTransport, RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { Rewinder } from './rewinder.js';
 import type { Route } from './sim-network.js';
-import type { StreamChanger } from './stream-changer.js';
 
 /** One instance of a process on a machine. */
 export interface BrokerLife {
@@ -36,9 +34,13 @@ export interface BrokerLife {
   /** Whether the broker writes checkpoints of its offline index. Default: false. */
   readonly checkpoints?: boolean;
   /** The configured streams, if they change during the simulation. */
-  readonly streams?: StreamChanger | undefined;
+  readonly streams?: (BrokerObserver & { of(node: number): readonly string[] }) | undefined;
   /** Set if a client is rewound during the simulation. */
-  readonly rewinder?: Rewinder | undefined;
+  readonly rewinder?: (BrokerObserver & { readonly streams: readonly string[] }) | undefined;
+}
+
+interface BrokerObserver {
+  onStarted(life: BrokerLife, broker: RunningBroker): void;
 }
 
 /** Where clients connect. */
