@@ -5,7 +5,7 @@ import { unchanged } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { pause } from '@robustmq/stdx/pause';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { BROKER_KEYS, type ListedBroker } from '../cluster/broker-list.js';
 import {
   decodePlan,
@@ -91,10 +91,7 @@ export class StreamChanges implements StreamControl {
     checkStorages(holdersOf(wanted, options), otherStorages);
     this.#wanted = wanted;
     this.check();
-    if (others.admitsPeers) return;
-    const done = new AbortController();
-    await Promise.race([this.#running, pause(clock, SET_MS_MAX, done.signal)]);
-    done.abort();
+    if (!others.admitsPeers) await waitAtMost(clock, SET_MS_MAX, this.#running);
   }
 
   /** Takes the steps that are due. Called whenever the plan, the broker list or the configuration changes. */

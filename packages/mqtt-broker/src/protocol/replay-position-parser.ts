@@ -2,9 +2,7 @@
 // option.
 //
 //   earliest                     the oldest stored message
-//   1764000000000                a time in epoch milliseconds
-//   2026-11-24T18:00:00Z         a time in ISO 8601 format
-//   2h, 14:00, yesterday         any other time that @robustmq/stdx/time-parser accepts, in UTC
+//   1764000000000, 2h, 14:00     any time that @robustmq/stdx/time-parser accepts, in UTC
 //   offset-4711                  the message at this offset, as reported by a replay
 //   latest                       messages published from now on
 //   range-1-4711-5000            only offsets 4711 to 4999 of message shard 1 (for this broker's bridges only)

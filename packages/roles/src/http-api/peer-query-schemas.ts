@@ -4,6 +4,7 @@
 
 import * as z from 'zod';
 import {
+  EventKind,
   OrphanedQueue,
   Payload,
   qos,
@@ -63,25 +64,13 @@ const clientRow = z.object({
   out: z.number().optional(),
 });
 
-const eventKind = z.enum([
-  'connected',
-  'left',
-  'closed',
-  'taken over',
-  'refused',
-  'dropped',
-  'limit',
-  'silent',
-  'rewound',
-]);
-
 /** The kinds that `200089a2` does not know. */
 export const NEW_EVENT_KINDS: readonly unknown[] = ['rewound', 'silent'];
 
 const brokerEvent = z.object({
   number: z.number(),
   /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
-  kind: eventKind,
+  kind: EventKind,
   atMs: z.number(),
   lastMs: z.number(),
   count: z.number(),
@@ -283,9 +272,9 @@ export const QUERIES = {
     input: z.object({
       client: z.string().optional(),
       topic: z.string().optional(),
-      kind: eventKind.optional(),
+      kind: EventKind.optional(),
       /** Opts in to NEW_EVENT_KINDS. Earlier versions ignore this field, but would reject them as `kind`. */
-      anyKind: eventKind.or(z.literal('all')).optional(),
+      anyKind: EventKind.or(z.literal('all')).optional(),
       limit: z.number(),
       beforeMs: z.number().optional(),
       sinceMs: z.number().optional(),
