@@ -74,7 +74,7 @@ export const BACKUP_PLANTED_FAULTS = [
   },
   {
     name: 'session-logs-only-first',
-    from: 28,
+    from: 620,
     what: 'the session logs are not read again, so released packet ids stay reserved',
     file,
     changes: [[copy('session-log'), '']],
