@@ -2,6 +2,7 @@ import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { suspend } from '../../storage-adapter/test/servers.js';
 
 /** Debian's Python, which can import Debian's packages. */
 const PYTHON = '/usr/bin/python3';
@@ -48,7 +49,7 @@ export class KafkaMock {
 
   /** Suspends the cluster. Connections stay open, but get no response. */
   hang(): void {
-    this.#process.kill('SIGSTOP');
+    suspend(this.#process);
   }
 
   resume(): void {

@@ -4,7 +4,7 @@ import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import { freePort, isInstalled, skipAloud, whenItListens } from './servers.js';
+import { freePort, isInstalled, skipAloud, suspend, whenItListens } from './servers.js';
 
 /** Returns whether MinIO is installed. If not, prints why the tests are skipped. */
 export function findMinio(tests: string): boolean {
@@ -47,7 +47,8 @@ export class MinioServer {
 
   /** Suspends or resumes the server. */
   pause(state: 'paused' | 'running'): void {
-    this.#process?.kill(state === 'paused' ? 'SIGSTOP' : 'SIGCONT');
+    if (state === 'running') this.#process?.kill('SIGCONT');
+    else if (this.#process) suspend(this.#process);
   }
 
   /** Restarts the server with the same objects, and with either another secret or the one in `credentials`. */

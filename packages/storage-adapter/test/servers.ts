@@ -1,6 +1,7 @@
 // Utilities that start real servers for the tests of external backends.
 
-import { spawnSync } from 'node:child_process';
+import { type ChildProcess, spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import net from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 
@@ -11,6 +12,22 @@ export function isInstalled(program: string): boolean {
 /** Prints why tests are skipped. */
 export function skipAloud(what: string, reason: string): void {
   process.stderr.write(`skipped: ${what}: ${reason}\n`);
+}
+
+/** Suspends a process. Its other threads run until one has handled SIGSTOP, so this waits for all of them on Linux. */
+export function suspend(child: ChildProcess): void {
+  const tasks = `/proc/${child.pid}/task`;
+  if (!child.kill('SIGSTOP') || !existsSync(tasks)) return;
+  const hasStopped = (task: string) => {
+    try {
+      return /\) [TZX] /.test(readFileSync(`${tasks}/${task}/stat`, 'latin1'));
+    } catch {
+      return true; // the thread has exited
+    }
+  };
+  const untilMs = performance.now() + 10_000;
+  while (!readdirSync(tasks).every(hasStopped))
+    if (performance.now() > untilMs) throw new Error(`process ${child.pid} did not stop`);
 }
 
 /** Returns a port that is currently free. */
