@@ -90,7 +90,7 @@ async function runSection(name) {
   const bundle = await bundleSection(name);
   const scratch = mkdtempSync(join(tmpdir(), `robustmq-bench-${name}-`));
   chmodSync(scratch, 0o755); // PostgreSQL runs as another user
-  const limitMs = SECTIONS[name] * 60_000 * Math.max(1, rounds / ROUNDS);
+  const limitMs = Math.ceil(SECTIONS[name] * 60_000 * Math.max(1, rounds / ROUNDS));
   const reportFile = join(scratch, 'report.json');
   const context = { quick: options.quick, rounds, scenarios: options.scenarios?.split(','), scratch };
   const child = spawn(process.execPath, [bundle, JSON.stringify({ context, limitMs, reportFile })], {
