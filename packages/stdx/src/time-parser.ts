@@ -11,16 +11,12 @@
 
 import { parseDuration } from './duration.js';
 
-export type StartPoint =
+export type ParsedTime =
   | { readonly kind: 'earliest' }
   | { readonly kind: 'time'; readonly timestampMs: number }
-  | { readonly kind: 'offset'; readonly offset: number };
-
-export interface InvalidTime {
-  readonly kind: 'invalid';
-  /** A sentence that quotes the input and says what to write instead. */
-  readonly why: string;
-}
+  | { readonly kind: 'offset'; readonly offset: number }
+  /** `why` is a sentence that quotes the input and says what to write instead. */
+  | { readonly kind: 'invalid'; readonly why: string };
 
 export interface TimeContext {
   readonly nowMs: number;
@@ -34,21 +30,20 @@ export const EPOCH_MS_MIN = 1e11;
 const DAY_MS = 86_400_000;
 const TEXT_LENGTH_MAX = 64;
 const EXAMPLES = 'write 14:00, 2h, yesterday, 2026-11-24T18:00:00Z, earliest or offset-4711';
-const FUTURE = 'is in the future';
 const DATE_AND_TIME =
   /^(today|yesterday|\d{4}-\d\d-\d\d)?(?:(?:^|[t ])([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d(?:\.\d{1,9})?))? ?(z|[+-](?:0\d|1[0-4]):?[0-5]\d)?)?$/;
 
 /** Refuses a time that is in the future, is ambiguous or does not exist. Throws RangeError for an unknown time zone. */
-export function parseTime(input: string, context: TimeContext): StartPoint | InvalidTime {
+export function parseTime(input: string, context: TimeContext): ParsedTime {
   const text = input.length > TEXT_LENGTH_MAX || input.includes('M') ? '' : input.trim().toLowerCase(); // 3M: months?
   if (text === 'earliest') return { kind: 'earliest' };
   const offset = Number(/^offset-(\d+)$/.exec(text)?.[1]);
   if (Number.isSafeInteger(offset)) return { kind: 'offset', offset };
   const found = epochTime(text) ?? relativeTime(text, context) ?? calendarTime(text, context);
   if (typeof found === 'number' && found <= context.nowMs) return { kind: 'time', timestampMs: Math.max(0, found) };
-  const problem = typeof found === 'number' ? FUTURE : found;
-  const now = problem === FUTURE ? `: it is now ${formatTime(context.nowMs, context.timeZone)}` : '';
-  return { kind: 'invalid', why: `${JSON.stringify(input.slice(0, TEXT_LENGTH_MAX))} ${problem}${now}` };
+  const now = () => formatTime(context.nowMs, context.timeZone);
+  const problem = typeof found === 'number' ? `is in the future: it is now ${now()}` : found;
+  return { kind: 'invalid', why: `${JSON.stringify(input.slice(0, TEXT_LENGTH_MAX))} ${problem}` };
 }
 
 /** Formats a time as `2026-11-24T19:00:00+01:00`, which parseTime() accepts in every time zone. */

@@ -158,27 +158,24 @@ export class Qos2SessionLog {
     const isLarge = messages > 0 && Number.isFinite(entriesMax) && this.#deps.messageBytes() >= this.#dueAtBytes;
     if (steps < entriesMax && messages < entriesMax * MESSAGES_PER_ENTRY && !isLarge) return;
     if (this.#snapshot !== undefined) return;
-    try {
-      this.#snapshot = this.snapshot(now, states());
-      await this.#snapshot;
-    } catch (error) {
+    await this.#beginSnapshot(now, states()).catch((error: unknown) => {
       this.#deps.logger.warn({ error: errorMessage(error) }, 'a snapshot of the session log failed; retrying');
-    } finally {
-      this.#snapshot = undefined;
-    }
+    });
   }
 
   /** Takes a snapshot as soon as no other is in progress. Errors: StorageError, QUOTA_EXCEEDED, those of `current`. */
   async snapshotNow(current: () => { readonly now: LogEnds; readonly states: Iterable<SessionState> }): Promise<void> {
     while (this.#snapshot !== undefined) await this.#snapshot.catch(() => {}); // its caller reports the error
     const { now, states } = current();
-    try {
-      this.#snapshot = this.snapshot(now, states);
-      if ((await this.#snapshot) === 'skipped')
-        throw new MqttError('QUOTA_EXCEEDED', 'too many sessions are in a QoS 2 handshake to snapshot the session log');
-    } finally {
+    if ((await this.#beginSnapshot(now, states)) === 'skipped')
+      throw new MqttError('QUOTA_EXCEEDED', 'too many sessions are in a QoS 2 handshake to snapshot the session log');
+  }
+
+  #beginSnapshot(now: LogEnds, states: Iterable<SessionState>): Promise<unknown> {
+    this.#snapshot = this.snapshot(now, states).finally(() => {
       this.#snapshot = undefined;
-    }
+    });
+    return this.#snapshot;
   }
 
   get #entriesMax(): number {
