@@ -4,6 +4,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { Acl } from '../src/access/acl.js';
 import { parseAclRule } from '../src/access/acl-rule.js';
 import { PolicyPermissions } from '../src/access/permission-recheck.js';
+import { planKey } from '../src/cluster/stream-plan.js';
 import type { RewindOptions } from '../src/index.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { will } from './engine-fixture.js';
@@ -122,20 +123,39 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     expect([stalled.payloads, (await run.connect()).payloads]).toEqual([['a'], ['a2', 'b']]);
   });
 
-  it('assumes that a subscription without a recorded start is as old as its session', async () => {
-    await run.publish(['before the session']);
-    await run.subscribe(['orders/#']);
-    await run.publish(['0']);
+  /** Stops the brokers, and removes what earlier versions did not store. */
+  async function downgradeRecords(): Promise<void> {
     for (const broker of run.brokers) await run.cluster.stop(broker);
     const { meta } = run.cluster;
     const { kvs } = await meta.range({ prefix: 'mqtt/default/subs/' });
     expect(kvs).toHaveLength(1);
     for (const { key, value } of kvs)
       await meta.put(key, Buffer.from(JSON.stringify({ ...JSON.parse(`${value}`), since: undefined })));
+  }
+
+  it('assumes that a subscription without a recorded start is as old as its session', async () => {
+    await run.publish(['before the session']);
+    await run.subscribe(['orders/#']);
+    await run.publish(['0']);
+    await downgradeRecords();
     run.brokers = [await run.cluster.start(1)];
     await run.connect();
     expect(await run.rewind()).toMatchObject({ messages: 1, warnings: [saying('has no recorded start')] });
     expect((await run.connect()).payloads).toEqual(['0']);
+  });
+
+  it('warns of a missing start in a stream of an earlier version, even if the session is older', async () => {
+    await run.connect();
+    const streams = [...(OPTIONS.streams ?? []), 'late late/#'];
+    for (const { engine } of run.brokers) void engine.streams.set(streams);
+    while (run.brokers.some(({ engine }) => engine.streams.status.active.length < 3)) await run.cluster.pass(100);
+    await run.publish(['before the subscription'], { topicName: 'late/1' });
+    await run.subscribe(['late/#']);
+    await downgradeRecords();
+    await run.cluster.meta.delete({ key: planKey('default', brokers > 1) });
+    run.brokers = [await run.cluster.start(1, { streams })];
+    await run.connect();
+    expect(await run.rewind({ dryRun: true })).toMatchObject({ warnings: [saying('has no recorded start')] });
   });
 
   it('omits expired messages, QoS 0 messages and those that the current rules deny', async () => {

@@ -1,7 +1,8 @@
-// Rewinds a client on an operator's request: finds the start in each stream, counts the messages from there, and hands
-// the positions to session-lifecycle/session-rewind.ts.
+// Rewinds a client on an operator's request: finds the start in each stream, counts the messages from there,
+// disconnects the client, and stores the intent that session-lifecycle/session-rewind.ts applies.
 
 import { at } from '@robustmq/stdx/at';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { parseTime } from '@robustmq/stdx/time-parser';
 import { isBridge } from '../access/bridge-client-id.js';
@@ -9,9 +10,20 @@ import { OFFLINE_CLIENT } from '../access/permission-recheck.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { quoteTopic } from '../protocol/config-entry-parser.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
-import type { SessionServicesDeps } from '../session-lifecycle/session-component-wiring.js';
-import { rewindSession, type SessionRewindDeps } from '../session-lifecycle/session-rewind.js';
+import { isFenced } from '../session/session-record-writer.js';
+import type { MetaTimeout } from '../session-lifecycle/metadata-write-timeout.js';
+import type { SessionServices, SessionServicesDeps } from '../session-lifecycle/session-component-wiring.js';
+import { isOver } from '../session-lifecycle/session-lifetime-rules.js';
+import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import { completeRewind } from '../session-lifecycle/session-rewind.js';
+
+interface RewindDeps {
+  readonly registry: SessionRegistry;
+  readonly services: SessionServices;
+  readonly metaTimeout: MetaTimeout;
+}
 
 export interface RewindOptions {
   /** The start, in UTC unless it names an offset: `14:00`, `2h`, `2026-11-24T18:00:00Z`, `earliest`, `offset-4711`. */
@@ -23,7 +35,7 @@ export interface RewindOptions {
 }
 
 interface RewindReport {
-  /** `unchanged`: there is no message to deliver, so the client was not disconnected. */
+  /** `unchanged`: there is no message to deliver, so even a real run does not disconnect the client. */
   readonly outcome: 'rewound' | 'dry-run' | 'unchanged';
   /** The messages from the start on, including those still queued. A lower bound if the count is incomplete. */
   readonly messages: number;
@@ -44,9 +56,10 @@ const refuse = (reason: Refusal, message: string) => ({ outcome: 'refused', reas
 const COUNT_MS_MAX = 700;
 /** Records per event-loop iteration. Decoding and matching them takes about a millisecond. */
 const PAGE_RECORDS = 1024;
+const WITHOUT_WILL = { kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: undefined } as const;
 
 /** See EngineQueries.rewindClient(). */
-export async function rewindClient(id: string, options: RewindOptions, deps: SessionRewindDeps): Promise<RewindResult> {
+export async function rewindClient(id: string, options: RewindOptions, deps: RewindDeps): Promise<RewindResult> {
   const { clock, shards, storage, reached } = deps.services.deps;
   const start = parseTime(String(options.from), { nowMs: clock.wallTime(), timeZone: 'UTC' });
   if (start.kind === 'invalid') return refuse('invalid-start', start.why);
@@ -65,22 +78,22 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Ses
     return refuse('invalid-start', `name one of the streams that the client reads (${names})`);
   const ranges: UnreadRange[] = [];
   const filters = new Set<string>();
-  for (const { shard, name, sinceMs = 0 } of streams) {
+  for (const { shard, name, sinceMs } of streams) {
     let first = start.kind === 'offset' ? start.offset : 0;
     if (start.kind === 'time') first = await storage.offsetAtTime(at(shards.ids, shard), start.timestampMs);
     const { logStart, end } = await storage.describeShard(at(shards.ids, shard));
     if (start.kind === 'offset' && first > end)
       return refuse('invalid-start', `the stream ${name} ends at offset ${end}`);
     if (start.kind === 'time' && first <= logStart) first = 0; // the time may also cover deleted messages
-    if (start.kind === 'time' && start.timestampMs < sinceMs)
+    if (start.kind === 'time' && start.timestampMs < (sinceMs ?? 0))
       warnings.add(`The stream ${name} was added or changed after that time, so it may lack messages.`);
     let offset: number = end;
     for (const { filter, since } of reads.filter(({ stream }) => stream.shard === shard)) {
       const began = Math.max(since.get(shard) ?? 0, session.beginnings[shard] ?? 0);
       const quoted = JSON.stringify(filter);
       if (logStart > Math.max(first, began)) warnings.add(`The stream ${name} has deleted its older messages.`);
-      // Version 0.2.0 recorded no start. A session that predates the stream has normally subscribed before it.
-      if (!since.has(shard) && shard < session.beginnings.length)
+      // Earlier versions recorded no start. None is needed if this version added the stream after the session began.
+      if (!since.has(shard) && (sinceMs === undefined || shard < session.beginnings.length))
         warnings.add(`${quoted} has no recorded start, so it may get messages from before it was subscribed.`);
       else if (began > first) warnings.add(`${quoted} is rewound only to the start of the subscription.`);
       offset = Math.min(offset, Math.max(first, began, logStart));
@@ -93,11 +106,44 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Ses
   if (session.state === 'ended') return busy; // it lost its subscriptions during the count
   const leftOut = omitted === 0 ? [] : [`Messages left out because of QoS 0, expiry or the access rules: ${omitted}.`];
   const report = { ...count, filters: [...filters], warnings: [...leftOut, ...warnings] };
-  if (options.dryRun) return { outcome: 'dry-run', ...report };
   if (count.messages === 0 && count.isCountComplete) return { outcome: 'unchanged', ...report };
+  if (options.dryRun) return { outcome: 'dry-run', ...report };
   if ((await rewindSession(session, ranges, deps)) === 'busy') return busy;
   reached.events.add('rewound', { client: id, user: session.username, reason: `rewound to ${options.from}` });
   return { outcome: 'rewound', ...report };
+}
+
+/** Disconnects the client and rewinds it. `busy` means that a CONNECT or a migration came first. Errors: MetaError. */
+async function rewindSession(session: Session, from: readonly UnreadRange[], deps: RewindDeps) {
+  await deps.metaTimeout.untilWritable(); // a disconnected client could not reconnect
+  const { link } = session;
+  // Both steps are queued for the client lock together, so that the client cannot reconnect between them.
+  const detached = link && deps.registry.detach(link, WITHOUT_WILL);
+  const rewound = deps.registry.withLock(session.clientId, () => rewindOffline(session, from, deps));
+  // Clients that are built on libmosquitto reconnect after a closed socket, but not after a DISCONNECT.
+  link?.port.disconnect(ReasonCode.administrativeAction, 'an operator rewound the session', 'omit');
+  return (await Promise.all([rewound, detached]))[0];
+}
+
+async function rewindOffline(session: Session, from: readonly UnreadRange[], { registry, services }: RewindDeps) {
+  const isOwned = session.state === 'open' && !registry.isArriving(session) && !registry.isClosed;
+  if (!isOwned || session.link !== undefined || isOver(session)) return 'busy';
+  const before = session.rewind;
+  const pending = new Map(before?.pending);
+  for (const { shard, offset } of from) pending.set(shard, Math.min(offset, pending.get(shard) ?? offset));
+  session.rewind = { atMs: before?.atMs ?? 0, pending };
+  try {
+    await registry.saveOffline(session);
+  } catch (error) {
+    session.rewind = before; // the writer retries with this state
+    if (isFenced(error)) return 'busy';
+    throw error;
+  }
+  await completeRewind(session, services).catch((error: unknown) => {
+    const fields = { clientId: session.clientId, error: errorMessage(error) };
+    services.deps.logger.warn(fields, 'a stored rewind could not be applied; retrying when the client connects');
+  });
+  return 'rewound';
 }
 
 /** Returns the streams in which a subscription can be rewound, and adds a warning for what cannot. */
