@@ -36,7 +36,7 @@ it.each(['billing', '--from', '../%2F<b>\'"$(x)'])('any node previews and rewind
   expect((await api.rewind({ from: preview.from })).body).toMatchObject({ outcome: 'rewound', messages: 2 });
   await api.client.closed;
   expect(api.client.take().filter(({ type }) => type === 'disconnect')).toEqual([]); // some clients would not reconnect
-  expect(await api.audit()).toEqual([`rewound the client ${id} from ${preview.from}`]);
+  expect(await api.audit()).toEqual([`requested a rewind of the client ${id} from ${preview.from}`]);
   const back = await api.owner.connect({ clientId: id, ...PERSISTENT });
   await api.owner.idle();
   expect(back.take().map((packet) => packet.type === 'publish' && String(packet.payload))).toEqual(['2', '3']);
@@ -52,6 +52,7 @@ it('reads a time in the given zone, or in UTC, and refuses one that it does not 
       status: 400,
       body: { fields: [{ field: Object.keys(wrong)[0] }] },
     });
+  expect((await api.rewind({ from: 'offset-3' })).body).toMatchObject({ outcome: 'unchanged' });
   expect(await api.rewind({ stream: 'other' })).toMatchObject({ status: 409, body: { code: 'NOT_REWINDABLE' } });
   expect([api.client.isOpen, await api.audit()]).toEqual([true, []]);
 });
@@ -104,7 +105,7 @@ it('refuses a client none of whose subscriptions can be rewound, and limits the 
   await using api = await start({ filters: Array.from({ length: 23 }, (_, n) => `prices/${n}`) });
   const { status, body } = await api.rewind({});
   expect([status, api.client.isOpen, await api.audit()]).toEqual([409, true, []]);
-  expect(body.detail).toMatch(/add "NAME prices\/0" to mqtt\.topics\.streams.* and 3 more warnings\.$/);
+  expect(body.detail).toMatch(/add "NAME prices\/0" to mqtt\.topics\.streams.* and 3 more warnings$/);
 });
 
 it('lists a rewind as an event, except to a node of an earlier version, which would reject it', async () => {
@@ -137,21 +138,21 @@ it('retries while the session moves, but not forever', async () => {
 it('tells an owner that was not asked from one that did not confirm', async () => {
   await using api = await start();
   const { insight } = api.owner.broker;
-  jest.spyOn(insight, 'client').mockImplementationOnce((id) => {
-    api.silence(2);
-    return insight.client(id);
+  jest.spyOn(AuditLog.prototype, 'add').mockImplementationOnce(async () => {
+    jest.spyOn(insight, 'client').mockImplementationOnce((id) => {
+      api.silence(2);
+      return insight.client(id);
+    });
   });
   const unavailable = (detail: RegExp) => ({ status: 503, body: { detail: expect.stringMatching(detail) } });
   expect(await api.rewind({})).toMatchObject(unavailable(/^Node 2 .* may or may not have been rewound\.$/));
   expect(await api.rewind({})).toMatchObject(unavailable(/may be on node 2, which did not .* Nothing was changed\./));
-  expect(await api.audit()).toEqual([
-    'requested a rewind of the client billing from earliest, which its node did not confirm',
-  ]);
 });
 
-it('reports a rewind as done even if the audit log cannot be written', async () => {
+it('records a rewind before it begins, and does not rewind if the audit log cannot be written', async () => {
   await using api = await start();
   jest.spyOn(AuditLog.prototype, 'add').mockRejectedValueOnce(new Error('no leader'));
-  const { body } = await api.rewind({ from: '1s' });
-  expect(body).toMatchObject({ outcome: 'rewound', warnings: [expect.stringMatching(/audit.*no leader/)] });
+  expect([(await api.rewind({})).body.detail, api.client.isOpen]).toEqual(['no leader', true]);
+  expect((await api.rewind({})).body).toMatchObject({ outcome: 'rewound' });
+  expect(await api.audit()).toEqual(['requested a rewind of the client billing from earliest']);
 });

@@ -96,7 +96,9 @@ it('one node: connected clients receive the messages again, from a time in the z
   expect(duplicates).toEqual([]);
   await mosquitto.until(/^after$/m);
   expect(mosquitto.output.match(/^(before|order \d+|after|will)$/gm)).toEqual(expected);
-  expect((await runCommand(['audit', '--data-path', dataPath])).stdout).toContain('rewound the client billing from ');
+  expect((await runCommand(['audit', '--data-path', dataPath])).stdout).toContain(
+    'a rewind of the client billing from ',
+  );
 
   expect(await run('biling')).toMatchObject({ code: 64, stderr: expect.stringContaining('Did you mean "billing"?') });
   const noTime = await rewind(dataPath, ['billing', '--from', 'noon']);

@@ -42,7 +42,7 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
                 {warning}
               </p>
             ))}
-            {shown.outcome === 'dry-run' && (shown.messages > 0 || !shown.isCountComplete) && (
+            {shown.outcome === 'dry-run' && (
               <Confirm
                 label="Rewind…"
                 question="A connected client is disconnected, and receives the messages when it reconnects."

@@ -79,7 +79,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
       answer: ({ history }) => overview(ofCluster, history),
     }),
     ...clientRoutes({ cluster, clock, meta }),
-    rewindRoute({ cluster, clock, changes }),
+    rewindRoute({ cluster, clock, meta }),
     diagnosisRoute({ program: app.name, cluster, clock }),
     ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
     ...nodeRoutes({ node: config.node_id, loaded: node.loaded, fanOut, reload: () => facts.reload }),

@@ -9,7 +9,6 @@ import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, NEW_EVENT_KINDS, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
-import { describeRewind } from './rewind-descriptions.js';
 import { describeSilence } from './silent-topics.js';
 
 /** The maximum size of a payload in the topic tree. */
@@ -109,7 +108,7 @@ const clientHandlers = (
   'end client': async ({ id, session }) => ({
     was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
   }),
-  'rewind client': async ({ id, ...rest }) => describeRewind(id, await brokerOf(node).insight.rewindClient(id, rest)),
+  'rewind client': ({ id, ...options }) => brokerOf(node).insight.rewindClient(id, options),
 });
 
 /** Queries about events and traces. */

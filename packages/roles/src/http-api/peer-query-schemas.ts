@@ -264,7 +264,7 @@ export const QUERIES = {
   'rewind client': {
     input: RewindRequest.omit({ timeZone: true }),
     answer: z.union([
-      Rewind.omit({ node: true, from: true }),
+      Rewind.omit({ say: true, node: true, from: true }).extend({ filters: z.array(z.string()) }),
       z.object({ outcome: z.literal('refused'), reason: z.string(), message: z.string() }),
     ]),
   },

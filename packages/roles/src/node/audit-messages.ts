@@ -28,11 +28,8 @@ export const nodeCommandSent = ({ node, does }: { readonly node: number; readonl
 export const clientDisconnected = ({ id, session }: { readonly id: string; readonly session: boolean }): string =>
   session ? `deleted the session of the client ${id}` : `disconnected the client ${id}`;
 
-export function clientRewound(rewind: { id: string; from: string; stream?: string | undefined; isConfirmed: boolean }) {
-  const { id, from, stream, isConfirmed } = rewind;
-  const what = `the client ${id} from ${from}${stream === undefined ? '' : ` in the stream ${stream}`}`;
-  return isConfirmed ? `rewound ${what}` : `requested a rewind of ${what}, which its node did not confirm`;
-}
+export const rewindRequested = ({ id, from, stream }: { id: string; from: string; stream?: string | undefined }) =>
+  `requested a rewind of the client ${id} from ${from}${stream === undefined ? '' : ` in the stream ${stream}`}`;
 
 export const retainedRemoved = ({ filter, confirm }: { readonly filter: string; readonly confirm: number }): string =>
   `removed ${confirm} retained ${confirm === 1 ? 'message' : 'messages'} of ${filter}`;

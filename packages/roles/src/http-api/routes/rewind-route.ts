@@ -1,19 +1,19 @@
 // POST /client/rewind. All nodes are asked for the session, and only its owner receives the rewind. If all received it,
 // a client that reconnects to another node could be rewound there a second time.
 
-import type { Clock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { RewindResult } from '@robustmq/mqtt-broker';
 import { pause } from '@robustmq/stdx/pause';
 import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
 import { Rewind, RewindRequest } from '../../api-schemas/index.js';
-import type { AuditLog } from '../../node/audit-log.js';
-import { clientRewound } from '../../node/audit-messages.js';
+import { AuditLog } from '../../node/audit-log.js';
+import { rewindRequested } from '../../node/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 import { closestMatch } from '../closest-match.js';
 import type { ClusterQueries } from '../peer-query-fan-out.js';
 import type { Input } from '../peer-query-schemas.js';
-import { findClient } from './client-routes.js';
+import { plural } from '../status-descriptions.js';
+import { type ClientDeps, findClient } from './client-routes.js';
 
 /** A migrating session is briefly on no node, or on one that is about to release it. */
 const ATTEMPTS_MAX = 4;
@@ -22,30 +22,19 @@ const RETRY_MS = 250;
 const CANDIDATES_MAX = 200;
 /** The reason that a node gives for an unknown query starts with these words in all versions. */
 const TOO_OLD = 'its version';
+const LISTED_MAX = 20;
 
-interface RewindDeps {
-  readonly cluster: ClusterQueries;
-  readonly clock: Clock;
-  readonly changes: () => AuditLog;
-}
-
-export function rewindRoute(deps: RewindDeps): ApiRoute {
+export function rewindRoute(deps: ClientDeps): ApiRoute {
   return route({
     ...{ method: 'POST', path: '/client/rewind', role: 'operate', about: 'Delivers past messages to a client again' },
     ...{ input: RewindRequest, output: Rewind },
     answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
-      const from = readStart(text, timeZone, deps.clock.wallTime());
-      const { node, result, reason } = await rewindAtOwner({ ...given, from }, deps);
-      const what = clientRewound({ ...given, from, isConfirmed: result !== undefined });
-      try {
-        if (!given.dryRun && result?.outcome !== 'unchanged') await deps.changes().add({ who, from: address, what });
-      } catch (error) {
-        // Not an error, because the operator would then repeat the rewind.
-        result?.warnings.push(`The audit log has no entry for this rewind: ${errorMessage(error)}.`);
-      }
-      if (result !== undefined) return { ...result, from };
-      const effect = given.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
-      throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
+      const request = { ...given, from: readStart(text, timeZone, deps.clock.wallTime()) };
+      // The audit entry precedes the rewind, so that no crash loses it. A dry run keeps refusals out of the log.
+      const preview = await rewindAtOwner({ ...request, dryRun: true }, deps);
+      if (request.dryRun || preview.outcome === 'unchanged') return preview;
+      await new AuditLog(deps.meta(), deps.clock).add({ who, from: address, what: rewindRequested(request) });
+      return await rewindAtOwner(request, deps);
     },
   });
 }
@@ -64,8 +53,8 @@ function readStart(text: string, timeZone: string, nowMs: number): string {
   return start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase();
 }
 
-/** Resolves with the owner's result, or with the reason why there is none. Nothing has changed if it rejects. */
-async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: RewindDeps) {
+/** Errors: NO_CLIENT, NOT_REWINDABLE, NODE_UNAVAILABLE. */
+async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: ClientDeps): Promise<Rewind> {
   const name = JSON.stringify(request.id);
   const tryAgain = (why: string) => new ApiFailure('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
   for (let attempt = 1; ; attempt++) {
@@ -75,13 +64,14 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
       const [result] = asked.answers;
       if (result === undefined) {
         const reason = asked.missing.find((one) => one.node === node)?.reason ?? 'it has stopped';
-        if (!reason.startsWith(TOO_OLD)) return { node, reason };
-        throw new ApiFailure('NOT_REWINDABLE', `${name} is on node ${node}, whose version cannot rewind a client.`);
+        if (reason.startsWith(TOO_OLD))
+          throw cannot(`${name} is on node ${node}, whose version cannot rewind a client`);
+        const effect = request.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
+        throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
       }
-      if (result.outcome !== 'refused') return { node, result };
-      const suggestion = result.reason === 'not-persistent' ? await hint(cluster, request.id) : '';
-      if (result.reason !== 'busy' && result.reason !== 'unknown')
-        throw new ApiFailure('NOT_REWINDABLE', `Cannot rewind: ${result.message.replace(/\.?$/, '.')}${suggestion}`);
+      if (result.outcome !== 'refused') return { ...describe(name, result), node, from: request.from };
+      if (result.reason === 'not-persistent') throw cannot(result.message, await hint(cluster, request.id));
+      if (result.reason !== 'busy' && result.reason !== 'unknown') throw cannot(result.message);
     } else if (missing.length > 0) {
       const nodes = missing.map((one) => `node ${one.node}, which did not respond (${one.reason})`);
       throw tryAgain(`The session of ${name} may be on ${nodes.join(', or on ')}`);
@@ -90,6 +80,26 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
     else if (node !== undefined) throw tryAgain(`${name} is connecting or moving to another node`);
     else throw new ApiFailure('NO_CLIENT', `${name} has no session.${await hint(cluster, request.id)}`);
   }
+}
+
+const cannot = (why: string, more = '') => new ApiFailure('NOT_REWINDABLE', `Cannot rewind: ${why}.${more}`);
+
+const shortened = (items: string[], noun: string): string[] =>
+  items.length > LISTED_MAX ? [...items.slice(0, LISTED_MAX), `and ${plural(items.length - LISTED_MAX, noun)}`] : items;
+
+/** Errors: NOT_REWINDABLE. */
+function describe(name: string, { filters, ...report }: Exclude<RewindResult, { outcome: 'refused' }>) {
+  const warnings = shortened(report.warnings, 'more warning');
+  if (filters.length === 0)
+    throw cannot(`${name} has no subscription that can be rewound`, ['', ...warnings].join(' '));
+  const count = `${report.isCountComplete ? '' : 'at least '}${plural(report.messages, 'message')}`;
+  const what = `${count} of ${shortened(filters, 'more filter').join(', ')}`;
+  const say = {
+    'dry-run': `${name} would receive ${what}.`,
+    rewound: `${name} is rewound by ${what}. It receives them when it reconnects.`,
+    unchanged: `${name} has no messages to rewind.`,
+  }[report.outcome];
+  return { say, ...report, warnings };
 }
 
 /** Suggests the nearest id. A typing error leaves a part of the id intact, so the nodes search for its parts. */
