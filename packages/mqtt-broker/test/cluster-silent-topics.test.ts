@@ -13,7 +13,7 @@ let c: Life;
 let phone: ScriptedClient;
 
 const watchOf = ({ engine }: Life) => (engine as ObservedEngine).insight.silence;
-const report = (life: Life) => watchOf(life).report({ limit: 10 });
+const report = (life: Life) => watchOf(life).report();
 const seconds = (count: number) => cluster.pass(count * 1000);
 const alarms = () => phone.received.map(({ topic, payload }) => `${payload === '' ? 'cleared' : 'raised'} ${topic}`);
 const RAISED = 'raised $silent/freezer/1';
@@ -112,7 +112,7 @@ it('no alarm is raised while a partitioned peer may have the device', async () =
   cluster.part(c);
   device.publish('freezer/1', '1');
   await seconds(12);
-  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 3, reason: 'unreachable' }] });
+  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 3, isTooOld: false }] });
   cluster.join(c);
   await seconds(15);
   expect([alarms(), report(a).state]).toEqual([[], 'watching']);
@@ -139,8 +139,7 @@ it('a peer of an earlier release, which ignores polls, pauses alarms and is name
   Object.assign(watchOf(old), { onFrame: () => {} });
   await seconds(90);
   expect(alarms()).toEqual([]);
-  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 4, reason: 'too old' }] });
-  expect(report(old)).toMatchObject({ state: 'standby', waitingFor: [{ node: 1, reason: 'too old' }] });
+  expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 4, isTooOld: true }] });
 });
 
 it("the watching broker's rules apply to all nodes", async () => {

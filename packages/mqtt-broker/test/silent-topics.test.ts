@@ -33,7 +33,7 @@ async function publish(broker: TestBroker, clientId: string, ...topics: string[]
   await broker.idle();
 }
 
-const report = ({ broker }: TestBroker) => broker.insight.silence.report({ limit: 10 });
+const report = ({ broker }: TestBroker) => broker.insight.silence.report();
 
 async function retained({ broker }: TestBroker): Promise<string[]> {
   const { messages } = await broker.insight.retained.list({ filter: '$silent/#', limit: 100 });
@@ -66,7 +66,7 @@ describe(`an alarm ${ALONE}`, () => {
     ]);
     expect(report(broker)).toMatchObject({
       ...{ state: 'watching', watched: 1, learning: 0, silent: 1 },
-      alarms: [{ alarmTopic: '$silent/freezer/1', topics: [{ silentMs: 75_000, limitSource: 'configured' }] }],
+      alarms: [{ isRetained: true, topics: [{ silentMs: 75_000, limitSource: 'configured' }] }],
     });
     expect(broker.broker.stats.silence.silent).toBe(1);
     expect(broker.broker.insight.events({ kind: 'silent', limit: 9 })).toMatchObject([
@@ -115,7 +115,7 @@ describe(`an alarm ${ALONE}`, () => {
     await publish(broker, 'gateway', 'fast/1', 'fast/2', 'slow/1');
     await pass(broker, '2h');
     expect(await retained(broker)).toEqual(['$silent/fast/1']);
-    expect(report(broker)).toMatchObject({ silent: 3, alarms: [{ topicCount: 3 }] });
+    expect(report(broker)).toMatchObject({ silent: 3, alarms: [{ topics: [{}, {}, {}] }] });
     await publish(broker, 'gateway', 'fast/3');
     await pass(broker, '80s');
     expect(await retained(broker)).toEqual(['$silent/fast/1', '$silent/fast/3']);

@@ -13,7 +13,7 @@ export const SILENCE_PLANTED_FAULTS = [
     name: 'no-time-to-reconnect',
     what: 'clients have no time to return after a restart',
     file: `${SILENCE}/topic-table.ts`,
-    changes: [['if (this.size > 0) this.interrupt(now);', '']],
+    changes: [['if (this.size > 0) this.interruptedAt = now;', '']],
   },
   {
     name: 'learns-bursts',

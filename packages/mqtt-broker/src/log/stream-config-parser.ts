@@ -99,7 +99,7 @@ function resolvePolicy({
   return { name, topicFilter, retentionMs, retentionBytes, store };
 }
 
-function whyInvalid(topicFilter: string): string | undefined {
+export function whyInvalid(topicFilter: string): string | undefined {
   const target = parseTopicFilter(topicFilter, LIMITS);
   if (target.kind === 'invalid') return target.why;
   return target.kind === 'plain' ? undefined : 'the filter must not have $share/ or another prefix';

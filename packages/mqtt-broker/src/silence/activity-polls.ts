@@ -11,12 +11,11 @@ import { TOPICS_MAX } from './topic-table.js';
 import type { WatchRule } from './watch-rules.js';
 
 export type Peer = Pick<PeerConnection, 'node' | 'epoch' | 'isHeard' | 'sendFleeting'>;
-export type Activity = ReturnType<ActivityBuffer['collect']>;
 
 /** `at` is the time of the request on the watching broker. */
 export type Poll =
   | { readonly kind: 'request'; readonly at: number; readonly confirmed: number; readonly rules: readonly WatchRule[] }
-  | ({ readonly kind: 'response'; readonly at: number } & Activity);
+  | ({ readonly kind: 'response'; readonly at: number } & ReturnType<ActivityBuffer['collect']>);
 
 export function sendPoll(peer: Peer, poll: Poll): void {
   peer.sendFleeting(encodeFrame(FrameType.activity, Buffer.from(JSON.stringify(poll))));

@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import { type AppendRecord, parseOffset, type ShardId, type ShardStorage } from '@robustmq/storage-adapter';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
@@ -44,15 +44,9 @@ export class AlarmStore {
   }
 
   async load(table: TopicTable, now: () => number): Promise<void> {
-    const { storage, retained, clock, logger } = this.#deps;
+    const { storage, retained, clock } = this.#deps;
     this.#id = (await storage.listShards(this.#name)).find((id) => id === this.#name);
-    const rows: TopicRow[] = [];
-    for (const part of this.#id === undefined ? [] : await this.#readParts(this.#id))
-      try {
-        rows.push(...JSON.parse(inflateSync(part).toString())); // zlib verifies a checksum
-      } catch (error) {
-        logger.warn({ error: errorMessage(error) }, 'part of the topic history cannot be read; it is learned again');
-      }
+    const rows = this.#id === undefined ? [] : await this.#readLastBatch(this.#id);
     await retained.settledSoon();
     for (const match = retained.match('$silent/#'); ; await nextTurn(clock)) {
       const { values, state } = match.next({ valuesMax: BATCH, visitsMax: 8 * BATCH });
@@ -64,23 +58,28 @@ export class AlarmStore {
     table.restore(rows, this.#published, now());
   }
 
-  async #readParts(id: ShardId): Promise<Iterable<Buffer>> {
-    const { storage } = this.#deps;
+  async #readLastBatch(id: ShardId): Promise<TopicRow[]> {
+    const { storage, logger } = this.#deps;
     const { logStart, end } = await storage.describeShard(id);
-    const parts = new Map<string, Buffer>();
+    const rows: TopicRow[] = [];
     const reader = { storage, losses: { messagesLost: () => {} } }; // lost topics are learned again
-    for (let from = logStart; from < end; ) {
-      const { records, next } = await readRecords(reader, id, { from, maxRecords: BATCH, maxBytes: 1 << 22 });
-      for (const { key, payload } of records) if (key?.startsWith('1/')) parts.set(key, payload);
+    for (let from = parseOffset(Math.max(logStart, end - PARTS)); from < end; ) {
+      const { records, next } = await readRecords(reader, id, { from, maxRecords: PARTS, maxBytes: 1 << 22 });
+      for (const { payload } of records.filter(({ key }) => key?.startsWith('1/')))
+        try {
+          rows.push(...JSON.parse(inflateSync(payload).toString())); // zlib verifies a checksum
+        } catch (error) {
+          logger.warn({ error: errorMessage(error) }, 'part of the topic history cannot be read; it is learned again');
+        }
       from = next;
     }
-    return parts.values();
+    return rows;
   }
 
   /** Stores the table, and then publishes and clears alarms. */
   async save(table: TopicTable, now: number): Promise<void> {
     const raised = new Map<string, SilenceAlarm>();
-    for (const alarm of table.alarms(now)) if (alarm.alarmTopic) raised.set(alarm.alarmTopic, alarm);
+    for (const alarm of table.alarms(now)) if (alarm.isRetained) raised.set(`$silent/${alarm.topics[0]?.topic}`, alarm);
     if (table.size > 0 || this.#id !== undefined) await this.#write(table.rows(now));
     const isCurrent = (topic: string) => raised.has(topic) && this.#published.get(topic) === 'retained';
     const topics = [...new Set([...this.#published.keys(), ...raised.keys()])].filter((topic) => !isCurrent(topic));
@@ -106,7 +105,7 @@ export class AlarmStore {
     const head = alarm?.topics[0];
     const fields = head && {
       ...{ silent: head.topic, client: alarm.clientId, lastPublishedAt: new Date(head.lastPublishedAtMs) },
-      ...{ limitSeconds: head.limitMs / 1000, topics: alarm.topicCount },
+      ...{ limitSeconds: head.limitMs / 1000, topics: alarm.topics.length },
     };
     this.#published.set(topicName, 'unknown');
     await this.#deps.publish({ topicName, payload: Buffer.from(JSON.stringify(fields) ?? ''), qos: 1, retain: true });

@@ -18,11 +18,10 @@ export interface SilentTopic {
 export interface SilenceAlarm {
   /** The client that last published the topics. Empty for the embedding application and the HTTP API. */
   readonly clientId: string;
-  /** The topic of the retained alarm. Undefined while the first silent topic is back and the others are not. */
-  readonly alarmTopic: string | undefined;
+  /** Whether it is retained below `$silent/`. False while the topic that raised it is back and the others are not. */
+  readonly isRetained: boolean;
   /** Starting with the topic that raised the alarm. */
   readonly topics: readonly SilentTopic[];
-  readonly topicCount: number;
 }
 
 export interface SilenceCounts {
@@ -41,8 +40,7 @@ export interface SilenceCounts {
 export interface SilenceReport extends SilenceCounts {
   /** `paused`: no alarm is raised until the nodes in `waitingFor` respond. */
   readonly state: 'off' | 'loading' | 'watching' | 'paused' | 'standby';
-  /** With `standby`, this is the watching node if it does not poll this one. */
-  readonly waitingFor: readonly { readonly node: number; readonly reason: 'unreachable' | 'too old' }[];
+  readonly waitingFor: readonly { readonly node: number; readonly isTooOld: boolean }[];
   /** The remaining time that clients have to reconnect after a start. */
   readonly graceMs: number;
   /** Newest first. */

@@ -3,14 +3,15 @@
 
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
+import { whyInvalid } from '../log/stream-config-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import { ActivityBuffer, type Peer, type Poll, sendPoll } from './activity-polls.js';
 import { AlarmStore, type AlarmStoreDeps } from './alarm-store.js';
-import { SilenceMonitor, type SilenceMonitorDeps, TIMES } from './silence-monitor.js';
+import { SilenceMonitor, type SilenceMonitorDeps } from './silence-monitor.js';
 import type { SilenceCounts, SilenceReport } from './silence-report.js';
 import { NAME_LENGTH_MAX } from './topic-table.js';
-import { type LimitLookup, limitLookup, resolveWatchRules, type WatchRule, whyInvalid } from './watch-rules.js';
+import { type LimitLookup, limitLookup, resolveWatchRules, type WatchRule } from './watch-rules.js';
 
 export interface SilenceWatchDeps extends AlarmStoreDeps, Pick<SilenceMonitorDeps, 'events'> {
   readonly live: LiveTopics;
@@ -29,10 +30,8 @@ export class SilenceWatch {
   #rules: readonly WatchRule[];
   /** Selects the topics to buffer. The rules of the watching broker replace this broker's own. */
   #limitOf: LimitLookup = () => undefined;
-  /** Exists while this broker is the watching broker. */
+  /** Exists while this is the oldest broker, even without rules, because earlier alarms must be cleared. */
   #monitor: SilenceMonitor | undefined;
-  /** When this broker was last polled, or the broker list changed. */
-  #polledAtMs = 0;
   #isClosed = false;
 
   constructor(deps: SilenceWatchDeps, rules: readonly WatchRule[]) {
@@ -43,24 +42,19 @@ export class SilenceWatch {
 
   /** Call it when the broker starts serving, and whenever the broker list changes. */
   onBrokersChanged(): void {
-    const { others, live, retained, clock } = this.#deps;
-    this.#polledAtMs = clock.now();
+    const { others, live } = this.#deps;
     if (others.oldest !== others.epoch) {
       this.#monitor?.stop();
       this.#monitor = undefined;
     }
     if (others.oldest !== others.epoch || this.#monitor !== undefined || this.#isClosed) return;
     this.#select(this.#rules);
-    const { values: alarms } = retained.match('$silent/#').next({ valuesMax: 1, visitsMax: NAME_LENGTH_MAX + 8 });
-    if (this.#rules.length === 0 && alarms.length === 0) return; // nothing to watch or to clear
     const peers = () =>
       others.listed.flatMap(({ epoch, state }) => (state !== 'joining' && others.peerOf(epoch)) || []);
-    const onLoaded = () => {
-      this.#monitor?.recordAll(this.#buffer.collect(0), others.node);
-      this.#buffer = new ActivityBuffer();
-    };
-    const parts = { store: new AlarmStore(this.#deps), peers, onLoaded, nextSecond: () => live.nextSecond() };
+    const parts = { store: new AlarmStore(this.#deps), peers, nextSecond: () => live.nextSecond() };
     this.#monitor = new SilenceMonitor({ ...this.#deps, ...parts }, this.#rules);
+    for (const [topic, client] of this.#buffer.collect(0).topics) this.#monitor.record(topic, client, others.node);
+    this.#buffer = new ActivityBuffer();
   }
 
   #select(rules: readonly WatchRule[]): void {
@@ -72,7 +66,7 @@ export class SilenceWatch {
     const { live, others } = this.#deps;
     // Deleting the retained message of a retired device is no sign of life, but the next message may be one.
     if (retain && payload.length === 0) live.nextSecond();
-    else if (this.#monitor?.isLoaded) this.#monitor.record(topicName, truncate(publisherId), others.node);
+    else if (this.#monitor !== undefined) this.#monitor.record(topicName, truncate(publisherId), others.node);
     else {
       const limit = this.#limitOf(topicName);
       if (limit !== undefined) this.#buffer.add(truncate(topicName), truncate(publisherId), limit);
@@ -85,7 +79,6 @@ export class SilenceWatch {
     if (poll.kind === 'response') this.#monitor?.onResponse(from, poll);
     // Responding only to the oldest broker prevents two brokers from raising alarms at once.
     if (poll.kind !== 'request' || from.epoch !== this.#deps.others.oldest) return;
-    this.#polledAtMs = this.#deps.clock.now();
     this.#select(poll.rules); // also starts a new second
     sendPoll(from, { kind: 'response', at: poll.at, ...this.#buffer.collect(poll.confirmed) });
   }
@@ -96,25 +89,17 @@ export class SilenceWatch {
    */
   configure(entries: readonly string[]): void {
     this.#rules = resolveWatchRules(entries);
-    if (this.#monitor !== undefined) this.#select(this.#rules);
+    this.#select(this.#rules);
     this.#monitor?.configure(this.#rules);
-    this.onBrokersChanged();
   }
 
   get counts(): SilenceCounts {
     return this.#monitor?.table.counts ?? NO_TOPICS;
   }
 
-  /** `limit` is the maximum number of alarms. */
-  report({ limit }: { readonly limit?: number } = {}): SilenceReport {
-    const { others, clock } = this.#deps;
-    const own = this.#monitor?.report();
-    if (own !== undefined) return { ...own, alarms: own.alarms.slice(0, limit) };
-    const isOff = this.#rules.length === 0;
-    const isOverdue = !isOff && clock.now() - this.#polledAtMs > 3 * TIMES.poll * 1000;
-    const oldest = isOverdue ? others.peerOf(others.oldest ?? 0) : undefined;
-    const waitingFor = oldest && [{ node: oldest.node, reason: oldest.isHeard ? 'too old' : 'unreachable' } as const];
-    return { ...NO_TOPICS, state: isOff ? 'off' : 'standby', waitingFor: waitingFor ?? [], graceMs: 0, alarms: [] };
+  report(): SilenceReport {
+    const state = this.#rules.length === 0 ? 'off' : 'standby';
+    return this.#monitor?.report() ?? { ...NO_TOPICS, state, waitingFor: [], graceMs: 0, alarms: [] };
   }
 
   /**

@@ -36,7 +36,7 @@ export class TopicTable {
   readonly #silent = new Map<string, Alarm>();
   #limitOf: LimitLookup;
   /** When messages may last have been missed: of all topics, and by node id or client id. */
-  #interruptedAt = NEVER;
+  interruptedAt = NEVER;
   readonly #interrupted = new Map<number | string, number>();
   #omitted = { topics: new DistinctCount(), since: 0 };
   /** Continues the search for a topic to evict, so that the table is scanned at most once per sweep. */
@@ -78,18 +78,13 @@ export class TopicTable {
     return false;
   }
 
-  /** Records that messages before `at` may have been missed: of one node, of one client, or of all topics. */
-  interrupt(at: number, nodeOrClient?: number | string): void {
-    if (nodeOrClient === undefined) this.#interruptedAt = at;
-    else this.#interrupted.set(nodeOrClient, at);
+  /** Records that messages of one node or client before `at` may have been missed. */
+  interrupt(at: number, nodeOrClient: number | string): void {
+    this.#interrupted.set(nodeOrClient, at);
   }
 
   #interruptionOf({ node, client }: TopicHistory): number {
-    return Math.max(this.#interruptedAt, this.#interrupted.get(node) ?? NEVER, this.#interrupted.get(client) ?? NEVER);
-  }
-
-  graceLeft(now: number): number {
-    return Math.max(0, this.#interruptedAt + GRACE - now);
+    return Math.max(this.interruptedAt, this.#interrupted.get(node) ?? NEVER, this.#interrupted.get(client) ?? NEVER);
   }
 
   #deadlineOf(topic: TopicHistory, limit: number): number {
@@ -181,10 +176,7 @@ export class TopicTable {
     }
     return [...members]
       .sort(([one], [other]) => other.since - one.since)
-      .map(([alarm, topics]) => ({
-        ...{ clientId: alarm.client, topics, topicCount: topics.length },
-        alarmTopic: this.#isRaised(alarm) ? `$silent/${alarm.head}` : undefined,
-      }));
+      .map(([alarm, topics]) => ({ clientId: alarm.client, isRetained: this.#isRaised(alarm), topics }));
   }
 
   /** `watched` is as of the last sweep. */
@@ -205,6 +197,8 @@ export class TopicTable {
   /** Loads stored topics after an interruption. A head whose alarm is not among `published` is evaluated again. */
   restore(rows: Iterable<TopicRow>, published: ReadonlyMap<string, unknown>, now: number): void {
     const alarms = new Map<string, Alarm>();
+    const early = [...this.#topics]; // published while the rows were read
+    this.#topics.clear();
     for (const [name, row, [head, age = 0] = []] of rows) {
       const topic = TopicHistory.fromRow(row, now);
       this.#topics.set(name, topic);
@@ -213,8 +207,9 @@ export class TopicTable {
       alarms.set(head, alarm);
       this.#silent.set(name, alarm);
     }
-    if (this.size > 0) this.interrupt(now);
+    if (this.size > 0) this.interruptedAt = now;
     this.isChanged = published.size > 0; // some alarms may have to be cleared
     this.configure(this.#limitOf, now);
+    for (const [name, topic] of early) this.record(name, { ...topic, now });
   }
 }

@@ -5,9 +5,10 @@
 
 import { parseDuration } from '@robustmq/stdx/duration';
 import { isReserved } from '../access/reserved-topics.js';
+import { whyInvalid } from '../log/stream-config-parser.js';
 import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
-import { overlaps, parseTopicFilter } from '../protocol/topic-filter.js';
+import { overlaps } from '../protocol/topic-filter.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import { DAY, LEARNED } from './topic-history.js';
 
@@ -58,12 +59,6 @@ const WATCH: EntrySyntax<WatchRule> = {
     return whyInvalid(filter) ?? { filter, limit: Math.ceil(limit) };
   },
 };
-
-/** Returns undefined for a valid filter. */
-export function whyInvalid(filter: string): string | undefined {
-  const target = parseTopicFilter(filter, { bytesMax: 65_535, levelsMax: 65_535 });
-  return target.kind === 'invalid' ? target.why : undefined;
-}
 
 /** Returns a topic's limit in seconds, LEARNED, or undefined if the topic is not watched. */
 export type LimitLookup = (topicName: string) => number | undefined;

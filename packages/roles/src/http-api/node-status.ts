@@ -31,7 +31,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
     problems: healthProblems({ checks }),
     losing: facts.broker === undefined ? [] : clientsWithDrops(facts.broker, clock.wallTime()),
-    silent: facts.broker && describeSilence(facts.broker.insight.silence.report({ limit: 1 })),
+    silent: facts.broker && describeSilence(facts.broker.insight.silence.report(), 1),
   };
 }
 

@@ -37,7 +37,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
       orphaned: await node.facts.orphanedQueues?.(),
     }),
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
-    'silent topics': (query) => describeSilence(brokerOf(node).insight.silence.report(query)),
+    'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
     'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => node.history.topics.of(brokerOf(node), input),

@@ -3,15 +3,15 @@ import type { SilenceReport } from '@robustmq/mqtt-broker';
 import { describeSilence, leadingReport, silenceProblems } from './silent-topics.js';
 
 const alarm = (clientId: string, topicCount: number) => ({
-  ...{ clientId, topicCount, alarmTopic: undefined },
-  topics: Array.from({ length: Math.min(topicCount, 100) }, (_, at) => ({
+  ...{ clientId, isRetained: true },
+  topics: Array.from({ length: topicCount }, (_, at) => ({
     ...{ topic: `${clientId}/${at}`, lastPublishedAtMs: 1000, silentMs: 60_000, limitMs: 20_000 },
     ...{ limitSource: 'learned' as const, intervalMs: 5000, longestGapMs: 10_000 },
   })),
 });
 
 function report({ alarms = [], ...more }: Partial<SilenceReport>) {
-  const silent = alarms.reduce((sum, { topicCount }) => sum + topicCount, 0);
+  const silent = alarms.reduce((sum, { topics }) => sum + topics.length, 0);
   return describeSilence({
     ...{ state: 'watching', waitingFor: [], graceMs: 0, alarms },
     ...{ silent, watched: silent, learning: 0, omitted: 0, omittedPublishers: 0, ...more },
@@ -48,7 +48,7 @@ it.each<[Partial<SilenceReport>, RegExp]>([
   [{ watched: 1, omitted: 1200 }, /No topic is silent; 1 topic is watched\nAbout 1,200 topics are omitted/],
   [{ watched: 1, omittedPublishers: 4 }, /\n4 publishers are omitted/],
   [{ watched: 1, graceMs: 300_000 }, /another 5 min to reconnect/],
-  [{ state: 'paused', waitingFor: [{ node: 3, reason: 'too old' }] }, /is paused\n.*until node 3 is upgraded/],
+  [{ state: 'paused', waitingFor: [{ node: 3, isTooOld: true }] }, /is paused\n.*until node 3 is upgraded/],
   [{ state: 'standby' }, /is paused\n.*the alarms are unknown/],
 ])('an empty list explains the state %j', (state, text) => {
   const { say, notes = [] } = merged(state) ?? {};

@@ -9,21 +9,22 @@ import { int, plural } from './status-descriptions.js';
 type NodeReport = Omit<SilentTopics, 'missing'>;
 
 export const LISTED_TOPICS_MAX = 1000;
+const PAUSED = 'No new alarm is raised until';
 const LEARNING = 'A limit is learned from a day of regular messages, or set in mqtt.topics.watch.';
-const WAITING = { unreachable: 'is reachable', 'too old': 'is upgraded' } as const;
 
 const are = (count: number, noun: string): string => plural(count, `${noun} is`, `${noun}s are`);
 
-export function describeSilence(report: SilenceReport): NodeReport {
+/** Lists at most `limit` topics. The alarms share them evenly, so that a large gateway cannot hide another client. */
+export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX): NodeReport {
   const { state, alarms, waitingFor, graceMs, silent, watched, learning, omitted, omittedPublishers } = report;
-  const items = alarms.map(({ clientId, topicCount, topics }) => {
-    // The alarms share the list evenly, so that a gateway with many topics cannot hide another client.
-    return { clientId, topicCount, topics: topics.slice(0, LISTED_TOPICS_MAX / alarms.length).map(describeTopic) };
+  const share = Math.max(1, limit / alarms.length);
+  const items = alarms.slice(0, limit).map(({ clientId, topics }) => {
+    return { clientId, topicCount: topics.length, topics: topics.slice(0, share).map(describeTopic) };
   });
   const unlisted = silent - items.reduce((listed, { topics }) => listed + topics.length, 0);
   const notes = [
     unlisted > 0 && `${are(unlisted, 'more silent topic')} not listed.`,
-    ...waitingFor.map(({ node, reason }) => `No new alarm is raised until node ${node} ${WAITING[reason]}.`),
+    ...waitingFor.map(({ node, isTooOld }) => `${PAUSED} node ${node} is ${isTooOld ? 'upgraded' : 'reachable'}.`),
     state === 'off' && 'To turn it on, set mqtt.topics.watch = ["#"] and reload the configuration.',
     state === 'standby' && 'The node that watches the topics did not respond, so the alarms are unknown.',
     graceMs > 0 && `After the restart, clients have another ${formatDuration(graceMs)} to reconnect.`,

@@ -128,7 +128,7 @@ class SilenceSimulation {
     };
     return new SilenceMonitor(
       {
-        ...{ clock, logger, peers: () => [], nextSecond: () => {}, onLoaded: () => {} },
+        ...{ clock, logger, peers: () => [], nextSecond: () => {} },
         store: { load: (...given) => store.load(...given), save },
         events: { add: (_kind, { topic = '' }) => this.#onSilent(topic) },
       },
