@@ -22,11 +22,10 @@ export interface Capabilities {
   readonly idempotentAppend: boolean;
   /** Whether offset commits are fenced by generation. Otherwise a commit with a generation is rejected. */
   readonly groupGenerations?: boolean;
-  /**
-   * Whether multiple processes can write concurrently, using named claims, fence() and `ifEnd`. Otherwise those are
-   * rejected.
-   */
+  /** Whether multiple processes can write concurrently, using named claims, fence() and `ifEnd`. */
   readonly manyWriters?: boolean;
+  /** Whether a driver without `manyWriters` supports `ifEnd`. */
+  readonly conditionalAppend?: boolean;
   /** Whether offsets are assigned without gaps. Readers must still tolerate gaps from compaction and lost records. */
   readonly denseOffsets: boolean;
 }

@@ -214,7 +214,8 @@ export abstract class ShardStorage implements AsyncDisposable {
   #findEndProblem(ifEnd: Offset | undefined): StorageError | undefined {
     if (ifEnd === undefined) return undefined;
     if (!isCount(ifEnd)) return noOffset(ifEnd);
-    return this.capabilities.manyWriters ? undefined : unsupported('appends that depend on the end of the shard');
+    const { manyWriters, conditionalAppend } = this.capabilities;
+    return manyWriters || conditionalAppend ? undefined : unsupported('appends that depend on the end of the shard');
   }
 
   /** Reads records from an offset. Rejects with OFFSET_OUT_OF_RANGE below the log start or above the log end. */
@@ -346,7 +347,7 @@ export abstract class ShardStorage implements AsyncDisposable {
   /** By default, a driver's data is private to its process, so there is nothing to fence. */
   protected async _claim(_epoch: number): Promise<void> {}
 
-  /** Used only if the driver has capabilities.manyWriters. The same applies to _fence() and `ifEnd`. */
+  /** Used only if the driver has capabilities.manyWriters. The same applies to _fence(). */
   protected async _claimAs(_claim: WriterClaim): Promise<void> {
     throw unsupported('multiple concurrent writers');
   }

@@ -19,7 +19,6 @@ import type { WriterClaim } from '../contract/writer-fencing-rules.js';
 export interface GroupedAppend {
   readonly records: readonly AppendRecord[];
   readonly producer: Producer | undefined;
-  /** Set only if the backend has manyWriters. */
   readonly ifEnd: Offset | undefined;
   /** See AppendOptions. */
   readonly priority?: 'reclaim' | undefined;

@@ -77,6 +77,7 @@ export class ExternalShardStorage extends ShardStorage {
       idempotentAppend: true,
       groupGenerations: engine.groupGenerations,
       manyWriters: engine.manyWriters !== undefined,
+      conditionalAppend: true,
       denseOffsets: true,
     };
     this.#engine = engine;

@@ -1,4 +1,5 @@
 import { appendResult } from '../contract/append-result.js';
+import { assertEnd } from '../contract/conflict-errors.js';
 import { StorageError } from '../contract/errors.js';
 import { admitBatch, type ProducerState } from '../contract/idempotent-producer-table.js';
 import type { Producer } from '../contract/record.js';
@@ -29,6 +30,7 @@ export interface Append {
   readonly shard: LevelShard;
   readonly records: readonly RecordToAppend[];
   readonly producer: Producer | undefined;
+  readonly ifEnd?: number | undefined;
 }
 
 export type AppendOutcome<A> =
@@ -75,7 +77,7 @@ class Planner {
     this.#newest = newest;
   }
 
-  append({ shard, records, producer }: Append): AppendResult {
+  append({ shard, records, producer, ifEnd }: Append): AppendResult {
     if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
     const head = this.heads.get(shard) ?? shard.head;
     const firstOffset = head.end;
@@ -84,9 +86,10 @@ class Planner {
       const known = this.#producers.get(key.toString('latin1'));
       const admission = admitBatch(known, { producer, records: records.length, firstOffset });
       if (admission.kind === 'repeated') return appendResult(admission.firstOffset, records.length);
+      assertEnd(shard.name, firstOffset, ifEnd);
       this.#producers.set(key.toString('latin1'), admission.state);
       this.#put(key, encodeProducer(admission.state));
-    }
+    } else assertEnd(shard.name, firstOffset, ifEnd);
     const lastTimestampMs = Math.max(head.lastTimestampMs, this.#wallTimeMs);
     let { end, payloadBytes } = head;
     for (const record of records) {

@@ -241,7 +241,7 @@ export class LevelCommitQueue {
 }
 
 function isPlainAppend(work: Work): boolean {
-  return work.kind === 'append' && work.producer === undefined;
+  return work.kind === 'append' && work.producer === undefined && work.ifEnd === undefined;
 }
 
 /** Returns whether the reloaded heads show that a plan's batch was written. */

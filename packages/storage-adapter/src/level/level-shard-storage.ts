@@ -57,6 +57,7 @@ export class LevelShardStorage extends ShardStorage {
     readByTag: true,
     idempotentAppend: true,
     groupGenerations: true,
+    conditionalAppend: true,
     denseOffsets: true,
   };
 
@@ -130,7 +131,7 @@ export class LevelShardStorage extends ShardStorage {
   protected override _append(
     shard: ShardId,
     records: readonly AppendRecord[],
-    { producer }: AppendOptions,
+    { producer, ifEnd }: AppendOptions,
   ): Promise<AppendResult> {
     try {
       const target = this.#shard(shard);
@@ -139,7 +140,7 @@ export class LevelShardStorage extends ShardStorage {
         for (const tag of tags) assertNameFits('a tag', tag);
         return { key, tags, payloadBytes: payload.length, bytes: encodeRecord(record) };
       });
-      return this.#queue.append({ shard: target, records: encoded, producer });
+      return this.#queue.append({ shard: target, records: encoded, producer, ifEnd });
     } catch (error) {
       return Promise.reject(error);
     }

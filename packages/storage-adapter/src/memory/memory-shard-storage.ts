@@ -66,6 +66,7 @@ export class MemoryShardStorage extends ShardStorage {
       idempotentAppend: true,
       groupGenerations: true,
       manyWriters: this.#users === 'many',
+      conditionalAppend: true,
       denseOffsets: true,
     };
   }

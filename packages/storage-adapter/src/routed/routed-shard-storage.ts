@@ -62,6 +62,7 @@ export class RoutedShardStorage extends ShardStorage {
       idempotentAppend: claims.every(({ idempotentAppend }) => idempotentAppend),
       groupGenerations: claims.every(({ groupGenerations }) => groupGenerations === true),
       manyWriters: claims.every(({ manyWriters }) => manyWriters === true),
+      conditionalAppend: claims.every((one) => one.manyWriters === true || one.conditionalAppend === true),
       denseOffsets: claims.every(({ denseOffsets }) => denseOffsets),
     };
   }

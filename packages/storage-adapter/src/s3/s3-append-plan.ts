@@ -1,4 +1,5 @@
 import { appendResult } from '../contract/append-result.js';
+import { assertEnd } from '../contract/conflict-errors.js';
 import { StorageError } from '../contract/errors.js';
 import {
   admitBatch,
@@ -6,7 +7,7 @@ import {
   type ProducerState,
   type ProducerTable,
 } from '../contract/idempotent-producer-table.js';
-import type { Offset, StoredRecord } from '../contract/record.js';
+import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { AppendOutcome, Attempt, GroupedAppend } from '../external-backend/backend-interface.js';
 import type { LogObject } from './s3-log-object.js';
 import { CLAIMANT } from './s3-producer-snapshot.js';
@@ -37,26 +38,26 @@ export function planClaim(at: LogEnd, epoch: number, wallTimeMs: number): LogObj
 }
 
 /** Plans the object for a group at this log end. It has no records if every append is rejected or a duplicate. */
-export function planGroup(at: LogEnd, { group, attempt, wallTimeMs }: GroupToPlan): LogObject {
+export function planGroup(at: LogEnd, { group, attempt, wallTimeMs }: GroupToPlan, shard: ShardId): LogObject {
   const timestampMs = Math.max(wallTimeMs, at.lastTimestampMs); // timestamps never decrease
   const planned = new Map<string, ProducerState>();
   const records: StoredRecord[] = [];
   const producers: ProducerBatch[] = [];
   const outcomes = group.map((append): AppendOutcome => {
     const firstOffset = (at.end + records.length) as Offset; // a valid offset
-    const { producer } = append;
-    if (producer !== undefined) {
-      const batch = { producer, records: append.records.length, firstOffset };
-      try {
-        const admission = admitBatch(planned.get(producer.id) ?? at.producers.get(producer.id), batch);
-        if (admission.kind === 'repeated')
-          return { kind: 'appended', result: appendResult(admission.firstOffset, batch.records) };
-        planned.set(producer.id, admission.state);
-        producers.push(batch);
-      } catch (error) {
-        if (error instanceof StorageError) return { kind: 'refused', error };
-        throw error;
-      }
+    const { producer, ifEnd } = append;
+    const batch = producer && { producer, records: append.records.length, firstOffset };
+    try {
+      const admission =
+        batch && admitBatch(planned.get(batch.producer.id) ?? at.producers.get(batch.producer.id), batch);
+      if (admission?.kind === 'repeated')
+        return { kind: 'appended', result: appendResult(admission.firstOffset, append.records.length) };
+      assertEnd(shard, firstOffset, ifEnd);
+      if (batch && admission) planned.set(batch.producer.id, admission.state);
+      if (batch) producers.push(batch);
+    } catch (error) {
+      if (error instanceof StorageError) return { kind: 'refused', error };
+      throw error;
     }
     append.records.forEach(({ key, tags = [], payload }, i) => {
       records.push({ offset: (firstOffset + i) as Offset, timestampMs, key, tags, payload }); // a valid offset

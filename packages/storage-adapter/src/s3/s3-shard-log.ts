@@ -47,6 +47,7 @@ export interface ListedLogObject extends LogObjectSummary {
 
 export class S3ShardLog {
   readonly incarnation: number;
+  readonly #shard: ShardId;
   readonly #deps: S3LogDeps;
   readonly #prefix: string;
   readonly #producersPrefix: string;
@@ -62,6 +63,7 @@ export class S3ShardLog {
 
   constructor(shard: ShardId, incarnation: number, deps: S3LogDeps) {
     this.incarnation = incarnation;
+    this.#shard = shard;
     this.#deps = deps;
     this.#prefix = deps.keys.log(shard, incarnation);
     this.#producersPrefix = deps.keys.producers(shard, incarnation);
@@ -121,7 +123,7 @@ export class S3ShardLog {
 
   /** Appends the group at the known log end. Returns undefined if another object already has that offset. */
   async #tryAt(toPlan: GroupToPlan): Promise<readonly AppendOutcome[] | undefined> {
-    const object = planGroup(this.#logEnd, toPlan);
+    const object = planGroup(this.#logEnd, toPlan, this.#shard);
     const outcomes = object.groups.flatMap((entry) => entry.outcomes);
     if (object.records.length > 0 && (await this.#create(object)) === 'taken') return undefined;
     return outcomes;

@@ -9,6 +9,7 @@ const keep = { cleanup: 'keep' } as const;
 /** Tests concurrent named writers and conditional appends. */
 export function manyWritersSuite(context: SuiteContext): void {
   const isSupported = () => context.storage.capabilities.manyWriters === true;
+  const isConditional = () => isSupported() || context.storage.capabilities.conditionalAppend === true;
   const isShared = () => isSupported() && context.options.openers === 'many';
 
   describe('concurrent writers', () => {
@@ -18,7 +19,8 @@ export function manyWritersSuite(context: SuiteContext): void {
       const { storage } = context;
       expect(await codeOf(storage.claim({ writer: 'a', epoch: 1 }))).toBe('NOT_SUPPORTED');
       expect(await codeOf(storage.fence({ writer: 'a', epoch: 1 }))).toBe('NOT_SUPPORTED');
-      expect(await codeOf(storage.append(shard, [record('a')], { ifEnd: offset(0) }))).toBe('NOT_SUPPORTED');
+      const conditional = await codeOf(storage.append(shard, [record('a')], { ifEnd: offset(1) }));
+      expect(conditional).toBe(isConditional() ? 'END_MOVED' : 'NOT_SUPPORTED');
       await storage.append(shard, [record('a')]);
     });
 
@@ -166,7 +168,7 @@ export function manyWritersSuite(context: SuiteContext): void {
 
   describe('appends with ifEnd', () => {
     it('succeed only if the log end has not moved', async () => {
-      if (!isSupported()) return;
+      if (!isConditional()) return;
       const shard = await context.shard();
       const append = (text: string, ifEnd: number) =>
         // includes an invalid offset
@@ -183,7 +185,7 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('account for appends in flight on the same storage', async () => {
-      if (!isSupported()) return;
+      if (!isConditional()) return;
       const shard = await context.shard();
       const results = await Promise.all([
         codeOf(context.storage.append(shard, [record('a')])),
@@ -195,7 +197,7 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('return the original result when their producer retries', async () => {
-      if (!isSupported()) return;
+      if (!isConditional()) return;
       const shard = await context.shard();
       const append = (sequence: number, ifEnd: number) =>
         context.storage.append(shard, [record(`${sequence}`)], {
