@@ -54,6 +54,7 @@ const LONG_TESTS = {
   'packages/mqtt-broker': [
     'test/index-checkpoints',
     'test/rewind-failures',
+    'test/stream-change-duplicates',
     'src/session/stale-record-cleanup',
     'test/mass-connect',
     'test/import',

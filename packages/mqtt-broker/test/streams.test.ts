@@ -461,10 +461,15 @@ describe('A stream and sessions', () => {
       'mqtt/default/streams/1-logs',
       'mqtt/default/streams/2-other',
     ]);
-    // A replay whose stream is no longer configured is dropped with a log line, not an error.
+    // A replay whose stream is no longer configured is kept, because it may have unread messages.
     back.subscribe('$replay/earliest/logs/+');
     await settle();
     back.breakOff();
+    await fixture.killAndRestart(ENGINE_OPTIONS);
+    expect(fixture.engine.stats.replays).toBe(1);
+    // An earlier release stores no former streams. The replay is then dropped with a log line, not an error.
+    await fixture.meta.delete({ key: 'mqtt/default/own-streams' });
+    await fixture.meta.delete({ key: 'mqtt/default/streams' });
     await fixture.killAndRestart(ENGINE_OPTIONS);
     expect(fixture.engine.stats.replays).toBe(0);
   });

@@ -11,12 +11,13 @@
 //     stopped relying on it. The stage `prepare` ensures both.
 //   - A stream is `active` only after all brokers append to it. The stage `switch` ensures that.
 //   - A change can be cancelled during `prepare`. After that it runs to completion.
+//   - A stream that ends, or changes its filter, is appended to `former`, so that replays can finish it.
 
 import { createHash } from 'node:crypto';
-import type { MessageShards, StreamSet } from '../log/open-message-shards.js';
+import type { MessageShards, StreamRouting, StreamSet } from '../log/open-message-shards.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../log/stream-config-parser.js';
 import { labelOf } from '../log/stream-shard-assignment.js';
-import { holderOf } from '../log/stream-shards.js';
+import { type FormerStream, holderOf } from '../log/stream-shards.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import type { StreamReport } from './broker-list.js';
 
@@ -30,10 +31,14 @@ export interface StreamPlan {
   readonly step: number;
   readonly active: { readonly streams: readonly ActiveStream[]; readonly storages: readonly string[] };
   readonly change?: { readonly stage: 'prepare' | 'switch'; readonly to: StreamSet } | undefined;
+  readonly former: readonly FormerStream[];
+  /** When the last change was completed. */
+  readonly changedMs: number;
 }
 
 /** The plan while the key does not exist. */
-export const NO_STREAMS: StreamPlan = { step: 0, active: { streams: [], storages: [] } };
+export const NO_STREAMS: StreamPlan = { step: 0, active: { streams: [], storages: [] }, former: [], changedMs: 0 };
+const FORMER_MAX = 256;
 
 /** A standalone broker has its own key, because its slots are not in the shard layout and may be gone. */
 export const planKey = (tenant: string, isShared = true): string => `mqtt/${tenant}/${isShared ? '' : 'own-'}streams`;
@@ -49,20 +54,39 @@ export function digestOf({ streams, storages }: StreamSet): string {
     .digest('base64url');
 }
 
-/** Returns the sets by which a broker maps topics to shards. */
-export function routingOf({ active, change }: StreamPlan): Record<'active' | 'written' | 'next', StreamSet> {
-  return { active, written: change?.stage === 'switch' ? change.to : active, next: change?.to ?? active };
+export function routingOf(plan: StreamPlan): StreamRouting {
+  const { active, change } = plan;
+  return { ...plan, written: change?.stage === 'switch' ? change.to : active, next: change?.to ?? active };
 }
 
-/** Returns the plan in which these streams are active. A stream whose shard and filter are unchanged keeps its time. */
-function activated({ step, active }: StreamPlan, { streams, storages }: StreamSet, nowMs?: number): StreamPlan {
-  const identity = (stream: ResolvedStreamPolicy) => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
+const identity = (stream: ResolvedStreamPolicy): string => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
+
+/**
+ * Returns the plan in which these streams are active. A stream whose shard and filter are unchanged keeps its time.
+ * withEnds() must complete the result.
+ */
+function activated(
+  plan: StreamPlan,
+  { streams, storages }: StreamSet,
+  changedMs: number,
+  sinceMs?: number,
+): StreamPlan {
   const dated = streams.map((stream) => {
-    const before = active.streams.find((one) => identity(one) === identity(stream));
-    return { ...stream, sinceMs: before === undefined ? nowMs : before.sinceMs };
+    const before = plan.active.streams.find((one) => identity(one) === identity(stream));
+    return { ...stream, sinceMs: before === undefined ? sinceMs : before.sinceMs };
   });
-  return { step: step + 1, active: { streams: dated, storages } };
+  const ended = [...new Set([...plan.active.streams, ...routingOf(plan).written.streams])]
+    .filter((stream) => !streams.some((one) => identity(one) === identity(stream)))
+    .map((one) => ({ label: labelOf(holderOf(one)), topicFilter: one.topicFilter, end: Number.POSITIVE_INFINITY }));
+  const former = [...plan.former, ...ended].slice(-FORMER_MAX);
+  return { step: plan.step + 1, active: { streams: dated, storages }, former, changedMs };
 }
+
+/** Sets the end offsets of the streams that have just ended. `shards` must have been opened after their last append. */
+export const withEnds = (plan: StreamPlan, shards: MessageShards): StreamPlan => ({
+  ...plan,
+  former: shards.located(plan.former).map(({ shard: _, ...stream }) => stream),
+});
 
 /** Returns the plan in which the wanted streams that have shards are active. That is `stored` if nothing differs. */
 export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageShards, nowMs: number): StreamPlan {
@@ -70,7 +94,7 @@ export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageSh
   if (stored.change === undefined && digestOf(stored.active) === digestOf(own)) return stored;
   // Without a plan, it is unknown since when a slot with messages has been in use.
   const isOlder = stored === NO_STREAMS && shards.ends.some((end, n) => n >= shards.spread && end !== shards.starts[n]);
-  return activated(stored, own, isOlder ? undefined : Math.floor(nowMs));
+  return withEnds(activated(stored, own, nowMs, isOlder ? undefined : nowMs), shards);
 }
 
 /**
@@ -88,12 +112,12 @@ export function nextStep(
   const isWantedByAll = reports.every((report) => report?.wanted === target);
   if (change === undefined) {
     const isDue = isWantedByAll && target !== digestOf(active);
-    return isDue ? { step, active, change: { stage: 'prepare', to: wanted } } : undefined;
+    return isDue ? { ...plan, step, change: { stage: 'prepare', to: wanted } } : undefined;
   }
-  if (change.stage === 'prepare' && !isWantedByAll) return { step, active };
+  if (change.stage === 'prepare' && !isWantedByAll) return { ...plan, step, change: undefined };
   if (!reports.every((report) => report?.step === plan.step)) return undefined;
-  if (change.stage === 'prepare') return { step, active, change: { ...change, stage: 'switch' } };
-  return activated(plan, change.to, nowMs);
+  if (change.stage === 'prepare') return { ...plan, step, change: { ...change, stage: 'switch' } };
+  return activated(plan, change.to, nowMs, nowMs);
 }
 
 export const encodePlan = (plan: StreamPlan): Buffer => Buffer.from(JSON.stringify(plan));
@@ -107,6 +131,8 @@ export function decodePlan(bytes: Buffer | undefined): StreamPlan {
     step: wholeNumber(fields['step'], 'step'),
     active: decodeSet(fields['active']),
     change: change && { stage: change['stage'] === 'switch' ? 'switch' : 'prepare', to: decodeSet(change['to']) },
+    former: list(fields['former'] ?? [], 'former') as readonly FormerStream[], // only compared, and bounded by located()
+    changedMs: wholeNumber(fields['changedMs'] ?? 0, 'changedMs'),
   };
 }
 

@@ -27,11 +27,11 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import type { Producer } from '@robustmq/storage-adapter';
+import { type Producer, StorageError } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -39,6 +39,7 @@ import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import { mayBeApplied } from '../log/ambiguous-append-resolver.js';
+import { type AttemptDeps, findEarlierAttempt } from '../log/find-earlier-attempt.js';
 import type { StoredAt } from '../log/message-position.js';
 import { reasonOfFailure } from '../log/storage-reason-code.js';
 import type { PacketOrigin, StoredMessage } from '../log/stored-message-codec.js';
@@ -53,13 +54,12 @@ import type { LinkToClient } from '../session/session.js';
 import { acceptorOf, type DelayedEntry, type DelayedStore, type PublishedMark } from './delayed-store.js';
 import { TopicRetryQueue } from './topic-retry-queue.js';
 
-export interface DelayedPublisherDeps {
+export interface DelayedPublisherDeps extends AttemptDeps {
   readonly store: DelayedStore;
   readonly rights: CurrentPermissions;
   readonly retained: RetainedStore;
   readonly publishPath: PublishPath;
   readonly stats: DeliveryStats;
-  readonly clock: Clock;
   readonly logger: Logger;
   readonly tenant: string;
 }
@@ -375,12 +375,25 @@ export class DelayedPublisher {
   async #fireInOrder(ofTopic: readonly Due[]): Promise<void> {
     const inFlight: Promise<void>[] = [];
     for (const [i, one] of ofTopic.entries()) {
-      const fired = this.#fireOrHold(one);
+      const search = this.#search(one);
+      const fired = this.#fireOrHold(search === undefined ? one : await search);
       inFlight.push(fired);
       const next = ofTopic[i + 1];
       if (i === 0 || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
     }
     await Promise.all(inFlight);
+  }
+
+  /** Searches for an earlier attempt. Returns undefined if that is unnecessary. A failure counts as a failed read. */
+  #search({ entry, read }: Due): Promise<Due> | undefined {
+    const { shards, tenant } = this.#deps;
+    if (read.status === 'rejected' || typeof read.value !== 'object' || read.value.qos === 0) return undefined;
+    const search = findEarlierAttempt(read.value.topicName, this.#producerOf(entry, tenant), this.#deps)?.then(() => {
+      // The previous publishing broker may not be fenced yet, and may append to the other shard.
+      if (shards.isSwitching) throw new StorageError('UNAVAILABLE', 'a stream change is in progress');
+      return { entry, read };
+    });
+    return search?.catch((reason: unknown) => ({ entry, read: { status: 'rejected', reason } }));
   }
 
   async #fireOrHold({ entry, read }: Due): Promise<void> {

@@ -64,13 +64,20 @@ export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: Jo
 type OpenDeps = JoinDeps & { readonly agreement: ShardLayout };
 type Opened = Omit<JoinedShards, 'layout'> & { readonly expected: readonly Compare[] };
 
-/** A standalone broker stores its plan only to remember since when each stream is active. */
+/** Returns the plan that was in effect last, in a cluster or on a standalone broker. */
+async function newestPlan(meta: MetaClient, tenant: string): Promise<StreamPlan> {
+  const read = async (isShared: boolean) => decodePlan((await meta.get(planKey(tenant, isShared)))?.value);
+  const [own, shared] = await Promise.all([read(false), read(true)]);
+  return own.step > shared.step ? own : shared;
+}
+
+/** A standalone broker stores its plan only to remember the history of its streams. */
 async function openAlone(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened> {
   const { meta, clock } = deps;
   const key = planKey(options.tenant, false);
   const shards = await openMessageShards(options, deps);
-  const stored = shards.ids.length === shards.spread ? NO_STREAMS : decodePlan((await meta.get(key))?.value);
-  const plan = ownPlan(stored, streamSetOf(options), shards, clock.wallTime());
+  const stored = shards.ids.length === shards.spread ? NO_STREAMS : await newestPlan(meta, options.tenant);
+  const plan = ownPlan(stored, streamSetOf(options), shards, Math.floor(clock.wallTime()));
   if (plan !== stored) meta.put(key, encodePlan(plan)).catch(() => {}); // a full disk must not prevent startup
   return { shards, plan, expected: [] };
 }
@@ -91,8 +98,9 @@ async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promi
   );
   const stored = decodePlan(kv?.value);
   const shards = await openMessageShards(options, { ...deps, set: isFollowed ? routingOf(stored).written : undefined });
-  const plan = isFollowed ? stored : ownPlan(stored, streamSetOf(options), shards, clock.wallTime());
-  if (plan === stored) return { shards, plan, expected: [unchanged(key, kv)] };
+  const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
+  const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
+  if (plan.step === stored.step) return { shards, plan, expected: [unchanged(key, kv)] };
   const { succeeded, revision } = await meta.transact({
     when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest)],
     then: [{ put: { key, value: encodePlan(plan) } }],

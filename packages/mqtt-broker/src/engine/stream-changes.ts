@@ -15,6 +15,7 @@ import {
   planKey,
   routingOf,
   type StreamPlan,
+  withEnds,
 } from '../cluster/stream-plan.js';
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
 import type { StreamControl } from '../engine-api/engine-contract.js';
@@ -152,25 +153,29 @@ export class StreamChanges implements StreamControl {
     this.#loggedReason = reason;
   }
 
-  /** Returns why the step is not complete yet, if it is not. Errors: StorageError, MetaError, INVALID_OPTION. */
-  async #complete(plan: StreamPlan): Promise<string | undefined> {
-    const { shards, messages, bridgesReading } = this.#deps;
+  /** Errors: StorageError, MetaError, INVALID_OPTION. */
+  async #complete(plan: StreamPlan): Promise<undefined> {
     await this.#watchPlan();
     if (plan !== this.#applied) await this.#apply(plan);
-    if (plan.change === undefined || this.#completed === plan.step || this.#state !== 'open') return undefined;
-    if (plan.change.stage === 'switch')
-      await messages.settled(); // appends under the previous routing
-    else {
-      const names = (await bridgesReading?.((filter) => shards.streams.coveringThroughout(filter)?.shard)) ?? [];
-      if (names.length > 0) return `these bridges still read from a stream that changes: ${names.join(', ')}`;
-    }
+    if (plan.change === undefined || this.#completed === plan.step || this.#state !== 'open') return;
+    if (plan.change.stage === 'switch') await this.#deps.messages.settled(); // appends under the previous routing
     this.#completed = plan.step;
-    return undefined;
   }
 
-  /** Opens the plan's shards, applies their retention, and routes by the plan. */
   async #apply(plan: StreamPlan): Promise<void> {
-    const { options, shards, layout, others, messages, clusterWiring, logger } = this.#deps;
+    const { shards, messages, logger } = this.#deps;
+    await this.#openShards(plan);
+    if (this.#state !== 'open') return;
+    shards.route(routingOf(plan));
+    messages.onStreamsChanged();
+    const changes = changesBetween(this.#applied.active, plan.active);
+    if (changes.length > 0) logger.info(`a stream change is complete: ${changes.join(', ')}`);
+    this.#applied = plan;
+  }
+
+  /** Opens the plan's shards, applies their retention, and reads their log ends. */
+  async #openShards(plan: StreamPlan): Promise<void> {
+    const { options, shards, layout, others, messages, clusterWiring } = this.#deps;
     const routing = routingOf(plan);
     // A stream keeps its settings until the switch, because a cancelled change must not have deleted messages.
     const all = [routing.next, routing.written].flatMap((set) => holdersOf(set, options));
@@ -182,38 +187,43 @@ export class StreamChanges implements StreamControl {
       messages.addShard(shard);
       if (others.admitsPeers) clusterWiring.follow(shard, at(shards.ids, shard));
     }
-    shards.route(routing);
-    messages.onStreamsChanged((shard) => at(slots.shards.ends, shard - shards.spread));
-    const changes = changesBetween(this.#applied.active, plan.active);
-    if (changes.length > 0) logger.info(`a stream change is complete: ${changes.join(', ')}`);
-    this.#applied = plan;
   }
 
   /** Returns why the step was not written, or undefined if it was, or if a peer was faster. Errors: MetaError. */
-  async #write(next: StreamPlan): Promise<string | undefined> {
-    const { meta, options, others, layout } = this.#deps;
-    const put = { key: planKey(options.tenant, others.admitsPeers), value: encodePlan(next) };
-    if (!others.admitsPeers) {
-      if (next.change === undefined) meta.put(put.key, put.value).catch(() => {}); // see openAlone()
-      this.#plan = next;
-      return undefined;
-    }
+  async #write(due: StreamPlan): Promise<string | undefined> {
+    const { meta, options, others, layout, shards, bridgesReading } = this.#deps;
+    const key = planKey(options.tenant, others.admitsPeers);
     const epochs = others.listed.map(({ epoch }) => epoch);
-    const [kv, newest] = await Promise.all([meta.get(put.key), meta.get(BROKER_KEYS.newest)]);
+    const [kv, newest] = others.admitsPeers ? await Promise.all([meta.get(key), meta.get(BROKER_KEYS.newest)]) : [];
     const stored = decodePlan(kv?.value);
-    if (stored.step >= next.step) return void this.#onPlan(stored);
-    // The reports must include every broker that can still append, and every session must have an owner.
-    const last = Number(newest?.value.toString());
-    const isComplete = others.listed.every(({ epoch, state }) => epochs.includes(epoch) && state !== 'joining');
-    if (!isComplete || !others.isSettled || (others.isListed(last) && !epochs.includes(last))) return UNSETTLED;
+    if (stored.step >= due.step) return void this.#onPlan(stored);
+    if (others.admitsPeers && !this.#isSettled(epochs, Number(newest?.value.toString()))) return UNSETTLED;
+    // Both checks follow the reports of all brokers, so no bridge starts to rely on a stream, and no append is pending.
+    const shardOf = (filter: string) => shards.streams.coveringThroughout(filter)?.shard;
+    const names = (due.change?.stage === 'switch' && (await bridgesReading?.(shardOf))) || [];
+    if (names.length > 0) return `these bridges still read from a stream that changes: ${names.join(', ')}`;
+    if (shards.isSwitching) await this.#openShards(due);
+    const next = withEnds(due, shards);
+    const put = { key, value: encodePlan(next) };
+    if (!others.admitsPeers) {
+      meta.put(key, put.value).catch(() => {}); // see openAlone()
+      return void this.#onPlan(next);
+    }
     const holders = next.change?.stage === 'prepare' ? holdersOf(next.change.to, options) : [];
     const slots = await layout.appending((labels) => withSlots(labels, holders));
     const { succeeded } = await meta.transact({
-      when: [unchanged(put.key, kv), unchanged(BROKER_KEYS.newest, newest), ...slots.when],
+      when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest), ...slots.when],
       then: [{ put }, ...slots.then],
     });
     if (succeeded) this.#onPlan(next);
     else this.check();
     return undefined;
+  }
+
+  /** Whether the brokers in `reported` are all that can still append, and every session has an owner. */
+  #isSettled(reported: readonly number[], newest: number): boolean {
+    const { others } = this.#deps;
+    const isComplete = others.listed.every(({ epoch, state }) => reported.includes(epoch) && state !== 'joining');
+    return isComplete && others.isSettled && (reported.includes(newest) || !others.isListed(newest));
   }
 }

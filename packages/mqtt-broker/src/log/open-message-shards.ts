@@ -17,7 +17,7 @@ import {
   type SlotHolder,
   slotPrefix,
 } from './stream-shard-assignment.js';
-import { holderOf, StreamShards } from './stream-shards.js';
+import { type FormerStream, holderOf, StreamShards } from './stream-shards.js';
 
 export interface MessageShardOptions {
   readonly tenant: string;
@@ -37,6 +37,12 @@ export interface StreamSet {
   readonly storages: readonly string[];
 }
 
+/** See StreamShards for the sets, and cluster/stream-plan.ts for the rest. */
+export interface StreamRouting extends Readonly<Record<'active' | 'written' | 'next', StreamSet>> {
+  readonly former: readonly FormerStream[];
+  readonly changedMs: number;
+}
+
 /** The open message shards. The lists grow in place when a stream or storage gets a slot. */
 export class MessageShards implements OpenShards {
   readonly ids: ShardId[];
@@ -54,6 +60,10 @@ export class MessageShards implements OpenShards {
   readonly written: number;
   /** Shards that hold only older queued messages and receive no new ones. */
   readonly retired: ReadonlySet<number>;
+  /** When topics last changed their shards. Infinite while a change is in progress. */
+  changedMs = 0;
+  /** Whether some brokers may append a topic to its old shard, and others to its new one. */
+  isSwitching = false;
   /** The shard of each slot, by label. */
   readonly #slots = new Map<string, number>();
 
@@ -70,16 +80,16 @@ export class MessageShards implements OpenShards {
     this.retired = new Set([...ids.keys()].slice(messageShards));
   }
 
-  /** Adds the slots that are not open yet, and returns their shard numbers. */
+  /** Updates the log ends, adds the slots that are not open yet, and returns their shard numbers. */
   add({ shards, labels }: ShardSlots): number[] {
     return labels.flatMap((label, slot) => {
       const shard = this.spread + slot;
       assert(shard === (this.#slots.get(label) ?? this.ids.length), 'a slot must not change its holder');
+      this.ends[shard] = at(shards.ends, slot);
       if (this.#slots.has(label)) return [];
       this.#slots.set(label, shard);
       this.ids.push(at(shards.ids, slot));
       this.starts.push(at(shards.starts, slot));
-      this.ends.push(at(shards.ends, slot));
       this.storages.push(label.split('.')[1] ?? DEFAULT_STORAGE);
       if (label.startsWith('.')) this.trimmed.add(shard); // the shard of storage rules is never replayed
       return shard;
@@ -94,8 +104,19 @@ export class MessageShards implements OpenShards {
     };
   }
 
-  /** Maps topics to shards. See StreamShards for the three sets. */
-  route(sets: Readonly<Record<'active' | 'written' | 'next', StreamSet>>): void {
+  /** Returns the former streams that still have a shard, and limits their end offsets to its log end. */
+  located(former: readonly FormerStream[]): StreamShards['former'] {
+    return former.flatMap((one) => {
+      const shard = this.#slots.get(one.label);
+      return shard === undefined ? [] : { ...one, shard, end: Math.min(one.end, at(this.ends, shard)) };
+    });
+  }
+
+  /** Maps topics to shards. */
+  route(sets: StreamRouting): void {
+    this.changedMs = sets.next === sets.active ? sets.changedMs : Number.POSITIVE_INFINITY;
+    this.isSwitching = sets.written !== sets.active;
+    this.streams.former = this.located(sets.former);
     for (const kind of ['active', 'written', 'next'] as const)
       this.streams[kind] = sets[kind].streams.map((one) => ({ ...one, shard: this.#shardOf(holderOf(one)) }));
     this.rules.shards = new Map(sets.written.storages.map((one) => [one, this.#shardOf({ name: '', storage: one })]));

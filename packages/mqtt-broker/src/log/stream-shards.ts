@@ -20,7 +20,18 @@ export interface Stream extends ResolvedStreamPolicy {
   readonly sinceMs?: number | undefined;
 }
 
+/** A stream that was removed, or whose name, storage or filter was changed. */
+export interface FormerStream {
+  /** The label of its slot. */
+  readonly label: string;
+  readonly topicFilter: string;
+  /** All messages that it stored under this filter are below this offset. */
+  readonly end: number;
+}
+
 export class StreamShards {
+  /** Oldest first. */
+  former: readonly (FormerStream & Pick<Stream, 'shard'>)[] = [];
   /** The streams that hold every message of their topics. */
   active: readonly Stream[] = [];
   /** The streams to which this broker appends. */
@@ -56,6 +67,11 @@ export class StreamShards {
   /** Returns the streams that contain a topic that the filter can match. */
   overlapping(topicFilter: string): Stream[] {
     return this.active.filter((stream) => overlaps(stream.topicFilter, topicFilter));
+  }
+
+  /** Like overlapping(), for the former streams. */
+  formerOf(topicFilter: string): StreamShards['former'] {
+    return this.former.filter((stream) => overlaps(stream.topicFilter, topicFilter));
   }
 
   /** Returns whether the shard belongs to a configured stream that does not overlap the filter. */

@@ -105,11 +105,11 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
     },
     /** Starts using a shard that was just added to `shards`. */
     addShard: (shard: number) => addShard(shard, shards, { ...log, ...delivery, path }),
-    /** Called after topics were mapped to other shards. `endOf` includes all appends under an earlier mapping. */
-    onStreamsChanged: (endOf: (shard: number) => number) => {
+    /** Called after topics were mapped to other shards. */
+    onStreamsChanged: () => {
       delivery.index.forgetMatches('#');
       consumers.wakeAll();
-      replays.onStreamsChanged(endOf);
+      replays.onStreamsChanged();
     },
     /** Resolves when all current publishes and retained writes have been stored or have failed. */
     settled: () => Promise.all([path.log.settled(), retained.settled()]),

@@ -21,7 +21,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { PeerMessageOrigin } from '../cluster/cluster-facade.js';
 import { forwardToPeers, sendPayloadAhead } from '../cluster/forward-to-peers.js';
 import type { FrameOutcome } from '../cluster/frame-resend-buffer.js';
@@ -39,6 +39,7 @@ import { errorForLaterRecords } from '../log/ambiguous-append-resolver.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
+import type { MessageProducer as Producer } from '../log/find-earlier-attempt.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/open-message-shards.js';
 import { OrderedLogDispatcher } from '../log/ordered-log-dispatcher.js';
@@ -362,9 +363,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
       message.qos === 2 && session?.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const payload = encodeStoredMessage(message, origin);
     message.ownFrom(payload);
-    const record = { payload };
-    if (producer === undefined) this.log.enqueue(shard, record, publication);
-    else this.log.enqueueOnce(shard, record, { publication, producer });
+    if (producer === undefined) this.log.enqueue(shard, { payload }, publication);
+    else this.log.enqueueOnce(producer.shard ?? shard, { payload }, { publication, producer });
   }
 
   #enqueueAfterPending(shard: number, publication: PendingPublish): void {

@@ -91,7 +91,8 @@ export class StreamConsumers {
       signal?.throwIfAborted();
       const end = endOf(shard);
       if (position >= end) {
-        if (position >= knownEndOf(shard) && streams.covering(topicFilter)?.shard !== shard)
+        const isRead = streams.former.every((one) => one.shard !== shard || position >= one.end);
+        if (isRead && streams.covering(topicFilter)?.shard !== shard)
           throw new MqttError('STREAM_NOT_KEPT', `the stream of ${JSON.stringify(topicFilter)} was removed or changed`);
         await this.#more(shard, signal);
         continue;

@@ -27,8 +27,8 @@ export interface ReplayFields {
   readonly shards: readonly unknown[];
   readonly consumer: string;
   readonly onProgress: (replay: Replay) => void;
-  /** Offsets of messages that the session itself resends or has resent, for this replay or for a share group. */
-  readonly resentOffsets: ReadonlySet<number>;
+  /** By shard, the messages that the session itself resends or has resent, for this replay or for a share group. */
+  readonly resentOffsets: readonly (ReadonlySet<number> | undefined)[];
   /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
   readonly isAcknowledged: boolean;
   /** The exclusive end offset of a bounded replay (a range); undefined if the replay is unbounded. */
@@ -38,7 +38,7 @@ export interface ReplayFields {
 export class Replay implements AssignmentOwner, CursorOwner {
   readonly consumer: string;
   readonly session: Session;
-  readonly shard: number;
+  shard: number;
   readonly filter: string;
   readonly isAcknowledged: boolean;
   cursorState: CursorOwner['cursorState'] = 'kept';
@@ -54,16 +54,16 @@ export class Replay implements AssignmentOwner, CursorOwner {
   state: 'open' | 'ended' = 'open';
   /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
   before: Replay | undefined;
-  /** Once another stream has taken over the filter, the offset up to which this replay must still read its shard. */
+  /** The offset at which the replay pauses to move to another stream. */
   leavesAt: number | undefined;
-  /** The positions that the subscription reached in its earlier streams, by shard. */
-  earlier: ReadonlyMap<number, number> | undefined;
+  /** By shard, where the replay resumes when it moves there. A missing entry means offset 0. */
+  resumesAt: number[] = [];
   /** Created on the first read. */
   reader: ShardReader | undefined;
   readonly #shards: ReplayFields['shards'];
   readonly #onProgress: (replay: Replay) => void;
   readonly #unacknowledged = new Set<number>();
-  readonly #resentOffsets: ReadonlySet<number>;
+  readonly #resentOffsets: ReplayFields['resentOffsets'];
 
   constructor({ session, record, filter, shard, shards, consumer, onProgress, resentOffsets, ...more }: ReplayFields) {
     this.isAcknowledged = more.isAcknowledged;
@@ -85,7 +85,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
 
   wants(message: OutgoingMessage, offset: number): boolean {
     if (this.until !== undefined && offset >= this.until) return false;
-    if (this.#resentOffsets.has(offset) && this.#isTheOnlyOne(message)) return false;
+    if (this.#resentOffsets[this.shard]?.has(offset) && this.#isTheOnlyOne(message)) return false;
     if (this.record.noLocal && message.publisherId === this.session.clientId) return false; // [MQTT-3.8.3-3]
     return topicMatches(this.filter, message.topicName);
   }
@@ -137,10 +137,10 @@ export class Replay implements AssignmentOwner, CursorOwner {
     return this.cursors();
   }
 
-  /** Returns one cursor per shard. The cursors of other shards are always 0. */
+  /** Returns one cursor per shard. */
   cursors(): number[] {
-    const cursors = this.#shards.map(() => 0);
-    let lowest = this.position ?? 0;
+    const cursors = this.#shards.map((_, shard) => this.resumesAt[shard] ?? 0);
+    let lowest = this.position ?? cursors[this.shard] ?? 0;
     for (const offset of this.#unacknowledged) if (offset < lowest) lowest = offset;
     cursors[this.shard] = lowest;
     return cursors;

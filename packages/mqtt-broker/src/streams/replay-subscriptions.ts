@@ -12,7 +12,7 @@
 //   - After a configuration change, a bridge receives its backlog in a fixed order. Bounded replays (ranges) come
 //     first, from oldest to newest. The messages queued for its plain subscriptions follow, and its other replays come
 //     last.
-//   - If another stream takes over the filter of a client's replay, the replay finishes the old stream first.
+//   - A client's replay finishes the former streams of its filter, oldest first, before it reads the active one.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
@@ -63,8 +63,6 @@ export interface ReplayRequest {
   readonly start: ReplayStart;
 }
 
-const NONE: ReadonlySet<number> = new Set();
-
 export class ReplaySubscriptions {
   readonly #deps: ReplaySubscriptionsDeps;
   readonly #bySession = new Map<Session, Map<string, Replay>>();
@@ -83,7 +81,7 @@ export class ReplaySubscriptions {
 
   /**
    * Returns the shard that a replay reads. If `record` is pinned to a shard, returns that shard. Returns undefined if
-   * no stream covers the whole filter.
+   * no stream covers the whole filter, unless a former stream has messages for an existing subscription.
    */
   shardOf(
     { clientId }: Session,
@@ -94,7 +92,8 @@ export class ReplaySubscriptions {
     const { streams, ids } = this.#deps;
     if (shard !== undefined) return isBridge(clientId) && shard < ids.length ? shard : undefined;
     // An existing subscription may come from a peer that has already seen a change complete.
-    return (streams.covering(filter) ?? (record && streams.coveringNext(filter)))?.shard;
+    return (streams.covering(filter) ?? (record && (streams.coveringNext(filter) ?? streams.formerOf(filter).at(-1))))
+      ?.shard;
   }
 
   /**
@@ -151,15 +150,17 @@ export class ReplaySubscriptions {
       await this.#continue(known, record);
       return;
     }
-    const shard = this.shardOf(session, request, record) ?? this.#deps.streams.coveringOrThrow(filter).shard;
+    const { streams, ids } = this.#deps;
+    const shard = this.shardOf(session, request, record) ?? streams.coveringOrThrow(filter).shard;
     if (known !== undefined) this.#drop(known);
-    const resentOffsets = how === 'resume' ? (session.durable?.resentOffsets(shard) ?? NONE) : NONE;
+    const resentOffsets = how === 'resume' ? ids.map((_, n) => session.durable?.resentOffsets(n)) : [];
     const replay = this.#add(session, {
       ...{ record, filter, shard, resentOffsets },
       isAcknowledged: start.isAcknowledged === true,
       until: rangeOf(start)?.until,
     });
     replay.before = known;
+    if (!isBridge(session.clientId)) for (const one of streams.formerOf(filter)) replay.resumesAt[one.shard] = one.end;
     try {
       replay.positioned = this.#findPosition(replay, start, how);
       await replay.positioned;
@@ -266,7 +267,7 @@ export class ReplaySubscriptions {
     const isOver = message.expiresAtMs !== undefined && message.isExpiredAt(this.#deps.clock.wallTime());
     for (const replay of replays) {
       const { position, reader } = replay;
-      if (replay.until !== undefined) {
+      if ((replay.until ?? replay.leavesAt) !== undefined) {
         this.#pump(replay);
         continue;
       }
@@ -281,37 +282,27 @@ export class ReplaySubscriptions {
     }
   }
 
-  /** Finds the replays whose filter now belongs to another stream. */
-  onStreamsChanged(endOf: (shard: number) => number): void {
-    for (const replay of [...this.#byShard.values()].flatMap((replays) => [...replays])) {
-      const { record, filter, shard } = replay;
-      if (record.shard !== undefined || (this.#deps.streams.covering(filter)?.shard ?? shard) === shard) continue;
-      replay.leavesAt = endOf(shard);
-      this.#moveIfFinished(replay);
-    }
+  onStreamsChanged(): void {
+    for (const replay of [...this.#byShard.values()].flatMap((replays) => [...replays])) this.#selectStream(replay);
   }
 
-  #moveIfFinished(replay: Replay): void {
-    const { filter, shard, leavesAt } = replay;
-    if (leavesAt === undefined || at(replay.cursors(), shard) < leavesAt) return;
-    replay.leavesAt = undefined;
-    void this.#deps.cursors.commit(replay).then(() => {
-      const to = this.#deps.streams.covering(filter)?.shard ?? shard;
-      if (replay.state === 'open' && to !== shard) this.#move(replay, to);
-    });
-  }
-
-  /** Replaces a replay with one that reads another shard. With `leavesAt`, it resumes an unfinished stream. */
-  #move(replay: Replay, shard: number, leavesAt?: number): void {
-    const { session, record, filter, isAcknowledged } = replay;
-    this.#drop(replay);
-    const resentOffsets = (leavesAt && session.durable?.resentOffsets(shard)) || NONE;
-    const next = this.#add(session, { record, filter, shard, isAcknowledged, resentOffsets, until: undefined });
-    next.leavesAt = leavesAt;
-    next.earlier = new Map(replay.earlier).set(replay.shard, at(replay.cursors(), replay.shard));
-    next.findPosition = () =>
-      this.#findPosition(next, { kind: 'offset', offset: next.earlier?.get(shard) ?? 0 }, 'resume');
-    this.#pump(next);
+  /** Moves a client's replay to the oldest stream with unread messages, once its client has acknowledged the rest. */
+  #selectStream(replay: Replay): void {
+    const { streams } = this.#deps;
+    const { filter, position, leavesAt, session, state } = replay;
+    if (position === undefined || state === 'ended' || isBridge(session.clientId)) return;
+    const cursors = replay.cursors();
+    const former = streams.formerOf(filter).find(({ shard, end }) => at(cursors, shard) < end);
+    const { shard } = former ?? streams.covering(filter) ?? replay;
+    replay.leavesAt = shard === replay.shard ? former?.end : position;
+    if (shard !== replay.shard && at(cursors, replay.shard) === position) {
+      this.#byShard.get(replay.shard)?.delete(replay);
+      Object.assign(replay, { shard, resumesAt: cursors, position: undefined });
+      this.#list(replay);
+      const start = { kind: 'offset', offset: at(cursors, shard) } as const;
+      replay.findPosition = () => this.#findPosition(replay, start, 'restart');
+    } else if (leavesAt === undefined) return; // it was not paused, and may still await its SUBACK
+    this.#pump(replay);
   }
 
   close(): void {
@@ -322,16 +313,15 @@ export class ReplaySubscriptions {
     session: Session,
     asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'resentOffsets' | 'isAcknowledged' | 'until'>,
   ): Replay {
-    const { record, shard } = asked;
     const replay = new Replay({
       ...asked,
       session,
       shards: this.#deps.ids,
-      consumer: this.#consumerOf(session.clientId, record),
+      consumer: this.#consumerOf(session.clientId, asked.record),
       onProgress: (replay) => {
-        if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, shard);
+        if (session.lifetime === 'durable') this.#deps.cursors.moved(replay, replay.shard);
         if (replay.until !== undefined && !replay.isUnreadRange) this.#onRangesChanged(session);
-        if (replay.leavesAt !== undefined) this.#moveIfFinished(replay);
+        if (replay.leavesAt !== undefined) this.#selectStream(replay);
       },
     });
     this.#enter(replay);
@@ -339,16 +329,20 @@ export class ReplaySubscriptions {
   }
 
   #enter(replay: Replay): void {
-    const { session, shard, record } = replay;
+    const { session, record } = replay;
     replay.state = 'open';
     replay.cursorState = 'kept';
     replay.committedAt = undefined; // the stored cursor may belong to another replay
     const ofSession = this.#bySession.get(session) ?? new Map<string, Replay>();
     assert(!ofSession.has(record.topicFilter), 'a subscription must have only one replay');
     this.#bySession.set(session, ofSession.set(record.topicFilter, replay));
-    this.#byShard.set(shard, (this.#byShard.get(shard) ?? new Set()).add(replay));
+    this.#list(replay);
     this.#size++;
     if (replay.until !== undefined && session.durable !== undefined) session.durable.isDeferred = true;
+  }
+
+  #list(replay: Replay): void {
+    this.#byShard.set(replay.shard, (this.#byShard.get(replay.shard) ?? new Set()).add(replay));
   }
 
   #drop(replay: Replay): void {
@@ -396,7 +390,7 @@ export class ReplaySubscriptions {
     assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
     replay.position = position;
     replay.findPosition = undefined;
-    if (replay.until === undefined) return this.#moveIfFinished(replay);
+    if (replay.until === undefined) return this.#selectStream(replay);
     replay.until = Math.min(replay.until, this.#deps.knownEndOf(replay.shard)); // the log may be truncated
     this.#onRangesChanged(replay.session);
   }
@@ -408,16 +402,12 @@ export class ReplaySubscriptions {
     const end = () => knownEndOf(shard);
     if (how === 'resume') {
       const offsets = await storage.committedOffsets(consumer);
-      // A cursor in another shard shows that the filter has changed its stream.
-      const isUnread = (n: number, offset: number) => n >= 0 && n !== shard && offset > 0 && offset < knownEndOf(n);
-      const old = offsets.map((one) => ids.indexOf(one.shard)).find((n, i) => isUnread(n, at(offsets, i).offset));
-      if (old !== undefined && replay.state === 'open' && replay.record.shard === undefined && !replay.earlier)
-        this.#move(replay, old, knownEndOf(old));
-      const stored = offsets.find((place) => place.shard === id);
-      if (stored !== undefined) {
-        const position = await findReplayStart({ kind: 'offset', offset: stored.offset }, { storage, shard: id, end });
+      if (offsets.length > 0) {
+        replay.resumesAt = ids.map((one) => offsets.find((place) => place.shard === one)?.offset ?? 0);
+        const stored = at(replay.resumesAt, shard);
+        const position = await findReplayStart({ kind: 'offset', offset: stored }, { storage, shard: id, end });
         replay.position = position;
-        if (position < stored.offset)
+        if (position < stored)
           await cursors.commitAllShards(replay); // the log was truncated: the cursor must not exceed its end
         else cursors.restored(replay, replay.cursors());
         return position;
@@ -443,7 +433,8 @@ export class ReplaySubscriptions {
       consumer: replay.consumer,
       beforeReading: () => (replay.state === 'open' ? replay.findPosition?.() : undefined),
       next: () => this.#next(replay),
-      endOfRange: ({ offset }) => (replay.position === offset ? this.#next(replay)?.to : undefined),
+      endOfRange: ({ shard, offset }) =>
+        replay.shard === shard && replay.position === offset ? this.#next(replay)?.to : undefined,
       offer: (message, { offset }, nowMs) => {
         if (!replay.wants(message, offset) || !checkExpiry(message, nowMs, this.#deps.stats)) return 'taken';
         return this.#offer(replay, message, offset);
@@ -456,7 +447,7 @@ export class ReplaySubscriptions {
   #next(replay: Replay): UnreadRange | undefined {
     const { position, shard, state } = replay;
     if (state === 'ended' || position === undefined || !canTake(replay)) return undefined;
-    const to = Math.min(this.#deps.endOf(shard), replay.until ?? Number.POSITIVE_INFINITY);
+    const to = Math.min(this.#deps.endOf(shard), replay.until ?? replay.leavesAt ?? Number.POSITIVE_INFINITY);
     return position < to && !this.#isDeferred(replay) ? { shard, offset: position, to } : undefined;
   }
 

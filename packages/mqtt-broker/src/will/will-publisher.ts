@@ -19,7 +19,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -27,6 +27,7 @@ import type { Producer } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/permission-recheck.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
+import { type AttemptDeps, findEarlierAttempt } from '../log/find-earlier-attempt.js';
 import type { Message } from '../protocol/message.js';
 import type { Will } from '../protocol/packets.js';
 import type { PublishPath } from '../publish/publish-path.js';
@@ -34,8 +35,7 @@ import type { RetainedStore } from '../retained/retained-store.js';
 import type { Session } from '../session/session.js';
 import type { WillRecord } from '../session/session-record.js';
 
-export interface WillPublisherDeps {
-  readonly clock: Clock;
+export interface WillPublisherDeps extends AttemptDeps {
   readonly logger: Logger;
   readonly tenant: string;
   readonly publishPath: PublishPath;
@@ -217,6 +217,8 @@ export class WillPublisher {
     const { will } = due.record;
     const { publishPath, logger, retained, clock } = this.#deps;
     try {
+      const search = findEarlierAttempt(will.topicName, due.producer, this.#deps);
+      if (search !== undefined) await search;
       // Clients of other brokers may have retained a message on the topic since the will became due. Wait for those
       // writes, so that the will does not overwrite them.
       if (will.retain && clock.wallTime() > due.sinceMs) await retained.settledSoon();

@@ -1,0 +1,40 @@
+// Storage deduplicates a will or a delayed message only within a shard. If its topic has just changed its shard, an
+// attempt before a crash may have stored it in the old one. The next attempt must then go to that shard too.
+
+import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
+import { type Offset, type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import { topicMatches } from '../protocol/topic-filter.js';
+import { FENCE_RECORD } from './fence-record.js';
+import type { MessageShards } from './open-message-shards.js';
+import { topicShard } from './topic-partitioner.js';
+
+/** The producer of one message. `shard` is set if the message was found there. */
+export type MessageProducer = Producer & { shard?: number };
+export type AttemptDeps = { readonly shards: MessageShards; readonly storage: ShardStorage; readonly clock: Clock };
+
+/** A change waits for the failover of a crashed broker, so the retries of its messages end soon after the change. */
+const RECENT_MS = 600_000;
+/** No log ends here, so an append with this condition succeeds only as a duplicate, and never writes. */
+const ifEnd = Number.MAX_SAFE_INTEGER as Offset;
+
+/** Sets `producer.shard`. Returns undefined if only one shard can have the message. Errors: StorageError. */
+export function findEarlierAttempt(topicName: string, producer: MessageProducer, deps: AttemptDeps) {
+  const { shards, storage, clock } = deps;
+  const { former, active, next } = shards.streams;
+  if (clock.wallTime() > shards.changedMs + RECENT_MS) return undefined;
+  const candidates = new Set([
+    topicShard(topicName, shards.written),
+    ...[...shards.trimmed].slice(shards.spread), // the shards of storage rules
+    ...[...former, ...active, ...next].flatMap((one) => (topicMatches(one.topicFilter, topicName) ? one.shard : [])),
+  ]);
+  const probe = async (shard: number) => {
+    try {
+      await storage.append(at(shards.ids, shard), [FENCE_RECORD], { producer, ifEnd });
+      producer.shard = shard;
+    } catch (error) {
+      if (!(error instanceof StorageError && ['END_MOVED', 'NOT_SUPPORTED'].includes(error.code))) throw error;
+    }
+  };
+  return candidates.size > 1 ? Promise.all([...candidates].map(probe)) : undefined;
+}
