@@ -59,6 +59,30 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     });
   });
 
+  it.each(['filters', 'pending'] as const)(
+    'has each message once if a new stream is removed just before the queue record lists it in %s',
+    async (field) => {
+      await using edge = await ChangingEdge.start(target, { out: ['s/#'] });
+      const { records } = edge.two;
+      const { streams } = edge.two.edge.broker;
+      const put = records.put.bind(records);
+      records.put = async (name, record) => {
+        if (record[field]?.some(({ shard }) => shard !== undefined)) {
+          records.put = put;
+          await edge.publish('s/a', 0);
+          await streams.set([]);
+          await edge.publish('s/a', 1);
+        }
+        await put(name, record);
+      };
+      void streams.set(STREAM);
+      for (let round = 0; round < 20; round++) await edge.two.advance(500);
+      await edge.publish('s/a', 2);
+      expect(streams.status).toEqual({ active: [], previousVersion: [] });
+      expect((await edge.drain()).toSorted()).toEqual(numbered('s/a', 0, 3));
+    },
+  );
+
   it.each([[[]], [STREAM]])(
     'of a removed route is sent under that route, and stops growing (streams: %j)',
     async (streams) => {

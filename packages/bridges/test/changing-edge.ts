@@ -33,8 +33,9 @@ export class ChangingEdge implements AsyncDisposable {
   static async start(target: Target, config: EdgeConfig): Promise<ChangingEdge> {
     const engine = { streams: config.streams ?? [], inflightMax: 8 };
     const bridgesReading = async (shardOf: (filter: string) => number | undefined): Promise<string[]> => {
-      const { filters = [] } = (await two.records.get('cloud')) ?? {};
-      return filters.some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter)) ? ['cloud'] : [];
+      const { filters = [], pending = [] } = (await two.records.get('cloud')) ?? {};
+      const all = [...filters, ...pending];
+      return all.some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter)) ? ['cloud'] : [];
     };
     const two: TwoBrokers = await TwoBrokers.start({ edge: { engine, bridgesReading } });
     const reader = await two.cloud.connect({ keepAlive: 0 });

@@ -11,6 +11,8 @@ export interface QueueRecord {
   readonly previous: readonly string[];
   /** Oldest first. */
   readonly filters: readonly QueuedFilter[];
+  /** The filters to which the session is being subscribed. Their streams must not change meanwhile. */
+  readonly pending?: readonly QueuedFilter[] | undefined;
   /** The last dead letter that was resent. */
   readonly resent?: Checkpoint | undefined;
   /** For a removed bridge: how many dead letters were still waiting to be resent when its queue was closed. */

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { QueuedFilter, QueueRecord } from '../contract/queue-metadata-records.js';
 import { ROUTES_MAX, Routes } from '../contract/topic-routes.js';
+import { BridgeError } from '../errors.js';
 import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
 import { countDeadLetters, queueDeadLetters, type ResendDeps } from './resend-dead-letters.js';
@@ -56,8 +57,8 @@ export async function isPrepared(
   );
 }
 
-function hasCurrentStreams({ filters }: QueueRecord, { insight }: QueueDeps['broker']): boolean {
-  return filters.every(({ filter, shard }) => insight.bridges.shardOf(filter) === shard);
+function hasCurrentStreams({ filters, pending = [] }: QueueRecord, { insight }: QueueDeps['broker']): boolean {
+  return [...filters, ...pending].every(({ filter, shard }) => insight.bridges.shardOf(filter) === shard);
 }
 
 /** Whether a filter has gained or lost its stream since the queue was prepared. Errors: MetaError. */
@@ -72,14 +73,17 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const { broker, records } = deps;
   let before = await records.get(name);
   const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
-  // A session created by an earlier release has no queue record. Its existing filters must sort before the filters that
-  // are added now.
   const beforeChanges = async (found: readonly BridgeSubscription[]) => {
-    if (before !== undefined || found.length === 0) return;
-    before = await records.get(name); // another node may have created both meanwhile
-    if (before !== undefined) return;
-    before = { out: [], previous: [], filters: wanted.filter((one) => activeFor(found, one) !== undefined) };
+    const pending = wanted.filter((one) => one.shard !== undefined && activeFor(found, one) === undefined);
+    if (pending.length === 0 && (before !== undefined || found.length === 0)) return;
+    // A session created by an earlier release has no queue record. Its existing filters must sort before the filters
+    // that are added now.
+    const filters = wanted.filter((one) => activeFor(found, one) !== undefined);
+    before = { out: [], previous: [], filters, ...(await records.get(name)), pending };
     await records.put(name, before);
+    // A change that this broker has not seen by now will find the record, and wait.
+    if (!hasCurrentStreams({ ...before, filters: [] }, broker))
+      throw new BridgeError('UNREACHED', 'a stream is changing');
   };
   const all = await subscribeTo(wanted, options, { ...deps, beforeChanges });
   const isAlike = (one: QueuedFilter) => (other: QueuedFilter) =>

@@ -31,8 +31,9 @@ export async function bridgesReading(meta: MetaClient, shardOf: (filter: string)
   const records = new BridgeMetadataStore(meta);
   const reading: string[] = [];
   for (const name of await records.names()) {
-    const { filters = [] } = (await records.get(name)) ?? {};
-    if (filters.some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter))) reading.push(name);
+    const { filters = [], pending = [] } = (await records.get(name)) ?? {};
+    if ([...filters, ...pending].some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter)))
+      reading.push(name);
   }
   return reading;
 }
