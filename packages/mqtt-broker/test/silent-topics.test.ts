@@ -262,6 +262,15 @@ describe(`downtime ${ALONE}`, () => {
     }
   });
 
+  it('the history is read although the log does not end with it, as after a restore', async () => {
+    const before = await withAlarm();
+    await before.close();
+    const { storage, clock } = before;
+    await storage.append(HISTORY, Array(100).fill({ key: '2/0', payload: Buffer.from('a later format') }));
+    await using broker = await start(FREEZER, { storage, clock });
+    expect(report(broker).silent).toBe(1);
+  });
+
   it('an unreadable history is skipped', async () => {
     const clock = new ManualClock();
     const storage = new MemoryShardStorage({ clock });

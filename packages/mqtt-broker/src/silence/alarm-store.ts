@@ -9,7 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { type AppendRecord, parseOffset, type ShardId, type ShardStorage } from '@robustmq/storage-adapter';
+import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
@@ -44,9 +44,15 @@ export class AlarmStore {
   }
 
   async load(table: TopicTable, now: () => number): Promise<void> {
-    const { storage, retained, clock } = this.#deps;
+    const { storage, retained, clock, logger } = this.#deps;
     this.#id = (await storage.listShards(this.#name)).find((id) => id === this.#name);
-    const rows = this.#id === undefined ? [] : await this.#readLastBatch(this.#id);
+    const rows: TopicRow[] = [];
+    for (const part of this.#id === undefined ? [] : await this.#readParts(this.#id))
+      try {
+        rows.push(...JSON.parse(inflateSync(part).toString())); // zlib verifies a checksum
+      } catch (error) {
+        logger.warn({ error: errorMessage(error) }, 'part of the topic history cannot be read; it is learned again');
+      }
     await retained.settledSoon();
     for (const match = retained.match('$silent/#'); ; await nextTurn(clock)) {
       const { values, state } = match.next({ valuesMax: BATCH, visitsMax: 8 * BATCH });
@@ -58,22 +64,17 @@ export class AlarmStore {
     table.restore(rows, this.#published, now());
   }
 
-  async #readLastBatch(id: ShardId): Promise<TopicRow[]> {
-    const { storage, logger } = this.#deps;
+  async #readParts(id: ShardId): Promise<Iterable<Buffer>> {
+    const { storage } = this.#deps;
     const { logStart, end } = await storage.describeShard(id);
-    const rows: TopicRow[] = [];
+    const parts = new Map<string, Buffer>();
     const reader = { storage, losses: { messagesLost: () => {} } }; // lost topics are learned again
-    for (let from = parseOffset(Math.max(logStart, end - PARTS)); from < end; ) {
-      const { records, next } = await readRecords(reader, id, { from, maxRecords: PARTS, maxBytes: 1 << 22 });
-      for (const { payload } of records.filter(({ key }) => key?.startsWith('1/')))
-        try {
-          rows.push(...JSON.parse(inflateSync(payload).toString())); // zlib verifies a checksum
-        } catch (error) {
-          logger.warn({ error: errorMessage(error) }, 'part of the topic history cannot be read; it is learned again');
-        }
+    for (let from = logStart; from < end; ) {
+      const { records, next } = await readRecords(reader, id, { from, maxRecords: BATCH, maxBytes: 1 << 22 });
+      for (const { key, payload } of records) if (key?.startsWith('1/')) parts.set(key, payload);
       from = next;
     }
-    return rows;
+    return parts.values();
   }
 
   /** Stores the table, and then publishes and clears alarms. */
