@@ -1,8 +1,11 @@
 // Silent topics in a cluster: the oldest broker watches the topics of all nodes.
 
+import { deflateSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { FrameType } from '../src/cluster/inter-broker-wire-format.js';
 import type { ObservedEngine } from '../src/engine/engine.js';
+import { DAY, LEARNED } from '../src/silence/topic-history.js';
+import { TopicTable } from '../src/silence/topic-table.js';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
 import type { ScriptedClient } from './scripted-client.js';
 
@@ -142,6 +145,28 @@ it('a peer of an earlier release, which ignores polls, pauses alarms and is name
   expect(report(a)).toMatchObject({ state: 'paused', waitingFor: [{ node: 4, isTooOld: true }] });
 });
 
+it('the time in which a peer of an earlier release may have had the device is not silence', async () => {
+  watchOf(a).configure(['freezer/# silent=15m']);
+  await publish(a);
+  const old = await cluster.start(4);
+  dropPolls(a, old);
+  await seconds(1200);
+  await cluster.stop(old);
+  await seconds(800);
+  expect(alarms()).toEqual([]);
+  await seconds(100);
+  expect(alarms()).toEqual([RAISED]);
+});
+
+it('an alarm is cleared while a peer of an earlier release pauses new ones', async () => {
+  await publish(a);
+  await seconds(30);
+  dropPolls(a, await cluster.start(4));
+  await seconds(120);
+  await publish(b);
+  expect(alarms()).toEqual([RAISED, CLEARED]);
+});
+
 it("the watching broker's rules apply to all nodes", async () => {
   watchOf(c).configure([]);
   await seconds(2);
@@ -153,13 +178,68 @@ it("the watching broker's rules apply to all nodes", async () => {
   expect(alarms()).toEqual([RAISED, CLEARED]);
 });
 
-it('above 20,000 topics a second on a peer, publishers are omitted and counted, but configured topics are not', async () => {
+it('a peer reports 40,000 topics at most; further publishers are counted, and configured topics still fit', async () => {
   const [busy, late] = [await cluster.connect(c, { clientId: 'busy' }), await cluster.connect(c, { clientId: 'late' })];
-  for (let i = 0; i < 20_000; i++) busy.publish(`sensor/${i}`, '');
+  for (let i = 0; i < 40_000; i++) busy.publish(`sensor/${i}`, '');
   late.publish('sensor/late', '');
   busy.publish('freezer/1', '');
-  await publish(a, 'sensor/local');
   await seconds(40);
-  expect(report(a)).toMatchObject({ learning: 20_001, omittedPublishers: 1, omitted: 0 });
+  expect(report(a)).toMatchObject({ learning: 40_000, omittedPublishers: 1, omitted: 0 });
   expect(alarms()).toEqual([RAISED]);
+
+  for (let i = 0; i < 20_000; i++) busy.publish(`more/${i}`, '');
+  await seconds(2);
+  expect(report(a)).toMatchObject({ watched: 1, learning: 59_999, omitted: 1 }); // 20,000 for each node
+});
+
+it('alarms are not sent to subscribers of # on any node', async () => {
+  const readers = [];
+  for (const life of [a, b, c]) readers.push(await cluster.connect(life, { clientId: `reader-${life.node}` }));
+  for (const reader of readers) reader.subscribe('#', { qos: 1 });
+  await seconds(1);
+  await publish(c);
+  await seconds(30);
+  expect(alarms()).toEqual([RAISED]);
+  expect(readers.flatMap(({ received }) => received.map(({ topic }) => topic))).toEqual(Array(3).fill('freezer/1'));
+});
+
+it('the downtime of the whole cluster is not silence, and clients have ten minutes to return', async () => {
+  await publish(c);
+  await seconds(2);
+  for (const life of [a, b, c]) cluster.kill(life);
+  await seconds(3600);
+  [a, b, c] = [await cluster.start(1), await cluster.start(2), await cluster.start(3)];
+  await seconds(540);
+  expect(report(a)).toMatchObject({ state: 'watching', watched: 1, silent: 0 });
+  await seconds(90);
+  expect(report(a).silent).toBe(1);
+  expect(report(a).alarms[0]?.topics[0]?.silentMs).toBeLessThan(700_000);
+});
+
+it('a successor loads the history of the last five-minute save', async () => {
+  await publish(c, 'saved');
+  await seconds(300);
+  await publish(c, 'unsaved');
+  await seconds(10);
+  cluster.kill(a);
+  await seconds(30);
+  expect(await cluster.during(Promise.all(['saved', 'unsaved'].map((one) => watchOf(b).forget(one))))).toEqual([1, 0]);
+});
+
+it('a learned limit grows with a gap between messages on different nodes', async () => {
+  // The first day is learned outside the cluster, whose polls would take minutes.
+  const table = new TopicTable(() => LEARNED);
+  for (let now = 0; now <= DAY; now += 60) table.record('soil', { client: 'gateway', node: 1, now, wall: 0 });
+  const shard = await a.storage.createShard('mqtt/default/topic-history', { cleanup: 'compact' });
+  await a.storage.append(shard, [{ key: '1/0', payload: deflateSync(JSON.stringify(table.rows(DAY))) }]);
+  await cluster.stop(a);
+  a = await cluster.start(1);
+  for (const life of [b, c, a]) {
+    await seconds(98);
+    await publish(life, 'soil');
+  }
+  await seconds(190);
+  expect(alarms()).toEqual([]);
+  await seconds(30);
+  expect(alarms()).toEqual(['raised $silent/soil']);
 });

@@ -27,12 +27,10 @@ export class ActivityBuffer {
   /** Clients with topics that did not fit, and the round of the last one. */
   readonly #omitted = new Map<string, number>();
   #round = 1;
-  /** The number of topics in the last response, which do not count against the limit. */
-  #reported = 0;
 
   add(topic: string, client: string, limit: number): void {
-    // Topics with a configured limit have extra room, so that other traffic cannot displace them.
-    const capacity = (limit === LEARNED ? 1 : 2) * TOPICS_MAX + Math.min(this.#reported, TOPICS_MAX);
+    // Room for this round and the unconfirmed one. Configured topics have more, so that others cannot displace them.
+    const capacity = (limit === LEARNED ? 2 : 3) * TOPICS_MAX;
     const round = this.#round;
     if (this.#topics.size < capacity || this.#topics.has(topic)) this.#topics.set(topic, { client, round });
     else if (this.#omitted.size < 5 * TOPICS_MAX) this.#omitted.set(client, round);
@@ -43,7 +41,6 @@ export class ActivityBuffer {
     for (const [topic, { round }] of this.#topics) if (round <= confirmed) this.#topics.delete(topic);
     for (const [client, round] of this.#omitted) if (round <= confirmed) this.#omitted.delete(client);
     const topics = Array.from(this.#topics, ([topic, { client }]) => [topic, client] as const);
-    this.#reported = topics.length;
     return { round: this.#round++, topics, omitted: [...this.#omitted.keys()] };
   }
 }

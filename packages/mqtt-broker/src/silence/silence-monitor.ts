@@ -25,7 +25,7 @@ const PAUSE_MS_MAX = 30_000;
 const CLOSE_TIMEOUT_MS = 2000;
 /**
  * In seconds. After a peer's `departure`, no alarm is raised for a while, because a client may just have moved to it.
- * If a peer's topics are `unknown` for that long, all topics count as interrupted.
+ * If a peer's topics are `unknown` for that long, the further wait counts as downtime.
  */
 const TIMES = { save: 300, retry: 10, sweepMax: 10, poll: 5, departure: 30, unknown: 60 } as const;
 
@@ -109,9 +109,10 @@ export class SilenceMonitor {
     this.#timer = clock.setTimer(1000, () => this.#tick());
     const [before, nowMs, wallMs] = [this.#tickedAt, clock.now(), clock.wallTime()];
     this.#tickedAt = { nowMs, wallMs };
-    this.#uptimeMs += Math.min(nowMs - before.nowMs, 2000); // only the time in which the process ran
+    const isUnknown = [...this.#polls.values()].some(({ knownUntil }) => this.#now - knownUntil > TIMES.unknown);
+    if (!isUnknown) this.#uptimeMs += Math.min(nowMs - before.nowMs, 2000); // only the time in which the process ran
     const [now, elapsedMs] = [this.#now, Math.max(nowMs - before.nowMs, wallMs - before.wallMs)];
-    if (elapsedMs > PAUSE_MS_MAX && table.size > 0) table.interruptedAt = now;
+    if ((isUnknown || elapsedMs > PAUSE_MS_MAX) && table.size > 0) table.interruptedAt = now + 1;
     if (++this.#ticks % TIMES.save === 0) table.isChanged ||= table.size > 0;
     nextSecond();
     if (this.isLoaded) this.#poll(now);
@@ -122,8 +123,7 @@ export class SilenceMonitor {
   #poll(now: number): void {
     const peers = this.#rules.length === 0 ? [] : this.#deps.peers();
     this.table.capacity = TOPICS_MAX * (1 + peers.length);
-    for (const [peer, { knownUntil }] of this.#polls) {
-      if (now - knownUntil > TIMES.unknown) this.table.interruptedAt = now;
+    for (const peer of this.#polls.keys()) {
       if (peers.includes(peer)) continue;
       this.#polls.delete(peer);
       this.table.interrupt(now + 1, peer.node);
