@@ -42,6 +42,27 @@ it('names are unchanged in fields, escaped in sentences, and never part of a com
   expect(JSON.stringify(todo)).not.toMatch(/reboot|invoice/);
 });
 
+it('the event of a topic without a client names none', async () => {
+  await using api = await withSilentTopics('gateway', []);
+  await api.broker.broker.publish({ topicName: 'own', payload: '1' });
+  for (let second = 0; second < 20; second++) await api.broker.advance('1s');
+  expect((await api.ask('/events?kind=silent')).body.items).toMatchObject([
+    { say: 'own is silent: no message for 10 s.' },
+  ]);
+});
+
+it('the list needs the role view, and forgetting the role operate', async () => {
+  await using api = await withSilentTopics('gateway', ['attic'], 3);
+  const statuses = [(await api.ask('/silent', { cookie: '' })).status];
+  for (const role of ['view', 'operate']) {
+    await api.ask('/users', { body: { name: role, password: 'x', role } });
+    const login = { cookie: '', headers: { authorization: `Basic ${btoa(`${role}:x`)}` } };
+    statuses.push((await api.ask('/silent', login, 3)).status);
+    statuses.push((await api.ask('/silent/forget', { ...login, body: { filter: 'attic' } }, 3)).status);
+  }
+  expect(statuses).toEqual([401, 200, 403, 200, 200]);
+});
+
 it('a node that does not respond is named, and forgetting its topics can be retried', async () => {
   await using api = await withSilentTopics('gateway', ['attic'], 2);
   api.silence(1);

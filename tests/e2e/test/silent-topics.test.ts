@@ -54,7 +54,7 @@ async function silentAt(dataPath: string) {
 }
 
 itWith('mosquitto', 'forwarding alarms to Mosquitto')(
-  'a dead sensor behind a connected gateway is reported and forwarded, also after a restart, until it is forgotten',
+  'a dead sensor behind a connected gateway is reported and forwarded, also after a restore, until it is forgotten',
   async () => {
     const directory = await mkdtemp(join(tmpdir(), 'robustmq-silent-'));
     cleanups.push(() => rm(directory, { recursive: true, force: true }));
@@ -87,7 +87,10 @@ itWith('mosquitto', 'forwarding alarms to Mosquitto')(
     expect(await (await fetch(`http://${http}/metrics`)).text()).toMatch(/^mqtt_silent_topics\{.*\} 1$/m);
     expect([gateway.connected, ...[...everything.keys()].sort()]).toEqual([true, DOOR, FREEZER]);
 
+    await output(dataPath, 'backup', 'create', '--to', join(directory, 'backup'));
     expect(await server.end()).toBe(0);
+    await rm(dataPath, { recursive: true });
+    await output(dataPath, 'restore', '--from', join(directory, 'backup'));
     const restarted = await start();
     publishRegularly(await device(restarted.url, 'gateway'), DOOR);
     await until(async () => (await silentAt(dataPath)).silent > 0);
@@ -145,7 +148,9 @@ const launcher = launcherOf('200089a2');
   async () => {
     await using cluster = await ServingTogether.prepare([1, 2, 3]);
     await Promise.all([cluster.run(1, WATCH), cluster.run(2, WATCH), cluster.run(3, {}, { launcher: launcher ?? '' })]);
-    await until(async () => (await output(cluster.pathOf(2), 'silent')).includes('until node 3 is upgraded'));
+    // Any node may be the oldest broker.
+    const reason = /until node 3 is upgraded|The oldest broker .* not upgraded/;
+    await until(async () => reason.test(await output(cluster.pathOf(2), 'silent')));
     expect((await silentAt(cluster.pathOf(1))).missing).toEqual([
       { node: 3, reason: expect.stringContaining('its version') },
     ]);

@@ -42,14 +42,15 @@ it('the longest possible names do not fill the overview', () => {
 
 it.each<[Partial<SilenceReport>, RegExp]>([
   [{ state: 'off' }, /is off\nTo turn it on, set mqtt\.topics\.watch/],
+  [{ state: 'off', graceMs: 300_000 }, /configuration\.$/],
   [{ state: 'loading' }, /is loading$/],
   [{}, /watched yet\nA limit is learned/],
   [{ learning: 3 }, /watched yet\n3 topics are too new/],
-  [{ watched: 1, omitted: 1200 }, /No topic is silent; 1 topic is watched\nAbout 1,200 topics are omitted/],
+  [{ watched: 1, omitted: 1200 }, /No topic is silent; 1 topic is watched\nAbout 1,200 topics are omitted: .*name/],
   [{ watched: 1, omittedPublishers: 4 }, /\n4 publishers are omitted/],
-  [{ watched: 1, graceMs: 300_000 }, /another 5 min to reconnect/],
+  [{ watched: 1, graceMs: 300_000 }, /have 5 min to reconnect/],
   [{ state: 'paused', waitingFor: [{ node: 3, isTooOld: true }] }, /is paused\n.*until node 3 is upgraded/],
-  [{ state: 'standby' }, /is paused\n.*the alarms are unknown/],
+  [{ state: 'standby' }, /is paused\nThe oldest broker .* not upgraded, or watches none/],
 ])('an empty list explains the state %j', (state, text) => {
   const { say, notes = [] } = merged(state) ?? {};
   expect([say, ...notes].join('\n')).toMatch(text);

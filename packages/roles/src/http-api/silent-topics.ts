@@ -26,11 +26,12 @@ export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX
     unlisted > 0 && `${are(unlisted, 'more silent topic')} not listed.`,
     ...waitingFor.map(({ node, isTooOld }) => `${PAUSED} node ${node} is ${isTooOld ? 'upgraded' : 'reachable'}.`),
     state === 'off' && 'To turn it on, set mqtt.topics.watch = ["#"] and reload the configuration.',
-    state === 'standby' && 'The node that watches the topics did not respond, so the alarms are unknown.',
-    graceMs > 0 && `After the restart, clients have another ${formatDuration(graceMs)} to reconnect.`,
+    state === 'standby' &&
+      'The oldest broker watches the topics, but it is unreachable, not upgraded, or watches none.',
+    graceMs > 0 && watched > 0 && `After a restart or failover, clients have ${formatDuration(graceMs)} to reconnect.`,
     state === 'watching' && watched + learning === 0 && LEARNING,
     learning > 0 && `${are(learning, 'topic')} too new or too irregular to be watched. ${LEARNING}`,
-    omitted > 0 && `About ${are(omitted, 'topic')} omitted, because the table is full. Narrow mqtt.topics.watch.`,
+    omitted > 0 && `About ${are(omitted, 'topic')} omitted: mqtt.topics.watch matches too many, or a name is too long.`,
     omittedPublishers > 0 && `${are(omittedPublishers, 'publisher')} omitted, because the message rate is too high.`,
   ].filter((note) => note !== false);
   return { say: summaryOf(report), notes, state, silent, items };

@@ -135,7 +135,7 @@ export function describeEvent(event: BrokerEvent): string {
     case 'limit':
       return `${who} reached a limit: ${reason.replaceAll('_', ' ')}${times}.`;
     case 'silent':
-      return `${topic ?? 'A topic'} of ${who} is silent: ${reason}${times}.`;
+      return `${topic ?? 'A topic'}${client ? ` of ${client}` : ''} is silent: ${reason}${times}.`;
   }
 }
 
