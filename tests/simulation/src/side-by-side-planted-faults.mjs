@@ -14,6 +14,13 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
   },
   {
+    name: 'retry-in-new-stream',
+    what: 'a will or delayed message is retried in the new shard of its topic, although the old one has it',
+    from: 437,
+    file: `${BROKER}/log/find-earlier-attempt.ts`,
+    changes: [['producer.shard = shard;', '']],
+  },
+  {
     name: 'offline-misses-new-stream',
     what: 'a session that was offline when a stream was added does not read that stream',
     from: 401,

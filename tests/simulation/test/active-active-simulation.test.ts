@@ -22,6 +22,15 @@ describe('active-active brokers under chaos', () => {
     },
     5 * MINUTES,
   );
+
+  it(
+    'keep them while their streams change',
+    async () => {
+      const { run } = await reportsOf('--many-brokers', '--from', '436', '--seeds', '4', '--seconds', '15');
+      expect([run.code, run.lines.filter((line) => line.includes('VIOLATION'))]).toEqual([0, []]);
+    },
+    5 * MINUTES,
+  );
 });
 
 describe('a fault planted in active-active brokers', () => {

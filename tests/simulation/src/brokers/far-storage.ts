@@ -210,6 +210,8 @@ class FarStorage extends ShardStorage {
     return this.#calls.call(() => this.#records.readByTag(shard, query));
   }
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
+    // Like the real drivers, report the current end too: a peer may have appended since this broker opened the shard.
+    void this.#records.describeShard(shard).then(({ end }) => listener(end));
     return this.#records.onEnd(shard, (end) => void this.#calls.told().then(() => listener(end)));
   }
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {

@@ -6,7 +6,7 @@ import type { SimWorld } from '@robustmq/meta-raft/testing';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { BrokerLife } from './broker-program.js';
-import { describe, type Message, matches } from './history.js';
+import { describe, type Message, matches, WILLS } from './history.js';
 import type { SimNode } from './sim-node.js';
 
 export interface StreamChangerDeps {
@@ -21,6 +21,7 @@ const CHOICES: readonly (readonly (readonly string[])[])[] = [
   [[], ['t t/#'], ['t t/pub0/#'], ['t keep=1h t/#'], ['first t/pub0/#', 'second t/pub1/#']],
   [[], ['jobs shared/#'], ['work shared/#']],
   [[], ['free free/#']],
+  [[], [`wills ${WILLS}`, 'later later/#'], [`lost ${WILLS}`, 'due later/#']],
 ];
 const CHANGE_MS = 3_000;
 const NODE_MS = 300;
@@ -76,7 +77,8 @@ export class StreamChanger {
         const isOwed = ({ topic, qos, sentMs, ackedMs, expirySeconds }: Message) =>
           qos > 0 && ackedMs !== undefined && expirySeconds === 0 && sentMs > fromMs && matches(topicFilter, topic);
         const missing = messages.filter((message) => isOwed(message) && !stored.has(message.payload));
-        if (missing.length > 0) throw new Error(`the stream of ${topicFilter} lacks ${describe(missing)}`);
+        if (missing.length > 0)
+          throw new Error(`on machine ${node}, the stream of ${topicFilter} lacks ${describe(missing)}`);
       }
     }
   }
