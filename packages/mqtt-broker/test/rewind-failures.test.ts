@@ -1,6 +1,7 @@
 // A rewind across open QoS 2 handshakes, crashes, migrations and failed writes.
 
 import { describe, expect, it, jest } from '@jest/globals';
+import { pause } from '@robustmq/stdx/pause';
 import { StorageError } from '@robustmq/storage-adapter';
 import { numbered, useRewind } from './rewind-fixture.js';
 import type { ScriptedClient } from './scripted-client.js';
@@ -127,6 +128,20 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await expect(run.connect()).rejects.toThrow('could not be committed');
     commit.mockRestore();
     run.move();
+    expect((await run.connect()).payloads).toEqual(ALL);
+  });
+
+  it('is confirmed without waiting for slow storage, but its client waits', async () => {
+    await leaveHandshakesOpen();
+    const { storage } = run.home;
+    const commitOffsets = storage.commitOffsets.bind(storage);
+    const confirmed = run.home.engine.insight.rewindClient('billing', { from: 'earliest' });
+    jest.spyOn(storage, 'commitOffsets').mockImplementation(async (...given) => {
+      await confirmed;
+      await pause(run.cluster.clock, 500);
+      return commitOffsets(...given);
+    });
+    expect(await run.cluster.during(confirmed)).toMatchObject({ outcome: 'rewound' });
     expect((await run.connect()).payloads).toEqual(ALL);
   });
 

@@ -1,6 +1,7 @@
 // What a rewind delivers and reports. rewind-failures.test.ts covers crashes, migrations and failed writes.
 
 import { describe, expect, it, jest } from '@jest/globals';
+import { pause } from '@robustmq/stdx/pause';
 import { Acl } from '../src/access/acl.js';
 import { parseAclRule } from '../src/access/acl-rule.js';
 import { PolicyPermissions } from '../src/access/permission-recheck.js';
@@ -272,17 +273,23 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     expect(client.state).toBe('open');
   });
 
-  it('stops counting at its time limit, and still rewinds everything', async () => {
+  it.each([
+    ['slow', 400, 16],
+    ['stalled', 60_000, 0],
+  ])('stops counting at its time limit if reads are %s, and still rewinds everything', async (_, readMs, messages) => {
     await run.subscribe(['orders/#']);
-    await run.publish(numbered(0, 1200), { qos: 1 });
+    await run.publish(numbered(0, 99), { qos: 1 });
+    await run.publish(['99']); // replaces the cached page
     const { storage } = run.home;
     const read = storage.read.bind(storage);
-    const slow = jest.spyOn(storage, 'read').mockImplementation((...given) => {
-      run.cluster.clock.advance(700);
-      return read(...given);
+    const stalled = new AbortController();
+    const slow = jest.spyOn(storage, 'read').mockImplementation(async (id, range) => {
+      if (id.includes('orders')) await pause(run.cluster.clock, readMs, stalled.signal);
+      return read(id, range);
     });
-    expect(await run.rewind()).toMatchObject({ outcome: 'rewound', messages: 1024, isCountComplete: false });
+    expect(await run.rewind()).toMatchObject({ outcome: 'rewound', messages, isCountComplete: false });
     slow.mockRestore();
-    expect((await run.connect()).payloads).toEqual(numbered(0, 1200));
+    stalled.abort();
+    expect((await run.connect()).payloads).toEqual(numbered(0, 100));
   });
 });

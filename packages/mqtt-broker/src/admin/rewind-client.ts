@@ -3,7 +3,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nextTurn } from '@robustmq/stdx/pause';
+import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { parseTime } from '@robustmq/stdx/time-parser';
 import { isBridge } from '../access/bridge-client-id.js';
 import { OFFLINE_CLIENT } from '../access/permission-recheck.js';
@@ -52,10 +52,11 @@ export type RewindResult = RewindReport | ReturnType<typeof refuse>;
 
 const refuse = (reason: Refusal, message: string) => ({ outcome: 'refused', reason, message }) as const;
 
-/** Keeps the response within the timeout of a query between nodes. */
+/** These keep the response within the timeout of a query between nodes. */
 const COUNT_MS_MAX = 700;
-/** Records per event-loop iteration. Decoding and matching them takes about a millisecond. */
-const PAGE_RECORDS = 1024;
+const APPLY_MS_MAX = 200;
+/** A full page takes about a millisecond to match. Pages start small, because S3 may need one request per record. */
+const PAGE_RECORDS = { first: 16, max: 1024 };
 const WITHOUT_WILL = { kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds: undefined } as const;
 
 /** See EngineQueries.rewindClient(). */
@@ -114,18 +115,25 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
 }
 
 /** Disconnects the client and rewinds it. `busy` means that a CONNECT or a migration came first. Errors: MetaError. */
-async function rewindSession(session: Session, from: readonly UnreadRange[], deps: RewindDeps) {
-  await deps.metaTimeout.untilWritable(); // a disconnected client could not reconnect
-  const { link } = session;
-  // Both steps are queued for the client lock together, so that the client cannot reconnect between them.
-  const detached = link && deps.registry.detach(link, WITHOUT_WILL);
-  const rewound = deps.registry.withLock(session.clientId, () => rewindOffline(session, from, deps));
+async function rewindSession(session: Session, from: UnreadRange[], { registry, services, metaTimeout }: RewindDeps) {
+  await metaTimeout.untilWritable(); // a disconnected client could not reconnect
+  const { clientId, link } = session;
+  const { clock, logger } = services.deps;
+  // The steps are queued for the client lock together, so that the client cannot reconnect between them.
+  const detached = link && registry.detach(link, WITHOUT_WILL);
+  const stored = registry.withLock(clientId, () => storeIntent(session, from, registry));
+  const applied = registry.withLock(clientId, async () => {
+    if ((await stored) === 'busy') return;
+    await completeRewind(session, services).catch((error: unknown) =>
+      logger.warn({ clientId, error: errorMessage(error) }, 'a rewind could not be applied; retrying on reconnect'),
+    );
+  });
   // Clients that are built on libmosquitto reconnect after a closed socket, but not after a DISCONNECT.
   link?.port.disconnect(ReasonCode.administrativeAction, 'an operator rewound the session', 'omit');
-  return (await Promise.all([rewound, detached]))[0];
+  return (await Promise.all([stored, detached, waitAtMost(clock, APPLY_MS_MAX, applied)]))[0];
 }
 
-async function rewindOffline(session: Session, from: readonly UnreadRange[], { registry, services }: RewindDeps) {
+async function storeIntent(session: Session, from: readonly UnreadRange[], registry: SessionRegistry) {
   const isOwned = session.state === 'open' && !registry.isArriving(session) && !registry.isClosed;
   if (!isOwned || session.link !== undefined || isOver(session)) return 'busy';
   const before = session.rewind;
@@ -139,11 +147,7 @@ async function rewindOffline(session: Session, from: readonly UnreadRange[], { r
     if (isFenced(error)) return 'busy';
     throw error;
   }
-  await completeRewind(session, services).catch((error: unknown) => {
-    const fields = { clientId: session.clientId, error: errorMessage(error) };
-    services.deps.logger.warn(fields, 'a stored rewind could not be applied; retrying when the client connects');
-  });
-  return 'rewound';
+  return 'stored';
 }
 
 /** Returns the streams in which a subscription can be rewound, and adds a warning for what cannot. */
@@ -172,8 +176,11 @@ async function countMessages(session: Session, ranges: readonly UnreadRange[], d
   const untilMs = clock.now() + COUNT_MS_MAX;
   for (const { shard, offset: first, to } of ranges)
     for (let from = first; from < to; await nextTurn(clock)) {
-      if (clock.now() >= untilMs) return { ...count, isCountComplete: false };
-      const page = await messages.reader.read(shard, { from, maxRecords: PAGE_RECORDS, consumer: 'rewind' });
+      const maxRecords = Math.min(PAGE_RECORDS.first + from - first, PAGE_RECORDS.max);
+      const reading = messages.reader.read(shard, { from, maxRecords, consumer: 'rewind' });
+      const isLate = (await waitAtMost(clock, Math.max(0, untilMs - clock.now()), reading)) === 'late';
+      if (isLate || clock.now() >= untilMs) return { ...count, isCountComplete: false };
+      const page = await reading;
       for (const { offset, message } of page.messages) {
         if (offset >= to || !session.grantFor(message, { shard, offset }, messages.index)?.qos) continue;
         const isQueued = message.qos > 0 && !message.isExpiredAt(clock.wallTime());
