@@ -54,10 +54,8 @@ export function formatTime(timestampMs: number, timeZone?: string): string {
   return `${local}${offsetMs < 0 ? '-' : '+'}${new Date(Math.abs(offsetMs)).toISOString().slice(11, 16)}`;
 }
 
-/** Epoch milliseconds, or the reason why the text has no single meaning. */
-type Parsed = number | string;
-
-function epochTime(text: string): Parsed | undefined {
+/** Like calendarTime(), returns epoch milliseconds, or the reason why the text has no single meaning. */
+function epochTime(text: string): number | string | undefined {
   if (!/^\d+$/.test(text)) return undefined;
   if (Number(text) >= EPOCH_MS_MIN) return Number(text);
   return `is ambiguous: write ${text}m for minutes ago, offset-${text} for an offset, or ${text}000 for epoch seconds`;
@@ -69,7 +67,7 @@ function relativeTime(text: string, { nowMs }: TimeContext): number | undefined 
   return Number.isNaN(agoMs) ? undefined : Math.floor(nowMs - agoMs);
 }
 
-function calendarTime(text: string, { nowMs, timeZone }: TimeContext): Parsed {
+function calendarTime(text: string, { nowMs, timeZone }: TimeContext): number | string {
   const [, date, hours, minutes = 0, seconds = 0, zone] = DATE_AND_TIME.exec(text) ?? [];
   const isRange = /\d/.test(zone ?? '') && !/\d/.test(date ?? ''); // 09:00-12:00 does not mean UTC-12
   if (isRange || (date === undefined && hours === undefined)) return `is not a time: ${EXAMPLES}`;

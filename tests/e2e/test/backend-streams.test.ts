@@ -69,7 +69,7 @@ describe.each(BACKENDS)('storage.type = "$type"', ({ type, client, isInstalled, 
       await writeFile(file, 'mqtt.topics.streams = ["orders orders/#"]');
       node.serverOf(1).signal('SIGHUP');
       await until(async () => {
-        const { streams } = JSON.parse((await command('status')).stdout);
+        const { streams } = JSON.parse(await (await fetch(`http://${node.http.get(1)}/status`)).text());
         return streams.active.length === 1;
       });
       await Promise.all(ORDERS.map((order) => shop.publishAsync('orders/new', order, { qos: 2 })));

@@ -71,14 +71,13 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
   if (session.durable === undefined || session.expirySeconds === 0)
     return refuse('not-persistent', `${client} has no persistent session: its session ends with its connection`);
   const warnings = new Set<string>();
-  const reads = [...session.subscriptions.values()].flatMap((one) => streamsOf(one, shards.streams, warnings));
-  const all = [...new Set(reads.map(({ stream }) => stream))];
-  const streams = all.filter(({ name }) => name === (options.stream ?? name));
-  const names = all.map(({ name }) => name).join(', ') || 'none';
-  if (streams.length === 0 ? options.stream !== undefined : streams.length > 1 && start.kind === 'offset')
+  const all = [...session.subscriptions.values()].flatMap((one) => streamsOf(one, shards.streams, warnings));
+  const reads = all.filter(({ stream }) => stream.name === (options.stream ?? stream.name));
+  const streams = new Set(reads.map(({ stream }) => stream));
+  const names = [...new Set(all.map(({ stream }) => stream.name))].join(', ') || 'none';
+  if (streams.size === 0 ? options.stream !== undefined : streams.size > 1 && start.kind === 'offset')
     return refuse('invalid-start', `name one of the streams that the client reads (${names})`);
   const ranges: UnreadRange[] = [];
-  const filters = new Set<string>();
   for (const { shard, name, sinceMs } of streams) {
     let first = start.kind === 'offset' ? start.offset : 0;
     if (start.kind === 'time') first = await storage.offsetAtTime(at(shards.ids, shard), start.timestampMs);
@@ -98,7 +97,6 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
         warnings.add(`${quoted} has no recorded start, so it may get messages from before it was subscribed.`);
       else if (began > first) warnings.add(`${quoted} is rewound only to the start of the subscription.`);
       offset = Math.min(offset, Math.max(first, began, logStart));
-      filters.add(filter);
     }
     if (offset < end) ranges.push({ shard, offset, to: end });
   }
@@ -106,7 +104,8 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
   const busy = refuse('busy', `${client} is connecting or moving to another node: try again`);
   if (session.state === 'ended') return busy; // it lost its subscriptions during the count
   const leftOut = omitted === 0 ? [] : [`Messages left out because of QoS 0, expiry or the access rules: ${omitted}.`];
-  const report = { ...count, filters: [...filters], warnings: [...leftOut, ...warnings] };
+  const filters = [...new Set(reads.map(({ filter }) => filter))];
+  const report = { ...count, filters, warnings: [...leftOut, ...warnings] };
   if (count.messages === 0 && count.isCountComplete) return { outcome: 'unchanged', ...report };
   if (options.dryRun) return { outcome: 'dry-run', ...report };
   if ((await rewindSession(session, ranges, deps)) === 'busy') return busy;

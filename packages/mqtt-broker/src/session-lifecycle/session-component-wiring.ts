@@ -275,10 +275,8 @@ export class SessionServices {
    * always needs them, because they mark where a replay of the same filter must end. In a stream, they also limit a
    * rewind.
    */
-  #sinceFor(
-    { clientId, durable, beginnings, subscriptionsAtQoS0 }: Session,
-    requests: readonly SubscriptionRequest[],
-  ): ReadonlyMap<number, number> {
+  #sinceFor(session: Session, requests: readonly SubscriptionRequest[]): ReadonlyMap<number, number> {
+    const { clientId, durable, beginnings, subscriptionsAtQoS0 } = session;
     if (durable === undefined) return FROM_NOW_ON;
     const { messages, shards } = this.deps;
     const isNeeded = subscriptionsAtQoS0 > 0 || isBridge(clientId);

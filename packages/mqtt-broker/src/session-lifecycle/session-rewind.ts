@@ -22,7 +22,7 @@ export async function completeRewind(session: Session, services: SessionServices
   const from = [...rewind.pending].filter(([shard, offset]) => offset < (ends[shard] ?? 0));
   for (const [shard, offset] of from) session.rewindTo({ shard, offset });
   const atMs = Math.max(Math.floor(clock.wallTime()), rewind.atMs + 1);
-  session.rewind = { atMs, pending: rewind.pending };
+  session.rewind = { ...rewind, atMs };
   services.checkpoints.onArrived(); // the session's entry in the last checkpoint no longer applies
   await cluster.lowWatermarks.lowerTo(durable.needed()); // an adopting broker raises cursors to the watermark
   await messages.cursors.commit(durable);
