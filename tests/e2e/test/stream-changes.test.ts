@@ -1,7 +1,10 @@
 // Streams are added, changed and removed on three nodes under load, by a rolling restart and by reloads. One node runs
 // the last release at first.
 
+import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad } from '../src/checked-load.js';
@@ -103,3 +106,29 @@ afterEach(cleanUp);
   },
   180_000,
 );
+
+it('the first bridge keeps its dead letters before the other nodes have been restarted', async () => {
+  await using cluster = await ServingTogether.prepare(NODES);
+  await using target = createServer((request, response) =>
+    request.resume().on('end', () => response.writeHead(400).end()),
+  );
+  await once(target.listen(0, '127.0.0.1'), 'listening');
+  await Promise.all(NODES.map((node) => cluster.run(node, SETTINGS)));
+  await untilReplicated(cluster.http.values());
+  expect(await cluster.end(1, 'SIGTERM')).toBe(0);
+  await cluster.run(1, {
+    ...SETTINGS,
+    'bridges.erp.url': `http://127.0.0.1:${(target.address() as AddressInfo).port}/`,
+    'bridges.erp.out': '["orders/#"]',
+    'bridges.erp.nodes': '[1]',
+  });
+  const client = await connect(cluster.urlOf(1), { protocolVersion: 5, reconnectPeriod: 0 });
+  const next = () => new Promise((resolve) => client.once('message', (topic, body) => resolve(`${topic} ${body}`)));
+  await client.subscribeAsync('$refused/#', { qos: 1 });
+  const rejected = next();
+  await client.publishAsync('orders/1', 'invalid', { qos: 1 });
+  await rejected;
+  const stored = next();
+  await client.subscribeAsync('$replay/earliest/$refused/#', { qos: 1 });
+  expect(await stored).toBe('$refused/erp/orders/1 invalid');
+}, 90_000);

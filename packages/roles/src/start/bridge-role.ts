@@ -17,11 +17,13 @@ const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length
 export const bridgeStreams = (config: Config, hasQueues = false): readonly string[] =>
   hasQueues || hasBridges(config) ? ['refused keep=30d bytes=64MiB $refused/#'] : [];
 
-/** Whether any bridge or orphaned queue exists. A reload reads the metadata only if there may be such a queue. */
+const storesDeadLetters = ({ streams }: RunningBroker): boolean =>
+  streams.status.active.some(({ topicFilter }) => topicFilter === '$refused/#');
+
+/** Whether any bridge or orphaned queue exists. A running broker reads the metadata only if there may be a queue. */
 export async function hasBridgeQueues(config: Config, meta: MetaClient, running?: RunningBroker): Promise<boolean> {
-  const { active, pending } = running?.streams.status ?? {};
-  const isActive = active?.some(({ topicFilter }) => topicFilter === '$refused/#') ?? false;
-  if (hasBridges(config) || (running && !isActive && !pending)) return hasBridges(config);
+  const isActive = running !== undefined && storesDeadLetters(running);
+  if (hasBridges(config) || (running && !isActive && !running.streams.status.pending)) return hasBridges(config);
   const names = await new BridgeMetadataStore(meta).names().catch(() => undefined);
   return names === undefined ? isActive : names.length > 0;
 }
@@ -122,10 +124,13 @@ export async function startBridgeRole(
       'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_bytes below the size of the disk',
     );
   const { registerBridgeMetrics, startBridges } = await import('@robustmq/bridges');
+  // The peers of a cluster's first bridge add its dead-letter stream within a second, unless another change is pending.
+  const waitsUntilMs = clock.now() + 10_000;
+  const isReady = () => clock.now() > waitsUntilMs || storesDeadLetters(broker);
   const deps: StartBridgesDeps = {
     ...{ clock, prng: prng.fork('bridges'), logger: log.child({ part: 'bridge' }) },
     clusterId: await broker.clusterId(),
-    isOwner: (name) => ownerOf(name, broker, config) === config.node_id,
+    isOwner: (name) => isReady() && ownerOf(name, broker, config) === config.node_id,
     ...{ broker, records, isShared: broker.cluster !== undefined },
   };
   const bridges = startBridges(config.bridges, deps);

@@ -25,6 +25,7 @@ import {
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
 import { BrokerClaim } from '../broker-election/active-broker-election.js';
 import type { HolderAddress } from '../broker-election/active-broker-monitor.js';
 import { allowsManyBrokers, isMultiNode } from '../broker-election/broker-mode.js';
@@ -156,7 +157,7 @@ export async function startBrokerRole(
   if (listening !== undefined) node.facts.processes = () => listening.numbers;
   if (config.storage.type === 'journal') node.facts.replicas = cachedReplicaCounter(meta.client, clock);
   node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
-  const apply = (next: Config) => applyReloaded(broker, withReloaded(config, next), meta.client);
+  const apply = reconfigurer(node, broker, { claim, meta });
   node.reloadable.push({ settings: RELOADABLE, apply });
   const { config: last = config } = node.reread;
   if (last !== initialConfig)
@@ -170,11 +171,27 @@ export async function startBrokerRole(
   return closingBridgesFirst(bridges, claim.join ? addClusterControls(node, broker) : broker);
 }
 
-async function applyReloaded(broker: RunningBroker, config: Config, meta: MetaClient): Promise<void> {
-  const { acl, topics } = config.mqtt;
-  await broker.reconfigure({ rules: acl.rules, limits: optionsFromSettings(config).limits });
-  broker.insight.silence.configure(topics.watch);
-  await broker.streams.set([...topics.streams, ...bridgeStreams(config, await hasBridgeQueues(config, meta, broker))]);
+/** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
+function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Omit<BrokerRoleDeps, 'storages'>) {
+  const { config, clock, context } = node;
+  let { topics } = withReloaded(config, node.reread.config ?? config).mqtt;
+  let hadQueues: boolean | undefined;
+  const setStreams = async () => {
+    const hasQueues = await hasBridgeQueues(config, meta.client, broker);
+    if (hasQueues !== hadQueues) await broker.streams.set([...topics.streams, ...bridgeStreams(config, hasQueues)]);
+    hadQueues = hasQueues;
+  };
+  const poll = async (signal: AbortSignal) => {
+    for (; !signal.aborted; await pause(clock, 1000, signal)) if (broker.streams.status.pending) await setStreams();
+  };
+  if (claim.join) poll(AbortSignal.any([claim.lost, context.stopSignal])).catch(() => {}); // a reload reports it
+  return async (next: Config): Promise<void> => {
+    const reloaded = withReloaded(config, next);
+    await broker.reconfigure({ rules: reloaded.mqtt.acl.rules, limits: optionsFromSettings(reloaded).limits });
+    [topics, hadQueues] = [reloaded.mqtt.topics, undefined];
+    broker.insight.silence.configure(topics.watch);
+    await setStreams();
+  };
 }
 
 /** Adds the health checks and operator commands of a broker that has peers. */
