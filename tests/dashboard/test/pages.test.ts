@@ -131,6 +131,20 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
+  test('puts each description below its silent topic on a phone, also a short one', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, { width: 360, theme: 'light' });
+    await page.route('**/api/v1/silent', async (route) => {
+      const text = await (await route.fetch()).text();
+      await route.fulfill({ json: JSON.parse(text.replaceAll('usual interval 30 s, ', '')) });
+    });
+    await page.goto(`${server.url}/#/watch`);
+    const cells = page.locator('.silence section > .row > :nth-child(-n+2)');
+    await cells.first().waitFor();
+    expect(new Set(await cells.evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left))).size).toBe(1);
+    await page.context().close();
+  });
+
   test('previews the affected clients before a rule is added or removed', async () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);

@@ -33,7 +33,7 @@ export function SilentTopics(): JSX.Element {
           {topics.map(({ topic, say }) => (
             <div key={topic} class="row">
               <b>{nameLink(topic, 'topics', { name: topic })}</b>
-              <span class="push">{say}</span>
+              <span>{say}</span>
               {hasRole('operate') && <Confirm {...FORGET} isPlain act={() => forget(topic)} />}
             </div>
           ))}
