@@ -178,6 +178,15 @@ it("the watching broker's rules apply to all nodes", async () => {
   expect(alarms()).toEqual([RAISED, CLEARED]);
 });
 
+it('no node records topics while the feature is off', async () => {
+  for (const life of [a, b, c]) watchOf(life).configure([]);
+  await seconds(2);
+  await publish(c);
+  for (const life of [a, b, c]) watchOf(life).configure(['freezer/# silent=20s']);
+  await seconds(40);
+  expect(report(a)).toMatchObject({ state: 'watching', watched: 0 });
+});
+
 it('a peer reports 40,000 topics at most; further publishers are counted, and configured topics still fit', async () => {
   const [busy, late] = [await cluster.connect(c, { clientId: 'busy' }), await cluster.connect(c, { clientId: 'late' })];
   for (let i = 0; i < 40_000; i++) busy.publish(`sensor/${i}`, '');
