@@ -32,12 +32,7 @@ export class ChangingEdge implements AsyncDisposable {
   /** The target is offline at first. */
   static async start(target: Target, config: EdgeConfig): Promise<ChangingEdge> {
     const engine = { streams: config.streams ?? [], inflightMax: 8 };
-    const bridgesReading = async (shardOf: (filter: string) => number | undefined): Promise<string[]> => {
-      const { filters = [], pending = [] } = (await two.records.get('cloud')) ?? {};
-      const all = [...filters, ...pending];
-      return all.some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter)) ? ['cloud'] : [];
-    };
-    const two: TwoBrokers = await TwoBrokers.start({ edge: { engine, bridgesReading } });
+    const two = await TwoBrokers.start({ edge: { engine } });
     const reader = await two.cloud.connect({ keepAlive: 0 });
     await reader.subscribe('#', { qos: 0 });
     two.isLineUp = false;

@@ -39,7 +39,7 @@ it.each([
         },
         {
           ...{ clock, prng: createPrng(n), logger: nullLogger, clusterId: ids[n] ?? '', isOwner: () => true },
-          ...{ broker: here.broker, records: new MemoryRecords() },
+          ...{ broker: here.broker, records: new MemoryRecords(here) },
           dial: async () => (ring[(n + 1) % 3] as TestBroker).openStream(),
         },
       ),

@@ -1,6 +1,7 @@
 // An edge broker and a cloud broker on one clock, with a bridge between them.
 
 import type { Duplex } from 'node:stream';
+import { BRIDGE_QUEUES_PREFIX } from '@robustmq/mqtt-broker/client';
 import { TestBroker, type TestBrokerOptions, type TestClient } from '@robustmq/mqtt-broker/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -27,22 +28,27 @@ export function taken(client: TestClient) {
 export const texts = (client: TestClient) => taken(client).map(({ payload }) => String(payload));
 
 export class MemoryRecords implements QueueRecords {
-  readonly #records = new Map<string, string>();
+  readonly #meta: TestBroker['meta'];
   readonly #retained = new Map<string, RetainedRecord>();
   /** Maps the name of a removed bridge to the bridge that delivers its queue. */
   readonly assigned = new Map<string, string>();
 
+  /** The queue records are in the broker's metadata, where a stream change looks for them. */
+  constructor({ meta }: TestBroker) {
+    this.#meta = meta;
+  }
+
   async get(name: string): Promise<QueueRecord | undefined> {
-    const text = this.#records.get(name);
-    return text && JSON.parse(text);
+    const found = await this.#meta.get(BRIDGE_QUEUES_PREFIX + name);
+    return found && JSON.parse(String(found.value));
   }
 
   async put(name: string, record: QueueRecord): Promise<void> {
-    this.#records.set(name, JSON.stringify(record));
+    await this.#meta.put(BRIDGE_QUEUES_PREFIX + name, Buffer.from(JSON.stringify(record)));
   }
 
   async delete(name: string): Promise<void> {
-    this.#records.delete(name);
+    await this.#meta.delete({ key: BRIDGE_QUEUES_PREFIX + name });
     this.assigned.delete(name);
   }
 
@@ -65,13 +71,14 @@ export class TwoBrokers implements AsyncDisposable {
   readonly cloud: TestBroker;
   readonly #lines = new Set<Duplex>();
   #bridges: Bridge[] = [];
-  readonly records = new MemoryRecords();
+  readonly records: MemoryRecords;
   isLineUp = true;
   logged: string[] = [];
 
   private constructor(clock: ManualClock, edge: TestBroker, cloud: TestBroker) {
     this.clock = clock;
     this.edge = edge;
+    this.records = new MemoryRecords(edge);
     this.cloud = cloud;
   }
 

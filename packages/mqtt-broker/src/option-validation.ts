@@ -98,7 +98,6 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   soleUntilMs: internal(FUNCTION),
   soleUntilWallMs: internal(FUNCTION),
   cluster: internal(having('onLost')),
-  bridgesReading: internal(FUNCTION),
   datedBy: internal(oneOf('this machine', 'several machines')),
 };
 

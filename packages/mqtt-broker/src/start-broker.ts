@@ -14,7 +14,6 @@ import { singleNodeCluster } from './cluster/single-node-cluster.js';
 import { OutboundMemoryPool } from './delivery/outbound-memory-pool.js';
 import type { ObservedEngine } from './engine/engine.js';
 import { createEngine } from './engine/engine.js';
-import type { BridgesReading } from './engine/stream-changes.js';
 import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { lockStorages } from './log/in-process-storage-lock.js';
 import { clusterIdIn } from './metadata/cluster-id.js';
@@ -61,8 +60,6 @@ export interface StartBrokerDeps extends BrokerDeps<Broker> {
    * apply.
    */
   readonly onWarnings?: (warnings: readonly string[]) => void;
-  /** A stream change waits for the bridges that this function names. Default: there are no bridges. */
-  readonly bridgesReading?: BridgesReading;
   /** Chooses the members of shared subscriptions. Default: a fixed seed. */
   readonly prng?: Prng;
 }
@@ -136,7 +133,6 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
       waiting,
       rights,
       others,
-      bridgesReading: deps.bridgesReading,
       onProgress: deps.onProgress,
       ...(prng === undefined ? {} : { seed: String(prng.between(0, Number.MAX_SAFE_INTEGER)) }),
     });

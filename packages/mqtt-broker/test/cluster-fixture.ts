@@ -7,7 +7,6 @@ import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/permission-recheck.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
 import { createEngine, type ObservedEngine } from '../src/engine/engine.js';
-import type { BridgesReading } from '../src/engine/stream-changes.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
@@ -44,9 +43,6 @@ export class Cluster {
 
   /** The permissions for brokers that start from now on. By default everything is allowed. */
   rights: CurrentPermissions | undefined;
-
-  /** For brokers that start from now on. */
-  bridgesReading: BridgesReading | undefined;
 
   /** The contents of a second storage, named `cold`. */
   cold: MemoryShards | undefined;
@@ -103,7 +99,6 @@ export class Cluster {
     const starting = createEngine(resolveEngineOptions(options), {
       ...deps,
       storages,
-      bridgesReading: this.bridgesReading,
     });
     const engine = await this.during(starting);
     const life = { node, engine, others, storage, meta, transports };

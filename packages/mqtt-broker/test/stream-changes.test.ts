@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryShardStorage, MemoryShards, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import type { EngineOptions } from '../src/engine-api/engine-options.js';
+import { BRIDGE_QUEUES_PREFIX } from '../src/metadata/bridge-queues.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 
@@ -151,9 +152,9 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
 
   it('a stream keeps its topics and its retention while a bridge reads it, and the change can be cancelled', async () => {
     const streams = [...LOGS, 'x x/#'];
-    const [a, b] = await start(nodes, { streams }, () => {
-      cluster.bridgesReading = async (shardOf) => (shardOf('logs/#') === undefined ? ['cloud'] : []);
-    });
+    const [a, b] = await start(nodes, { streams });
+    const record = { filters: [{ filter: 'logs/#', shard: 1 }] };
+    await cluster.meta.put(`${BRIDGE_QUEUES_PREFIX}cloud`, Buffer.from(JSON.stringify(record)));
     await reload(['x keep=1s x/#']);
     expect(statusOf(a).pending).toMatchObject({
       changes: ['remove logs', 'change x'],

@@ -84,7 +84,7 @@ export interface OwnAddress {
 
 export class BrokerMembership {
   readonly #deps: MembershipDeps;
-  readonly #address: OwnAddress;
+  #address: OwnAddress;
   readonly epoch: number;
   readonly #fence: Fence;
   readonly #brokers = new Map<number, ListedBroker>();
@@ -100,7 +100,6 @@ export class BrokerMembership {
   readonly #renewer: LeaseRenewer;
   #state: BrokerState = 'joining';
   #unreachable: ReadonlyMap<number, Unreachability> = new Map();
-  #streams: StreamReport | undefined;
   /** The last list entry written. */
   #written = '';
   #writing: Promise<void> = Promise.resolve();
@@ -111,7 +110,6 @@ export class BrokerMembership {
 
   private constructor(place: OwnAddress, deps: MembershipDeps, drawn: AllocatedEpoch) {
     this.#address = place;
-    this.#streams = place.streams;
     this.#deps = deps;
     this.epoch = drawn.epoch;
     this.#newest = drawn.epoch;
@@ -257,8 +255,9 @@ export class BrokerMembership {
 
   /** Publishes the report in this broker's list entry. */
   reportStreams(streams: StreamReport | undefined): void {
-    if (streams?.wanted === this.#streams?.wanted && streams?.step === this.#streams?.step) return;
-    this.#streams = streams;
+    const before = this.#address.streams;
+    if (streams?.wanted === before?.wanted && streams?.step === before?.step) return;
+    this.#address = { ...this.#address, streams };
     void this.#write().catch(() => {}); // retried at the next renewal
   }
 
@@ -417,14 +416,14 @@ export class BrokerMembership {
   }
 
   #text(): string {
-    const { node, address } = this.#address;
+    const { node, address, streams } = this.#address;
     return encodeBroker({
       node,
       address,
       epoch: this.epoch,
       state: this.#state,
       unheard: this.#unreachable,
-      streams: this.#streams,
+      streams,
     }).toString();
   }
 

@@ -82,11 +82,6 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
     }
   }
 
-  /** Returns the agreed slots. Errors: MetaError. */
-  async slots(): Promise<SlotLabels> {
-    return (await this.#find()).slots;
-  }
-
   /** Returns the parts of a transaction that appends slots while brokers are running. Errors: MetaError. */
   async appending(assign: (labels: SlotLabels) => SlotLabels) {
     const { kv, slots, spread } = await this.#find();

@@ -14,34 +14,23 @@
 //   - A stream that ends, or changes its filter, is appended to `former`, so that replays can finish it.
 
 import { createHash } from 'node:crypto';
-import type { MessageShards, StreamRouting, StreamSet } from '../log/open-message-shards.js';
+import { type MessageShards, type StreamRouting, type StreamSet, writtenBy } from '../log/open-message-shards.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../log/stream-config-parser.js';
 import { labelOf } from '../log/stream-shard-assignment.js';
-import { type FormerStream, holderOf } from '../log/stream-shards.js';
+import { type ActiveStream, type FormerStream, holderOf } from '../log/stream-shards.js';
 import { list, object, text, wholeNumber } from '../session/json-field-validators.js';
 import type { StreamReport } from './broker-list.js';
 
-export interface ActiveStream extends ResolvedStreamPolicy {
-  /** Since when the stream has stored every message of its filter. Unknown if an earlier version started it. */
-  readonly sinceMs?: number | undefined;
-}
-
-export interface StreamPlan {
+export interface StreamPlan extends StreamRouting {
   /** Increases with every write. */
   readonly step: number;
-  readonly active: { readonly streams: readonly ActiveStream[]; readonly storages: readonly string[] };
-  readonly change?: { readonly stage: 'prepare' | 'switch'; readonly to: StreamSet } | undefined;
-  readonly former: readonly FormerStream[];
-  /** When the last change was completed. */
-  readonly changedMs: number;
 }
 
 /** The plan while the key does not exist. */
 export const NO_STREAMS: StreamPlan = { step: 0, active: { streams: [], storages: [] }, former: [], changedMs: 0 };
 const FORMER_MAX = 256;
 
-/** A standalone broker has its own key, because its slots are not in the shard layout and may be gone. */
-export const planKey = (tenant: string, isShared = true): string => `mqtt/${tenant}/${isShared ? '' : 'own-'}streams`;
+export const planKey = (tenant: string): string => `mqtt/${tenant}/streams`;
 
 /** Returns a text that is equal for streams with equal settings. */
 export const settingsOf = ({ name, topicFilter, retentionMs, retentionBytes, store }: ResolvedStreamPolicy): string =>
@@ -54,32 +43,22 @@ export function digestOf({ streams, storages }: StreamSet): string {
     .digest('base64url');
 }
 
-export function routingOf(plan: StreamPlan): StreamRouting {
-  const { active, change } = plan;
-  return { ...plan, written: change?.stage === 'switch' ? change.to : active, next: change?.to ?? active };
-}
-
 const identity = (stream: ResolvedStreamPolicy): string => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
 
 /**
  * Returns the plan in which these streams are active. A stream whose shard and filter are unchanged keeps its time.
  * withEnds() must complete the result.
  */
-function activated(
-  plan: StreamPlan,
-  { streams, storages }: StreamSet,
-  changedMs: number,
-  sinceMs?: number,
-): StreamPlan {
-  const dated = streams.map((stream) => {
+function activated(plan: StreamPlan, set: StreamSet, changedMs: number, sinceMs?: number): StreamPlan {
+  const streams = set.streams.map((stream) => {
     const before = plan.active.streams.find((one) => identity(one) === identity(stream));
     return { ...stream, sinceMs: before === undefined ? sinceMs : before.sinceMs };
   });
-  const ended = [...new Set([...plan.active.streams, ...routingOf(plan).written.streams])]
+  const ended = [...new Set([...plan.active.streams, ...writtenBy(plan).streams])]
     .filter((stream) => !streams.some((one) => identity(one) === identity(stream)))
     .map((one) => ({ label: labelOf(holderOf(one)), topicFilter: one.topicFilter, end: Number.POSITIVE_INFINITY }));
   const former = [...plan.former, ...ended].slice(-FORMER_MAX);
-  return { step: plan.step + 1, active: { streams: dated, storages }, former, changedMs };
+  return { step: plan.step + 1, active: { ...set, streams }, former, changedMs };
 }
 
 /** Sets the end offsets of the streams that have just ended. `shards` must have been opened after their last append. */
@@ -136,7 +115,7 @@ export function decodePlan(bytes: Buffer | undefined): StreamPlan {
   };
 }
 
-function decodeSet(written: unknown): StreamPlan['active'] {
+function decodeSet(written: unknown): StreamSet {
   const { streams, storages } = object(written, 'set of streams');
   const given = list(streams, 'streams') as readonly ActiveStream[]; // validated by resolveStreamPolicies()
   return {

@@ -2,10 +2,10 @@
 
 import type { StreamSet } from '../log/open-message-shards.js';
 import type { ListedBroker } from './broker-list.js';
-import { type ActiveStream, digestOf, type StreamPlan, settingsOf } from './stream-plan.js';
+import { digestOf, type StreamPlan, settingsOf } from './stream-plan.js';
 
 export interface StreamsStatus {
-  readonly active: readonly ActiveStream[];
+  readonly active: StreamSet['streams'];
   /** Absent if all nodes have the active streams. `changes`, such as `add logs`, is empty if only peers differ. */
   readonly pending?: { readonly changes: readonly string[]; readonly reason: string };
   /** The nodes whose version cannot change streams at runtime. They route by their own configuration. */
@@ -22,7 +22,7 @@ export function statusOf(plan: StreamPlan, wanted: StreamSet, peers: ListedBroke
   const reasons = peers.flatMap(({ node, streams }) => {
     if (!streams) return `node ${node} runs a previous version, which cannot change streams: upgrade first`;
     if (streams.wanted !== digest) return `node ${node} has other streams configured than this node`;
-    return plan.change && streams.step !== plan.step ? `node ${node} has not completed the current step` : [];
+    return plan.change && streams.step < plan.step ? `node ${node} has not completed the current step` : [];
   });
   const reason = reasons.concat(obstacle ?? []).join('; ') || 'the change is in progress';
   return { ...status, pending: { changes, reason } };

@@ -390,7 +390,7 @@ export class DelayedPublisher {
     if (read.status === 'rejected' || typeof read.value !== 'object' || read.value.qos === 0) return undefined;
     const search = findEarlierAttempt(read.value.topicName, this.#producerOf(entry, tenant), this.#deps)?.then(() => {
       // The previous publishing broker may not be fenced yet, and may append to the other shard.
-      if (shards.isSwitching) throw new StorageError('UNAVAILABLE', 'a stream change is in progress');
+      if (shards.routing?.change?.stage === 'switch') throw new StorageError('UNAVAILABLE', 'a stream is changing');
       return { entry, read };
     });
     return search?.catch((reason: unknown) => ({ entry, read: { status: 'rejected', reason } }));

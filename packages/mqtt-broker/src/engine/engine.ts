@@ -31,7 +31,7 @@ import { SessionLogManager } from '../session-lifecycle/session-log-manager.js';
 import { ClusterWiring } from './cluster-wiring.js';
 import { EngineSessions } from './engine-sessions.js';
 import { openShardsAndJoin } from './open-shards-and-join.js';
-import { type BridgesReading, StreamChanges } from './stream-changes.js';
+import { StreamChanges } from './stream-changes.js';
 
 /** An engine that also serves admin queries. */
 export interface ObservedEngine extends SessionEngine {
@@ -63,8 +63,6 @@ export interface EngineDeps {
   readonly seed?: string;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
-  /** See StartBrokerDeps. */
-  readonly bridgesReading?: BridgesReading | undefined;
   /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
   readonly others?: ClusterFacade | undefined;
 }

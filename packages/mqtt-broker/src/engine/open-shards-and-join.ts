@@ -3,7 +3,7 @@
 // A broker follows the stored plan (stream-plan.ts) if a listed peer does, or has run since the plan was written.
 // Otherwise its own configuration becomes the plan, except for streams that get no slot beside an earlier version.
 
-import { type Compare, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
@@ -17,11 +17,16 @@ import {
   NO_STREAMS,
   ownPlan,
   planKey,
-  routingOf,
   type StreamPlan,
 } from '../cluster/stream-plan.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { holdersOf, type MessageShards, openMessageShards, streamSetOf } from '../log/open-message-shards.js';
+import {
+  holdersOf,
+  type MessageShards,
+  openMessageShards,
+  streamSetOf,
+  writtenBy,
+} from '../log/open-message-shards.js';
 import { checkStorages } from '../log/stream-shard-assignment.js';
 import { resetOffsetsFrom } from '../session/load-sessions.js';
 import { SessionStore } from '../session/session-store.js';
@@ -51,40 +56,19 @@ export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: Jo
   checkStorages(holdersOf(streamSetOf(options), options), deps.otherStorages);
   const report = { wanted: digestOf(streamSetOf(options)), step: 0 };
   for (;;) {
-    const opened = await (others.admitsPeers ? openShared : openAlone)(options, { ...deps, agreement: layout });
+    const opened = await openByPlan(options, { ...deps, agreement: layout });
     // The join fails if the layout or the plan has changed, as when another starting broker was assigned a slot. In
     // that case, open the shards again.
     if (opened === undefined || (await others.join([layout.isUnchanged, ...opened.expected], report)) === undefined)
       continue;
-    opened.shards.route(routingOf(opened.plan));
+    opened.shards.route(opened.plan);
     return { shards: opened.shards, plan: opened.plan, layout };
   }
 }
 
-type OpenDeps = JoinDeps & { readonly agreement: ShardLayout };
-type Opened = Omit<JoinedShards, 'layout'> & { readonly expected: readonly Compare[] };
-
-/** Returns the plan that was in effect last, in a cluster or on a standalone broker. */
-async function newestPlan(meta: MetaClient, tenant: string): Promise<StreamPlan> {
-  const read = async (isShared: boolean) => decodePlan((await meta.get(planKey(tenant, isShared)))?.value);
-  const [own, shared] = await Promise.all([read(false), read(true)]);
-  return own.step > shared.step ? own : shared;
-}
-
-/** A standalone broker stores its plan only to remember the history of its streams. */
-async function openAlone(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened> {
-  const { meta, clock } = deps;
-  const key = planKey(options.tenant, false);
-  const shards = await openMessageShards(options, deps);
-  const stored = shards.ids.length === shards.spread ? NO_STREAMS : await newestPlan(meta, options.tenant);
-  const plan = ownPlan(stored, streamSetOf(options), shards, Math.floor(clock.wallTime()));
-  if (plan !== stored) meta.put(key, encodePlan(plan)).catch(() => {}); // a full disk must not prevent startup
-  return { shards, plan, expected: [] };
-}
-
-/** Returns undefined if another starting broker interfered. */
-async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promise<Opened | undefined> {
-  const { meta, clock } = deps;
+/** Returns the shards, the plan, and the conditions of the join. Returns undefined if a starting peer interfered. */
+async function openByPlan(options: ResolvedEngineOptions, deps: JoinDeps & { readonly agreement: ShardLayout }) {
+  const { meta } = deps.others;
   const key = planKey(options.tenant);
   if (options.streams.length + options.storageRules.length === 0) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
@@ -97,14 +81,30 @@ async function openShared(options: ResolvedEngineOptions, deps: OpenDeps): Promi
     (one) => decodeBroker(0, one.value)?.streams || one.createRevision < (kv?.modRevision ?? 0),
   );
   const stored = decodePlan(kv?.value);
-  const shards = await openMessageShards(options, { ...deps, set: isFollowed ? routingOf(stored).written : undefined });
-  const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
-  const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
+  const shards = await openMessageShards(options, { ...deps, set: isFollowed ? writtenBy(stored) : undefined });
+  const last = isFollowed ? stored : await newestPlan(deps.meta, options.tenant);
+  const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(deps.clock.wallTime()));
   if (plan.step === stored.step) return { shards, plan, expected: [unchanged(key, kv)] };
   const { succeeded, revision } = await meta.transact({
     when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest)],
     then: [{ put: { key, value: encodePlan(plan) } }],
   });
   if (!succeeded) return undefined;
-  return { shards, plan, expected: [{ key, target: 'modRevision', is: 'equal', than: revision }] };
+  if (plan !== last) copyIfStandalone(plan, options.tenant, deps);
+  return { shards, plan, expected: [{ key, target: 'modRevision', is: 'equal', than: revision } as const] };
+}
+
+/** Returns the plan that was in effect last, in a cluster or on a standalone broker. */
+async function newestPlan(meta: MetaClient, tenant: string): Promise<StreamPlan> {
+  const [own, shared] = await Promise.all([meta.get(copyKey(tenant)), meta.get(planKey(tenant))]);
+  const [copy, plan] = [decodePlan(own?.value), decodePlan(shared?.value)];
+  return copy.step > plan.step ? copy : plan;
+}
+
+/** A cluster must not follow the copy, because its slots are not in the shard layout and may be gone. */
+const copyKey = (tenant: string): string => `mqtt/${tenant}/own-streams`;
+
+/** A standalone broker has its plan in memory. It stores a copy to remember the history of its streams. */
+export function copyIfStandalone(plan: StreamPlan, tenant: string, { meta, others }: JoinDeps): void {
+  if (!others.admitsPeers) meta.put(copyKey(tenant), encodePlan(plan)).catch(() => {}); // a full disk is tolerated
 }

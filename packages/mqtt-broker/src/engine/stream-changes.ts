@@ -1,5 +1,5 @@
 // Changes the streams of a running broker: applies each step of the plan (stream-plan.ts), reports it to the peers, and
-// writes the next step when it is due. A standalone broker takes the same steps without waiting for the metadata.
+// writes the next step when it is due. A standalone broker takes the same steps in memory.
 
 import { unchanged } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
@@ -13,36 +13,28 @@ import {
   encodePlan,
   nextStep,
   planKey,
-  routingOf,
   type StreamPlan,
   withEnds,
 } from '../cluster/stream-plan.js';
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
 import type { StreamControl } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { holdersOf, type StreamSet, streamSetOf } from '../log/open-message-shards.js';
+import { holdersOf, type StreamSet, streamSetOf, writtenBy } from '../log/open-message-shards.js';
 import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import { checkStorages, labelOf, openSlots, withSlots } from '../log/stream-shard-assignment.js';
+import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
 import type { ClusterWiring } from './cluster-wiring.js';
-import type { JoinDeps, JoinedShards } from './open-shards-and-join.js';
-
-/**
- * Returns the names of the bridges that read a filter from another shard than `shardOf` returns. Such a bridge would
- * miss the messages that its stream no longer gets.
- */
-export type BridgesReading = (shardOf: (filter: string) => number | undefined) => Promise<readonly string[]>;
+import { copyIfStandalone, type JoinDeps, type JoinedShards } from './open-shards-and-join.js';
 
 export interface StreamChangesDeps extends JoinDeps, JoinedShards {
   readonly options: ResolvedEngineOptions;
   readonly messages: MessagePipeline;
   readonly clusterWiring: Pick<ClusterWiring, 'follow'>;
-  readonly bridgesReading?: BridgesReading | undefined;
 }
 
 const RETRY_MS = 500;
-const UNSETTLED = 'a node is starting or has just stopped';
 /** How long set() waits for a standalone broker to complete the change. */
 const SET_MS_MAX = 2000;
 
@@ -51,10 +43,8 @@ export class StreamChanges implements StreamControl {
   #wanted: StreamSet;
   /** The newest known plan. */
   #plan: StreamPlan;
-  /** The plan by which this broker routes. */
+  /** The last step that this broker has completed. */
   #applied: StreamPlan;
-  /** The last step of a change that this broker has completed. */
-  #completed = 0;
   #obstacle: string | undefined;
   #loggedReason: string | undefined;
   #state: 'new' | 'open' | 'closed' = 'new';
@@ -138,9 +128,9 @@ export class StreamChanges implements StreamControl {
   async #take(plan: StreamPlan): Promise<void> {
     const { others, clock, logger } = this.#deps;
     const failed = (error: unknown) => `this node cannot apply the change: ${errorMessage(error)}`;
-    const obstacle = await this.#complete(plan).catch(failed);
+    const obstacle = await this.#apply(plan).catch(failed);
     if (this.#state !== 'open') return;
-    const own = { wanted: digestOf(this.#wanted), step: this.#completed };
+    const own = { wanted: digestOf(this.#wanted), step: this.#applied.step };
     others.reportStreams(own);
     const reports = [own, ...this.#peers.map(({ streams }) => streams)];
     const next = nextStep(plan, { wanted: this.#wanted, reports }, Math.floor(clock.wallTime()));
@@ -154,20 +144,17 @@ export class StreamChanges implements StreamControl {
   }
 
   /** Errors: StorageError, MetaError, INVALID_OPTION. */
-  async #complete(plan: StreamPlan): Promise<undefined> {
-    await this.#watchPlan();
-    if (plan !== this.#applied) await this.#apply(plan);
-    if (plan.change === undefined || this.#completed === plan.step || this.#state !== 'open') return;
-    if (plan.change.stage === 'switch') await this.#deps.messages.settled(); // appends under the previous routing
-    this.#completed = plan.step;
-  }
-
-  async #apply(plan: StreamPlan): Promise<void> {
+  async #apply(plan: StreamPlan): Promise<undefined> {
     const { shards, messages, logger } = this.#deps;
+    await this.#watchPlan();
+    if (plan === this.#applied) return;
     await this.#openShards(plan);
     if (this.#state !== 'open') return;
-    shards.route(routingOf(plan));
-    messages.onStreamsChanged();
+    shards.route(plan);
+    messages.index.forgetMatches('#');
+    messages.consumers.wakeAll();
+    messages.replays.onStreamsChanged();
+    if (plan.change?.stage === 'switch') await messages.settled(); // appends under the previous routing
     const changes = changesBetween(this.#applied.active, plan.active);
     if (changes.length > 0) logger.info(`a stream change is complete: ${changes.join(', ')}`);
     this.#applied = plan;
@@ -176,54 +163,49 @@ export class StreamChanges implements StreamControl {
   /** Opens the plan's shards, applies their retention, and reads their log ends. */
   async #openShards(plan: StreamPlan): Promise<void> {
     const { options, shards, layout, others, messages, clusterWiring } = this.#deps;
-    const routing = routingOf(plan);
     // A stream keeps its settings until the switch, because a cancelled change must not have deleted messages.
-    const all = [routing.next, routing.written].flatMap((set) => holdersOf(set, options));
+    const all = [plan.change?.to ?? plan.active, writtenBy(plan)].flatMap((set) => holdersOf(set, options));
     const holders = [...new Map(all.map((holder) => [labelOf(holder), holder])).values()];
-    const agreement = others.admitsPeers ? { agree: () => layout.slots() } : undefined;
+    const agreement = others.admitsPeers ? layout : undefined;
     const slots = await openSlots(holders, { ...this.#deps, tenant: options.tenant, behind: shards.spread, agreement });
     if (this.#state !== 'open') return;
     for (const shard of shards.add(slots)) {
-      messages.addShard(shard);
-      if (others.admitsPeers) clusterWiring.follow(shard, at(shards.ids, shard));
+      const [id, end] = [at(shards.ids, shard), at(shards.ends, shard)];
+      for (const part of [messages.dispatched, messages.cursors]) part.addShard(at(shards.starts, shard));
+      messages.offlineIndex.addShard();
+      messages.path.log.addShard({ id, end, storage: at(shards.storages, shard) });
+      messages.path.onGrown(shard, end);
+      if (others.admitsPeers) clusterWiring.follow(shard, id);
     }
   }
 
   /** Returns why the step was not written, or undefined if it was, or if a peer was faster. Errors: MetaError. */
   async #write(due: StreamPlan): Promise<string | undefined> {
-    const { meta, options, others, layout, shards, bridgesReading } = this.#deps;
-    const key = planKey(options.tenant, others.admitsPeers);
+    const { meta, options, others, layout, shards } = this.#deps;
+    const key = planKey(options.tenant);
     const epochs = others.listed.map(({ epoch }) => epoch);
-    const [kv, newest] = others.admitsPeers ? await Promise.all([meta.get(key), meta.get(BROKER_KEYS.newest)]) : [];
+    const [kv, newest] = await Promise.all([others.meta.get(key), others.meta.get(BROKER_KEYS.newest)]);
     const stored = decodePlan(kv?.value);
     if (stored.step >= due.step) return void this.#onPlan(stored);
-    if (others.admitsPeers && !this.#isSettled(epochs, Number(newest?.value.toString()))) return UNSETTLED;
+    // The reports must include every broker that can still append, and every session must have an owner.
+    const last = Number(newest?.value.toString());
+    const isComplete = others.listed.every(({ epoch, state }) => epochs.includes(epoch) && state !== 'joining');
+    if (!isComplete || !others.isSettled || (others.isListed(last) && !epochs.includes(last)))
+      return 'a node is starting or has just stopped';
     // Both checks follow the reports of all brokers, so no bridge starts to rely on a stream, and no append is pending.
     const shardOf = (filter: string) => shards.streams.coveringThroughout(filter)?.shard;
-    const names = (due.change?.stage === 'switch' && (await bridgesReading?.(shardOf))) || [];
+    const names = due.change?.stage === 'switch' ? await outdatedBridges(meta, shardOf) : [];
     if (names.length > 0) return `these bridges still read from a stream that changes: ${names.join(', ')}`;
-    if (shards.isSwitching) await this.#openShards(due);
+    if (this.#applied.change?.stage === 'switch') await this.#openShards(due);
     const next = withEnds(due, shards);
-    const put = { key, value: encodePlan(next) };
-    if (!others.admitsPeers) {
-      meta.put(key, put.value).catch(() => {}); // see openAlone()
-      return void this.#onPlan(next);
-    }
     const holders = next.change?.stage === 'prepare' ? holdersOf(next.change.to, options) : [];
     const slots = await layout.appending((labels) => withSlots(labels, holders));
-    const { succeeded } = await meta.transact({
+    const { succeeded } = await others.meta.transact({
       when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest), ...slots.when],
-      then: [{ put }, ...slots.then],
+      then: [{ put: { key, value: encodePlan(next) } }, ...slots.then],
     });
-    if (succeeded) this.#onPlan(next);
-    else this.check();
-    return undefined;
-  }
-
-  /** Whether the brokers in `reported` are all that can still append, and every session has an owner. */
-  #isSettled(reported: readonly number[], newest: number): boolean {
-    const { others } = this.#deps;
-    const isComplete = others.listed.every(({ epoch, state }) => reported.includes(epoch) && state !== 'joining');
-    return isComplete && others.isSettled && (reported.includes(newest) || !others.isListed(newest));
+    if (!succeeded) return void this.check();
+    copyIfStandalone(next, options.tenant, this.#deps);
+    return void this.#onPlan(next);
   }
 }

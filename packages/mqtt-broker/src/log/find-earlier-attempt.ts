@@ -22,7 +22,8 @@ const ifEnd = Number.MAX_SAFE_INTEGER as Offset;
 export function findEarlierAttempt(topicName: string, producer: MessageProducer, deps: AttemptDeps) {
   const { shards, storage, clock } = deps;
   const { former, active, next } = shards.streams;
-  if (clock.wallTime() > shards.changedMs + RECENT_MS) return undefined;
+  const { change, changedMs = 0 } = shards.routing ?? {};
+  if (change === undefined && clock.wallTime() > changedMs + RECENT_MS) return undefined;
   const candidates = new Set([
     topicShard(topicName, shards.written),
     ...[...shards.trimmed].slice(shards.spread), // the shards of storage rules

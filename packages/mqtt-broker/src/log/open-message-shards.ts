@@ -17,7 +17,7 @@ import {
   type SlotHolder,
   slotPrefix,
 } from './stream-shard-assignment.js';
-import { type FormerStream, holderOf, StreamShards } from './stream-shards.js';
+import { type ActiveStream, type FormerStream, holderOf, StreamShards } from './stream-shards.js';
 
 export interface MessageShardOptions {
   readonly tenant: string;
@@ -32,16 +32,22 @@ export interface MessageShardOptions {
 
 /** The streams and storages that need slots, each sorted by name. All brokers of a cluster use the same set. */
 export interface StreamSet {
-  readonly streams: readonly ResolvedStreamPolicy[];
+  readonly streams: readonly ActiveStream[];
   /** The storages that storage rules name. */
   readonly storages: readonly string[];
 }
 
-/** See StreamShards for the sets, and cluster/stream-plan.ts for the rest. */
-export interface StreamRouting extends Readonly<Record<'active' | 'written' | 'next', StreamSet>> {
+/** The part of the plan (cluster/stream-plan.ts) that maps topics to shards. */
+export interface StreamRouting {
+  readonly active: StreamSet;
+  readonly change?: { readonly stage: 'prepare' | 'switch'; readonly to: StreamSet } | undefined;
   readonly former: readonly FormerStream[];
+  /** When the last change was completed. */
   readonly changedMs: number;
 }
+
+/** Returns the set to which brokers append. */
+export const writtenBy = ({ active, change }: StreamRouting) => (change?.stage === 'switch' ? change.to : active);
 
 /** The open message shards. The lists grow in place when a stream or storage gets a slot. */
 export class MessageShards implements OpenShards {
@@ -60,10 +66,8 @@ export class MessageShards implements OpenShards {
   readonly written: number;
   /** Shards that hold only older queued messages and receive no new ones. */
   readonly retired: ReadonlySet<number>;
-  /** When topics last changed their shards. Infinite while a change is in progress. */
-  changedMs = 0;
-  /** Whether some brokers may append a topic to its old shard, and others to its new one. */
-  isSwitching = false;
+  /** The argument of the last route(). */
+  routing: StreamRouting | undefined;
   /** The shard of each slot, by label. */
   readonly #slots = new Map<string, number>();
 
@@ -113,10 +117,10 @@ export class MessageShards implements OpenShards {
   }
 
   /** Maps topics to shards. */
-  route(sets: StreamRouting): void {
-    this.changedMs = sets.next === sets.active ? sets.changedMs : Number.POSITIVE_INFINITY;
-    this.isSwitching = sets.written !== sets.active;
-    this.streams.former = this.located(sets.former);
+  route(routing: StreamRouting): void {
+    const sets = { active: routing.active, written: writtenBy(routing), next: routing.change?.to ?? routing.active };
+    this.routing = routing;
+    this.streams.former = this.located(routing.former);
     for (const kind of ['active', 'written', 'next'] as const)
       this.streams[kind] = sets[kind].streams.map((one) => ({ ...one, shard: this.#shardOf(holderOf(one)) }));
     this.rules.shards = new Map(sets.written.storages.map((one) => [one, this.#shardOf({ name: '', storage: one })]));

@@ -12,12 +12,15 @@ import { DEFAULT_STORAGE } from './storage-routing-rules.js';
 import { isKindOfStore, type ResolvedStreamPolicy } from './stream-config-parser.js';
 import type { SlotHolder } from './stream-shard-assignment.js';
 
+export interface ActiveStream extends ResolvedStreamPolicy {
+  /** Since when the stream has stored every message of its filter. Unknown if an earlier version started it. */
+  readonly sinceMs?: number | undefined;
+}
+
 /** A configured stream. */
-export interface Stream extends ResolvedStreamPolicy {
+export interface Stream extends ActiveStream {
   /** Index among the message shards. */
   readonly shard: number;
-  /** Since when an active stream has stored every message of its filter, if known. */
-  readonly sinceMs?: number | undefined;
 }
 
 /** A stream that was removed, or whose name, storage or filter was changed. */

@@ -1,6 +1,5 @@
 // The message side of the engine: wires together the publish path, the log and delivery.
 
-import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -77,10 +76,10 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
     ...log,
     ...delivery,
     live,
-    onDispatched: (message, stored) => {
-      if (stored.shard < shards.spread) return; // not a stream shard
-      replays.onStored(message, stored);
-      consumers.onGrown(stored.shard);
+    onDispatched: (message, at) => {
+      if (at.shard < shards.spread) return; // not a stream shard
+      replays.onStored(message, at);
+      consumers.onGrown(at.shard);
     },
   });
   const { tenant } = options;
@@ -102,14 +101,6 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
       retainedReader.resume(session);
       shares.onCapacity(session);
       replays.resume(session);
-    },
-    /** Starts using a shard that was just added to `shards`. */
-    addShard: (shard: number) => addShard(shard, shards, { ...log, ...delivery, path }),
-    /** Called after topics were mapped to other shards. */
-    onStreamsChanged: () => {
-      delivery.index.forgetMatches('#');
-      consumers.wakeAll();
-      replays.onStreamsChanged();
     },
     /** Resolves when all current publishes and retained writes have been stored or have failed. */
     settled: () => Promise.all([path.log.settled(), retained.settled()]),
@@ -133,17 +124,6 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
       for (const part of [live, path, shares, replays, consumers, large, queueBudget]) part.close();
     },
   };
-}
-
-function addShard(
-  shard: number,
-  { ids, starts, ends, storages }: MessageShards,
-  parts: ReturnType<typeof createLog> & { readonly offlineIndex: OfflineIndex; readonly path: PublishPath },
-): void {
-  for (const part of [parts.dispatched, parts.cursors]) part.addShard(at(starts, shard));
-  parts.offlineIndex.addShard();
-  parts.path.log.addShard({ id: at(ids, shard), end: at(ends, shard), storage: at(storages, shard) });
-  parts.path.onGrown(shard, at(ends, shard));
 }
 
 function createLog(deps: MessagePipelineDeps) {

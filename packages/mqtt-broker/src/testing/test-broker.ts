@@ -29,7 +29,6 @@ export interface TestBrokerOptions extends BrokerOptions {
   readonly clock?: ManualClock;
   readonly hooks?: BrokerHooks;
   readonly logger?: Logger;
-  readonly bridgesReading?: StartBrokerDeps['bridgesReading'];
 }
 
 /** The options, including the metadata store that survives kill(). */
@@ -80,6 +79,10 @@ export class TestBroker implements AsyncDisposable {
     const kept = { ...options, meta: options.meta ?? createMemoryMeta({ clock }) };
     const running = await open(kept, { clock, storage });
     return new TestBroker({ options: kept, clock, storage, running });
+  }
+
+  get meta(): MetaClient {
+    return this.#options.meta;
   }
 
   get broker(): Broker {
@@ -198,7 +201,7 @@ async function open(
   options: KeptOptions,
   parts: { readonly clock: ManualClock; readonly storage: ShardStorage },
 ): Promise<Running> {
-  const { hooks, logger, bridgesReading } = options;
+  const { hooks, logger } = options;
   const { clock } = parts;
   const storage = new KillableStorage(parts.storage);
   const others = Object.entries(options.storages ?? {}).map(
@@ -216,7 +219,6 @@ async function open(
       newClientId: () => `assigned-${++assigned}`,
       ...(hooks === undefined ? {} : { hooks }),
       ...(logger === undefined ? {} : { logger }),
-      ...(bridgesReading && { bridgesReading }),
     },
   );
   return { broker, storages: [storage, ...others.map(([, other]) => other)], meta };

@@ -7,9 +7,9 @@
 
 import type { QueueRecord, QueueRecords, RetainedRecord } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
+import { BRIDGE_QUEUES_PREFIX as QUEUES } from '@robustmq/mqtt-broker/client';
 
 const NODES = 'mqtt/bridges/nodes/';
-const QUEUES = 'mqtt/bridges/queues/';
 const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';
 

@@ -28,18 +28,6 @@ export async function hasBridgeQueues(config: Config, meta: MetaClient, running?
   return names === undefined ? isActive : names.length > 0;
 }
 
-/** Implements StartBrokerDeps.bridgesReading. It covers all bridges of the cluster. Errors: MetaError. */
-export async function bridgesReading(meta: MetaClient, shardOf: (filter: string) => number | undefined) {
-  const records = new BridgeMetadataStore(meta);
-  const reading: string[] = [];
-  for (const name of await records.names()) {
-    const { filters = [], pending = [] } = (await records.get(name)) ?? {};
-    if ([...filters, ...pending].some(({ filter, shard }) => shard !== undefined && shard !== shardOf(filter)))
-      reading.push(name);
-  }
-  return reading;
-}
-
 /** Validates the bridge settings without connecting. Errors: CONFIG_INVALID. */
 export async function checkBridges(config: Config): Promise<void> {
   if (!hasBridges(config)) return;

@@ -38,7 +38,7 @@ import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { exampleCommands } from './banner-example-commands.js';
-import { bridgeStreams, bridgesReading, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
+import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { BrokerDrain } from './broker-drain.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
@@ -131,7 +131,6 @@ export async function startBrokerRole(
     metrics,
     beforeListening: (opened: RunningBroker) =>
       prepareBridges(node, opened, meta.client).then(() => startPlugins(node, opened)),
-    bridgesReading: bridgesReading.bind(undefined, meta.client),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const initialConfig = node.reread.config ?? config;
