@@ -59,6 +59,43 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     });
   });
 
+  it('has each message once if a new stream is removed while the bridge moves to it', async () => {
+    await using edge = await ChangingEdge.start(target, { out: ['s/#'] });
+    const { streams, insight } = edge.two.edge.broker;
+    const subscriptionsOf = insight.bridges.subscriptionsOf.bind(insight.bridges);
+    insight.bridges.subscriptionsOf = async (clientId) => {
+      const all = await subscriptionsOf(clientId);
+      if (all?.length !== 2) return all;
+      insight.bridges.subscriptionsOf = subscriptionsOf;
+      await streams.set([]);
+      await edge.publish('s/a', 0);
+      return all;
+    };
+    await streams.set(STREAM);
+    for (let round = 0; round < 20; round++) await edge.two.advance(500);
+    expect(await edge.drain()).toEqual(['s/a 0']);
+  });
+
+  it.each([
+    ['removed', []],
+    ['renamed', ['two s/#']],
+  ])('has the wills and delayed messages that are due at a start at which their stream is %s', async (_, streams) => {
+    await using edge = await ChangingEdge.start(target, { out: ['s/#'], streams: STREAM });
+    const { two } = edge;
+    const will = {
+      topicName: 's/will',
+      payload: Buffer.from('0'),
+      qos: 1,
+      retain: false,
+      properties: undefined,
+    } as const;
+    const device = await two.edge.connect({ clientId: 'device', properties: { sessionExpiryInterval: 60 }, will });
+    device.publish({ topicName: '$delayed/1/s/delayed', payload: '0', qos: 1 });
+    await two.idle();
+    await edge.restartWith({ out: ['s/#'], streams }, 'kill', 2_000);
+    expect((await edge.drain()).toSorted()).toEqual(['s/delayed 0', 's/will 0']);
+  });
+
   it.each(['filters', 'pending'] as const)(
     'has each message once if a new stream is removed just before the queue record lists it in %s',
     async (field) => {

@@ -51,10 +51,13 @@ export class ChangingEdge implements AsyncDisposable {
     await this.two.edge.broker.publish({ topicName, payload: String(payload), qos });
   }
 
-  async restartWith(config: EdgeConfig, how: 'restart' | 'kill' = 'restart'): Promise<void> {
+  /** `startMs` passes while the broker starts, before the bridge's queue is prepared. */
+  async restartWith(config: EdgeConfig, how: 'restart' | 'kill' = 'restart', startMs = 0): Promise<void> {
     await this.two.bridge.close();
     this.#engine.streams = config.streams ?? [];
-    await this.two.edge[how]();
+    const restarted = this.two.edge[how]();
+    for (let ms = 0; ms < startMs; ms += 100) await this.two.advance(100);
+    await restarted;
     await this.#startBridge(config);
   }
 

@@ -104,6 +104,18 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
       expect(await receive()).toEqual(['once']);
     });
 
+    it('does not wait for the former stream if no attempt can have stored it there', async () => {
+      const { storage } = await start(nodes, A);
+      await cluster.pass(60_000);
+      await reload(B);
+      await subscribeAndLeave('logs/#');
+      const append = storage.append.bind(storage);
+      storage.append = (shard, ...rest) => (shard.endsWith('0-a') ? new Promise(() => {}) : append(shard, ...rest));
+      await send(first());
+      await cluster.pass(2_000);
+      expect(await receive()).toEqual(['once']);
+    });
+
     it('is stored in the new stream if it becomes due right after the change', async () => {
       await start(nodes, A);
       await reload(B);

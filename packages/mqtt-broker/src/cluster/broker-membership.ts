@@ -255,8 +255,7 @@ export class BrokerMembership {
 
   /** Publishes the report in this broker's list entry. */
   reportStreams(streams: StreamReport | undefined): void {
-    const before = this.#address.streams;
-    if (streams?.wanted === before?.wanted && streams?.step === before?.step) return;
+    if (JSON.stringify(streams) === JSON.stringify(this.#address.streams)) return;
     this.#address = { ...this.#address, streams };
     void this.#write().catch(() => {}); // retried at the next renewal
   }

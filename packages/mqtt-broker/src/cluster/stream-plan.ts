@@ -37,10 +37,8 @@ export const settingsOf = ({ name, topicFilter, retentionMs, retentionBytes, sto
   JSON.stringify([name, topicFilter, retentionMs, retentionBytes, store]);
 
 export function digestOf({ streams, storages }: StreamSet): string {
-  if (streams.length + storages.length === 0) return '';
-  return createHash('sha256')
-    .update(JSON.stringify([streams.map(settingsOf), storages]))
-    .digest('base64url');
+  const settings = JSON.stringify([streams.map(settingsOf), storages]);
+  return streams.length + storages.length === 0 ? '' : createHash('sha256').update(settings).digest('base64url');
 }
 
 const identity = (stream: ResolvedStreamPolicy): string => `${labelOf(holderOf(stream))} ${stream.topicFilter}`;
@@ -76,15 +74,11 @@ export function ownPlan(stored: StreamPlan, wanted: StreamSet, shards: MessageSh
   return withEnds(activated(stored, own, nowMs, isOlder ? undefined : nowMs), shards);
 }
 
-/**
- * Returns the next step, or undefined if none is due. `reports` has an entry for each listed broker, which is undefined
- * for an earlier version. `wanted` is the configuration of the calling broker.
- */
-export function nextStep(
-  plan: StreamPlan,
-  { wanted, reports }: { readonly wanted: StreamSet; readonly reports: readonly (StreamReport | undefined)[] },
-  nowMs: number,
-): StreamPlan | undefined {
+/** The report of each listed broker. It is undefined for an earlier version. */
+type Reports = readonly (StreamReport | undefined)[];
+
+/** Returns the next step, or undefined if none is due. `wanted` is the configuration of the calling broker. */
+export function nextStep(plan: StreamPlan, wanted: StreamSet, reports: Reports, nowMs: number): StreamPlan | undefined {
   const { active, change } = plan;
   const step = plan.step + 1;
   const target = digestOf(change?.to ?? wanted);

@@ -96,6 +96,8 @@ interface Due {
 const PUBLISH_BATCH_SIZE = 256;
 assert(PUBLISH_BATCH_SIZE < SESSION_OPTIONS.appendingMessagesMax.standard, 'a batch must not cause backpressure');
 const RETRY_MS = 1000;
+/** Covers the clock skew and the fencing of the broker that published before this one. */
+const HANDOVER_MS = 10_000;
 /** The maximum timer delay, because the wall clock may jump forward. */
 const RECHECK_MS = 60_000;
 
@@ -129,6 +131,8 @@ export class DelayedPublisher {
   readonly #unrecorded = new Set<string>();
   #storeIncoming: StoreIncoming = () => Promise.resolve();
   #duty: DelayedDuty | undefined;
+  /** No other broker instance has tried to publish a message that is due after this time. */
+  #aloneFromMs: number | undefined;
   fired = 0;
 
   constructor(deps: DelayedPublisherDeps) {
@@ -320,7 +324,9 @@ export class DelayedPublisher {
     if (this.#state !== 'open' || this.#firing !== undefined) return;
     this.#timer?.cancel();
     const isOurs = this.#duty?.isOurs() !== false;
-    if (!isOurs) this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
+    if (!isOurs)
+      this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
+    else this.#aloneFromMs ??= clock.wallTime() + HANDOVER_MS;
     const dueAtMs = isOurs ? (store.nextDueAtMs ?? Number.POSITIVE_INFINITY) : Number.POSITIVE_INFINITY;
     this.#armedForMs = dueAtMs;
     const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#retryQueue.nextAtMs - clock.now());
@@ -341,7 +347,8 @@ export class DelayedPublisher {
   }
 
   async #fireDue(): Promise<void> {
-    const { store, clock } = this.#deps;
+    const { store, clock, shards } = this.#deps;
+    await shards.bridgesMoved;
     while (this.#state === 'open' && this.#duty?.isOurs() !== false) {
       this.#release(clock.now());
       const taken = store.takeDue(clock.wallTime(), PUBLISH_BATCH_SIZE);
@@ -375,8 +382,8 @@ export class DelayedPublisher {
   async #fireInOrder(ofTopic: readonly Due[]): Promise<void> {
     const inFlight: Promise<void>[] = [];
     for (const [i, one] of ofTopic.entries()) {
-      const search = this.#search(one);
-      const fired = this.#fireOrHold(search === undefined ? one : await search);
+      const isOursAlone = this.#aloneFromMs !== undefined && one.entry.dueAtMs > this.#aloneFromMs;
+      const fired = this.#fireOrHold(isOursAlone && !this.#producers.has(one.entry) ? one : await this.#search(one));
       inFlight.push(fired);
       const next = ofTopic[i + 1];
       if (i === 0 || (isQoS0(one) && next !== undefined && !isQoS0(next))) await fired;
@@ -384,16 +391,19 @@ export class DelayedPublisher {
     await Promise.all(inFlight);
   }
 
-  /** Searches for an earlier attempt. Returns undefined if that is unnecessary. A failure counts as a failed read. */
-  #search({ entry, read }: Due): Promise<Due> | undefined {
+  /** Searches for an earlier attempt. A failure counts as a failed read. */
+  async #search({ entry, read }: Due): Promise<Due> {
     const { shards, tenant } = this.#deps;
-    if (read.status === 'rejected' || typeof read.value !== 'object' || read.value.qos === 0) return undefined;
-    const search = findEarlierAttempt(read.value.topicName, this.#producerOf(entry, tenant), this.#deps)?.then(() => {
+    const message = read.status === 'fulfilled' && this.#state === 'open' && read.value;
+    if (typeof message !== 'object' || message.qos === 0) return { entry, read };
+    try {
+      const hasMoved = await findEarlierAttempt(message.topicName, this.#producerOf(entry, tenant), this.#deps);
       // The previous publishing broker may not be fenced yet, and may append to the other shard.
-      if (shards.routing?.change?.stage === 'switch') throw new StorageError('UNAVAILABLE', 'a stream is changing');
-      return { entry, read };
-    });
-    return search?.catch((reason: unknown) => ({ entry, read: { status: 'rejected', reason } }));
+      if (!hasMoved || shards.routing?.change?.stage !== 'switch') return { entry, read };
+      throw new StorageError('UNAVAILABLE', 'a stream is changing');
+    } catch (reason) {
+      return { entry, read: { status: 'rejected', reason } };
+    }
   }
 
   async #fireOrHold({ entry, read }: Due): Promise<void> {

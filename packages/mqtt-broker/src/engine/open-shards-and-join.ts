@@ -3,9 +3,10 @@
 // A broker follows the stored plan (stream-plan.ts) if a listed peer does, or has run since the plan was written.
 // Otherwise its own configuration becomes the plan, except for streams that get no slot beside an earlier version.
 
-import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { type MetaClient, type Transaction, unchanged } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { BROKER_KEYS, decodeBroker } from '../cluster/broker-list.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
@@ -28,6 +29,7 @@ import {
   writtenBy,
 } from '../log/open-message-shards.js';
 import { checkStorages } from '../log/stream-shard-assignment.js';
+import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { resetOffsetsFrom } from '../session/load-sessions.js';
 import { SessionStore } from '../session/session-store.js';
 
@@ -61,50 +63,63 @@ export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: Jo
     // that case, open the shards again.
     if (opened === undefined || (await others.join([layout.isUnchanged, ...opened.expected], report)) === undefined)
       continue;
-    opened.shards.route(opened.plan);
-    return { shards: opened.shards, plan: opened.plan, layout };
+    const { shards, plan } = opened;
+    shards.route(plan);
+    if (plan !== NO_STREAMS) shards.bridgesMoved = untilBridgesMoved(shards, deps);
+    return { shards, plan, layout };
   }
+}
+
+/** Gives up after 30 s, because a bridge may be configured only on a node that is down. */
+async function untilBridgesMoved({ streams }: MessageShards, { meta, clock }: JoinDeps): Promise<void> {
+  const outdated = () => outdatedBridges(meta, (filter) => streams.covering(filter)?.shard).catch(() => []);
+  const untilMs = clock.now() + 30_000;
+  while (clock.now() < untilMs && (await outdated()).length > 0) await pause(clock, 100);
 }
 
 /** Returns the shards, the plan, and the conditions of the join. Returns undefined if a starting peer interfered. */
 async function openByPlan(options: ResolvedEngineOptions, deps: JoinDeps & { readonly agreement: ShardLayout }) {
-  const { meta } = deps.others;
-  const key = planKey(options.tenant);
+  const { meta, others, clock } = deps;
   if (options.streams.length + options.storageRules.length === 0) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
     const shards = await openMessageShards(options, deps);
     if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
   }
-  const [kv, newest] = await Promise.all([meta.get(key), meta.get(BROKER_KEYS.newest)]);
-  const { kvs } = await meta.range({ prefix: BROKER_KEYS.brokers });
-  const isFollowed = kvs.some(
-    (one) => decodeBroker(0, one.value)?.streams || one.createRevision < (kv?.modRevision ?? 0),
-  );
-  const stored = decodePlan(kv?.value);
+  const { stored, revision, replace } = await readPlan(options.tenant, deps);
+  const { kvs } = await others.meta.range({ prefix: BROKER_KEYS.brokers });
+  const isFollowed = kvs.some((one) => decodeBroker(0, one.value)?.streams || one.createRevision < revision);
   const shards = await openMessageShards(options, { ...deps, set: isFollowed ? writtenBy(stored) : undefined });
-  const last = isFollowed ? stored : await newestPlan(deps.meta, options.tenant);
-  const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(deps.clock.wallTime()));
-  if (plan.step === stored.step) return { shards, plan, expected: [unchanged(key, kv)] };
-  const { succeeded, revision } = await meta.transact({
-    when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest)],
-    then: [{ put: { key, value: encodePlan(plan) } }],
-  });
-  if (!succeeded) return undefined;
-  if (plan !== last) copyIfStandalone(plan, options.tenant, deps);
-  return { shards, plan, expected: [{ key, target: 'modRevision', is: 'equal', than: revision } as const] };
+  const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
+  const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
+  const modRevision = plan.step === (others.admitsPeers ? stored : last).step ? revision : await replace(plan);
+  if (modRevision === undefined) return undefined;
+  return { shards, plan, expected: [unchanged(planKey(options.tenant), { modRevision })] };
 }
 
 /** Returns the plan that was in effect last, in a cluster or on a standalone broker. */
 async function newestPlan(meta: MetaClient, tenant: string): Promise<StreamPlan> {
-  const [own, shared] = await Promise.all([meta.get(copyKey(tenant)), meta.get(planKey(tenant))]);
-  const [copy, plan] = [decodePlan(own?.value), decodePlan(shared?.value)];
-  return copy.step > plan.step ? copy : plan;
+  const found = await Promise.all([planKey(tenant), copyKey(tenant)].map((key) => meta.get(key)));
+  return found.map((kv) => decodePlan(kv?.value)).reduce((a, b) => (b.step > a.step ? b : a));
 }
 
-/** A cluster must not follow the copy, because its slots are not in the shard layout and may be gone. */
+/**
+ * A standalone broker has its plan in memory, and stores a copy to remember the history of its streams. A cluster must
+ * not follow that copy, because its slots are not in the shard layout and may be gone.
+ */
 const copyKey = (tenant: string): string => `mqtt/${tenant}/own-streams`;
 
-/** A standalone broker has its plan in memory. It stores a copy to remember the history of its streams. */
-export function copyIfStandalone(plan: StreamPlan, tenant: string, { meta, others }: JoinDeps): void {
-  if (!others.admitsPeers) meta.put(copyKey(tenant), encodePlan(plan)).catch(() => {}); // a full disk is tolerated
+/** Reads the plan and the newest epoch. `replace` returns the new revision, unless one of them has changed since. */
+export async function readPlan(tenant: string, { meta, others }: JoinDeps) {
+  const key = planKey(tenant);
+  const [kv, newest] = await Promise.all([others.meta.get(key), others.meta.get(BROKER_KEYS.newest)]);
+  const replace = async (plan: StreamPlan, { when = [], then = [] }: Partial<Transaction> = {}) => {
+    const value = encodePlan(plan);
+    const { succeeded, revision } = await others.meta.transact({
+      when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest), ...when],
+      then: [{ put: { key, value } }, ...then],
+    });
+    if (!others.admitsPeers) meta.put(copyKey(tenant), value).catch(() => {}); // a full disk must not stop the broker
+    return succeeded ? revision : undefined;
+  };
+  return { stored: decodePlan(kv?.value), revision: kv?.modRevision ?? 0, newest: Number(`${newest?.value}`), replace };
 }

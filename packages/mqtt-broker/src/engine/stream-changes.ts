@@ -1,21 +1,12 @@
 // Changes the streams of a running broker: applies each step of the plan (stream-plan.ts), reports it to the peers, and
 // writes the next step when it is due. A standalone broker takes the same steps in memory.
 
-import { unchanged } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
-import { BROKER_KEYS, type ListedBroker } from '../cluster/broker-list.js';
-import {
-  decodePlan,
-  digestOf,
-  encodePlan,
-  nextStep,
-  planKey,
-  type StreamPlan,
-  withEnds,
-} from '../cluster/stream-plan.js';
+import type { ListedBroker } from '../cluster/broker-list.js';
+import { decodePlan, digestOf, nextStep, planKey, type StreamPlan, withEnds } from '../cluster/stream-plan.js';
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
 import type { StreamControl } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
@@ -26,7 +17,7 @@ import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
 import type { ClusterWiring } from './cluster-wiring.js';
-import { copyIfStandalone, type JoinDeps, type JoinedShards } from './open-shards-and-join.js';
+import { type JoinDeps, type JoinedShards, readPlan } from './open-shards-and-join.js';
 
 export interface StreamChangesDeps extends JoinDeps, JoinedShards {
   readonly options: ResolvedEngineOptions;
@@ -133,7 +124,7 @@ export class StreamChanges implements StreamControl {
     const own = { wanted: digestOf(this.#wanted), step: this.#applied.step };
     others.reportStreams(own);
     const reports = [own, ...this.#peers.map(({ streams }) => streams)];
-    const next = nextStep(plan, { wanted: this.#wanted, reports }, Math.floor(clock.wallTime()));
+    const next = nextStep(plan, this.#wanted, reports, Math.floor(clock.wallTime()));
     this.#obstacle = (next && (await this.#write(next).catch(failed))) ?? obstacle;
     if (this.#state !== 'open' || plan !== this.#plan) return;
     if (this.#obstacle !== undefined) this.#retry = clock.setTimer(RETRY_MS, () => this.check());
@@ -182,15 +173,12 @@ export class StreamChanges implements StreamControl {
   /** Returns why the step was not written, or undefined if it was, or if a peer was faster. Errors: MetaError. */
   async #write(due: StreamPlan): Promise<string | undefined> {
     const { meta, options, others, layout, shards } = this.#deps;
-    const key = planKey(options.tenant);
     const epochs = others.listed.map(({ epoch }) => epoch);
-    const [kv, newest] = await Promise.all([others.meta.get(key), others.meta.get(BROKER_KEYS.newest)]);
-    const stored = decodePlan(kv?.value);
+    const { stored, newest, replace } = await readPlan(options.tenant, this.#deps);
     if (stored.step >= due.step) return void this.#onPlan(stored);
     // The reports must include every broker that can still append, and every session must have an owner.
-    const last = Number(newest?.value.toString());
     const isComplete = others.listed.every(({ epoch, state }) => epochs.includes(epoch) && state !== 'joining');
-    if (!isComplete || !others.isSettled || (others.isListed(last) && !epochs.includes(last)))
+    if (!isComplete || !others.isSettled || (others.isListed(newest) && !epochs.includes(newest)))
       return 'a node is starting or has just stopped';
     // Both checks follow the reports of all brokers, so no bridge starts to rely on a stream, and no append is pending.
     const shardOf = (filter: string) => shards.streams.coveringThroughout(filter)?.shard;
@@ -200,12 +188,7 @@ export class StreamChanges implements StreamControl {
     const next = withEnds(due, shards);
     const holders = next.change?.stage === 'prepare' ? holdersOf(next.change.to, options) : [];
     const slots = await layout.appending((labels) => withSlots(labels, holders));
-    const { succeeded } = await others.meta.transact({
-      when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest), ...slots.when],
-      then: [{ put: { key, value: encodePlan(next) } }, ...slots.then],
-    });
-    if (!succeeded) return void this.check();
-    copyIfStandalone(next, options.tenant, this.#deps);
+    if ((await replace(next, slots)) === undefined) return void this.check();
     return void this.#onPlan(next);
   }
 }

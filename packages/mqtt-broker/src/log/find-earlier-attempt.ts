@@ -18,12 +18,12 @@ const RECENT_MS = 600_000;
 /** No log ends here, so an append with this condition succeeds only as a duplicate, and never writes. */
 const ifEnd = Number.MAX_SAFE_INTEGER as Offset;
 
-/** Sets `producer.shard`. Returns undefined if only one shard can have the message. Errors: StorageError. */
-export function findEarlierAttempt(topicName: string, producer: MessageProducer, deps: AttemptDeps) {
+/** Sets `producer.shard`. Returns false if only one shard can have the message. Errors: StorageError. */
+export async function findEarlierAttempt(topicName: string, producer: MessageProducer, deps: AttemptDeps) {
   const { shards, storage, clock } = deps;
   const { former, active, next } = shards.streams;
   const { change, changedMs = 0 } = shards.routing ?? {};
-  if (change === undefined && clock.wallTime() > changedMs + RECENT_MS) return undefined;
+  if (change === undefined && clock.wallTime() > changedMs + RECENT_MS) return false;
   const candidates = new Set([
     topicShard(topicName, shards.written),
     ...[...shards.trimmed].slice(shards.spread), // the shards of storage rules
@@ -37,5 +37,6 @@ export function findEarlierAttempt(topicName: string, producer: MessageProducer,
       if (!(error instanceof StorageError && ['END_MOVED', 'NOT_SUPPORTED'].includes(error.code))) throw error;
     }
   };
-  return candidates.size > 1 ? Promise.all([...candidates].map(probe)) : undefined;
+  if (candidates.size > 1) await Promise.all([...candidates].map(probe));
+  return candidates.size > 1;
 }

@@ -68,6 +68,8 @@ export class MessageShards implements OpenShards {
   readonly retired: ReadonlySet<number>;
   /** The argument of the last route(). */
   routing: StreamRouting | undefined;
+  /** Resolves when the bridges have left the streams that lost topics while no broker was running. */
+  bridgesMoved: Promise<void> | undefined;
   /** The shard of each slot, by label. */
   readonly #slots = new Map<string, number>();
 

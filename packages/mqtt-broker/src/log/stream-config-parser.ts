@@ -72,9 +72,8 @@ export function resolveStreamPolicies(
 
 /** Checks that a running broker can change from one list of streams to the other. Errors: INVALID_OPTION. */
 export function checkStreamChange(from: readonly ResolvedStreamPolicy[], to: readonly ResolvedStreamPolicy[]): void {
-  const [before = [], after = []] = [from, to].map((all) =>
-    all.flatMap((one) => (one.store === 'memory' ? one.name : [])),
-  );
+  const inMemory = (all: typeof from) => all.flatMap((one) => (one.store === 'memory' ? one.name : []));
+  const [before, after] = [inMemory(from), inMemory(to)];
   const name = after.find((one) => !before.includes(one)) ?? before.find((one) => !after.includes(one));
   if (name !== undefined)
     throw new MqttError('INVALID_OPTION', `the stream ${name}: adding or removing store=memory requires a restart`);

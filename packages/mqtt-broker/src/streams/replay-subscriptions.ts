@@ -129,7 +129,7 @@ export class ReplaySubscriptions {
   endsBefore(session: Session, filter: string, ends: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
     for (const replay of isBridge(session.clientId) ? (this.#bySession.get(session)?.values() ?? []) : [])
       if (replay.filter === filter && replay.until === undefined && replay.position !== undefined)
-        if (replay.shard === this.#deps.streams.coveringThroughout(filter)?.shard)
+        if (replay.shard === this.#deps.streams.covering(filter)?.shard)
           return new Map(ends).set(replay.shard, at(replay.cursors(), replay.shard));
     return ends;
   }

@@ -83,6 +83,8 @@ export class WillPublisher {
   readonly #retries = new Set<Timer>();
   /** The state of each due will. Ensures that a will is sent once, however often its session disconnects or ends. */
   readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
+  /** The wills that were set on this broker and have had no attempt, so that no shard can have them. */
+  readonly #untried = new WeakSet<WillRecord>();
   #state: 'open' | 'closed' = 'open';
 
   constructor(deps: WillPublisherDeps) {
@@ -139,6 +141,7 @@ export class WillPublisher {
     const last = session.will;
     assert(!last || !next || next.epoch > last.epoch, 'will epochs must increase');
     session.will = next && { ...next, will: ownWill(next.will) };
+    if (session.will !== undefined) this.#untried.add(session.will);
     if (last === undefined || this.#outcomes.get(last) !== 'waits') return;
     const late = [...(session.lateWills ?? []), last];
     session.lateWills = late.slice(-LATE_WILLS_MAX);
@@ -215,10 +218,12 @@ export class WillPublisher {
   async #send(due: DueWill, retries: number): Promise<WillOutcome> {
     const { clientId } = due.session;
     const { will } = due.record;
-    const { publishPath, logger, retained, clock } = this.#deps;
+    const { publishPath, logger, retained, clock, shards } = this.#deps;
     try {
-      const search = findEarlierAttempt(will.topicName, due.producer, this.#deps);
-      if (search !== undefined) await search;
+      if (!this.#untried.delete(due.record)) {
+        await shards.bridgesMoved;
+        await findEarlierAttempt(will.topicName, due.producer, this.#deps);
+      }
       // Clients of other brokers may have retained a message on the topic since the will became due. Wait for those
       // writes, so that the will does not overwrite them.
       if (will.retain && clock.wallTime() > due.sinceMs) await retained.settledSoon();
