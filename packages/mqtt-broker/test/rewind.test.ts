@@ -153,7 +153,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await run.publish(['before the subscription'], { topicName: 'late/1' });
     await run.subscribe(['late/#']);
     await downgradeRecords();
-    await run.cluster.meta.delete({ key: planKey('default', brokers > 1) });
+    await run.cluster.meta.delete({ key: brokers > 1 ? planKey('default') : 'mqtt/default/own-streams' });
     run.brokers = [await run.cluster.start(1, { streams })];
     await run.connect();
     expect(await run.rewind({ dryRun: true })).toMatchObject({ warnings: [saying('has no recorded start')] });
