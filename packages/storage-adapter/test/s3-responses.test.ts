@@ -293,3 +293,13 @@ it('rejects a directory bucket, because its listings are unordered', async () =>
   const bucket = 'messages--use1-az4--x-s3';
   expect(await codeOf(openS3Storage({ bucket }, { clock: systemClock }))).toBe('INVALID_ARGUMENT');
 });
+
+it('finds an offset by time without fetching each object that it has written', async () => {
+  await using store = await SmallS3.start();
+  await using storage = await openS3Storage(store.options, { clock: systemClock });
+  const shard = await storage.createShard('shard', { cleanup: 'keep' });
+  for (let count = 0; count < 30; count++) await storage.append(shard, [record('a')]);
+  const before = store.questions.length;
+  expect(await storage.offsetAtTime(shard, 0)).toBe(0);
+  expect(store.questions.length - before).toBeLessThan(10);
+});

@@ -148,6 +148,7 @@ export class S3ShardLog {
     }
     // cache a copy, because the caller may reuse its buffers
     cache.keep(key, decodeLogObject(bytes, key), bytes.length);
+    this.#summaries.set(object.base, decodeSummary(bytes, key)); // otherwise objects() fetches each one
     this.#apply(object);
     this.#seenAt = momentOf(clock);
     return 'created';
