@@ -324,9 +324,8 @@ export class DelayedPublisher {
     if (this.#state !== 'open' || this.#firing !== undefined) return;
     this.#timer?.cancel();
     const isOurs = this.#duty?.isOurs() !== false;
-    if (!isOurs)
-      this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
-    else this.#aloneFromMs ??= clock.wallTime() + HANDOVER_MS;
+    if (!isOurs) this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
+    this.#aloneFromMs = isOurs ? (this.#aloneFromMs ?? clock.wallTime() + HANDOVER_MS) : undefined;
     const dueAtMs = isOurs ? (store.nextDueAtMs ?? Number.POSITIVE_INFINITY) : Number.POSITIVE_INFINITY;
     this.#armedForMs = dueAtMs;
     const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#retryQueue.nextAtMs - clock.now());

@@ -14,18 +14,8 @@ import { topicMatches } from '../protocol/topic-filter.js';
 import { Traces } from './packet-traces.js';
 import { TopK } from './top-k.js';
 
-export const EVENT_KINDS = [
-  'connected',
-  'left',
-  'closed',
-  'taken over',
-  'refused',
-  'dropped',
-  'limit',
-  'silent',
-  'rewound',
-] as const;
-export type EventKind = (typeof EVENT_KINDS)[number];
+type ConnectionEventKind = 'connected' | 'left' | 'closed' | 'taken over' | 'refused';
+export type EventKind = ConnectionEventKind | 'dropped' | 'limit' | 'silent' | 'rewound';
 
 /** Limits for all kinds combined. */
 const EVENTS_MAX = 20_000;
