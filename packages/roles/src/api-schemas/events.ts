@@ -3,17 +3,9 @@
 import * as z from 'zod';
 import { atMs, missing, next, PAGE, topicFilter } from './common-fields.js';
 
-export const EventKind = z.enum([
-  'connected',
-  'left',
-  'closed',
-  'taken over',
-  'refused',
-  'dropped',
-  'limit',
-  'silent',
-  'rewound',
-]);
+/** The kinds that `200089a2` knows. */
+export const EarlierEventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
+export const EventKind = z.enum([...EarlierEventKind.options, 'silent', 'rewound']);
 export type EventKind = z.infer<typeof EventKind>;
 
 export const ApiEvent = z.object({

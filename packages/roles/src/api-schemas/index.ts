@@ -14,7 +14,7 @@ export {
 } from './clients.js';
 export { ApiError, MissingNode, Payload, qos, Role, ToDo } from './common-fields.js';
 export { LiveEvents, LivePart, LivePong, LiveQuery, LiveStream } from './event-stream.js';
-export { ApiEvent, EventKind, Events, EventsQuery } from './events.js';
+export { ApiEvent, EarlierEventKind, EventKind, Events, EventsQuery } from './events.js';
 export { Login, LoginRequest } from './login.js';
 export { BrokerOrder, Reloaded, Setting, Settings } from './nodes.js';
 export { BackupReport, Figures, NodeRow, Overview, OverviewNow, OverviewQuery, Problem } from './overview.js';

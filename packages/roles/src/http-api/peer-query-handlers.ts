@@ -3,12 +3,13 @@
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { nextTurn } from '@robustmq/stdx/pause';
+import { EarlierEventKind } from '../api-schemas/index.js';
 import { retryBridge } from '../node/retry-bridge.js';
 import { closestMatch } from './closest-match.js';
 import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
-import { type Input, NEW_EVENT_KINDS, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
+import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
 
 /** The maximum size of a payload in the topic tree. */
@@ -122,7 +123,7 @@ const eventHandlers = (
     const isEarlierCaller = anyKind === undefined && query.kind === undefined;
     const found = insight.events(isEarlierCaller ? { ...query, limit: Number.POSITIVE_INFINITY } : query);
     const events = found
-      .filter(({ kind }) => !isEarlierCaller || !NEW_EVENT_KINDS.includes(kind))
+      .filter(({ kind }) => !isEarlierCaller || EarlierEventKind.safeParse(kind).success)
       .slice(0, query.limit);
     return { events, sinceMs: node.facts.brokerStartedMs, completeSinceMs };
   },

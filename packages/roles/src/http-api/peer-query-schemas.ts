@@ -64,9 +64,6 @@ const clientRow = z.object({
   out: z.number().optional(),
 });
 
-/** The kinds that `200089a2` does not know. */
-export const NEW_EVENT_KINDS: readonly unknown[] = ['rewound', 'silent'];
-
 const brokerEvent = z.object({
   number: z.number(),
   /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
@@ -273,7 +270,7 @@ export const QUERIES = {
       client: z.string().optional(),
       topic: z.string().optional(),
       kind: EventKind.optional(),
-      /** Opts in to NEW_EVENT_KINDS. Earlier versions ignore this field, but would reject them as `kind`. */
+      /** Opts in to the newer kinds. Earlier versions ignore this field, but would reject them as `kind`. */
       anyKind: EventKind.or(z.literal('all')).optional(),
       limit: z.number(),
       beforeMs: z.number().optional(),

@@ -9,6 +9,7 @@ import {
   type ClientRow,
   Clients,
   ClientsQuery,
+  EarlierEventKind,
   EndClientQuery,
   EndedClient,
   Events,
@@ -21,7 +22,7 @@ import { addKickBan, KICK_MS } from '../../node/temporary-kick-ban.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 import type { ClusterQueries } from '../peer-query-fan-out.js';
-import { type Input, NEW_EVENT_KINDS, type QueryResult } from '../peer-query-schemas.js';
+import type { Input, QueryResult } from '../peer-query-schemas.js';
 import { describeState, eventOf } from '../status-descriptions.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
@@ -119,7 +120,7 @@ export async function findEvents(
   offline: readonly UnreachableNode[] = [],
 ): Promise<Events> {
   const { kind: only } = query;
-  const kinds = { kind: NEW_EVENT_KINDS.includes(only) ? undefined : only, anyKind: only ?? 'all' } as const;
+  const kinds = { kind: EarlierEventKind.safeParse(only).data, anyKind: only ?? 'all' } as const;
   const { answers, missing } = await cluster.query('events', { ...query, ...kinds });
   const all = answers.flatMap(({ node, events }) =>
     events.filter(({ kind }) => kind === (only ?? kind)).map((event) => eventOf(event, node)),
