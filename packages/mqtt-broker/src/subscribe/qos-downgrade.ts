@@ -2,33 +2,26 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { QoS } from '../protocol/packets.js';
-import type { SubscriptionTarget } from '../protocol/topic-filter.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
 
 /** Limit on the downgrades remembered per subscription. */
 const EARLIER_MAX = 8;
 
-interface Resubscription {
-  readonly target: Pick<SubscriptionTarget, 'kind'>;
-  readonly known: SubscriptionRecord | undefined;
-  readonly qos: QoS;
-}
-
 /**
  * Returns the earlier grants of a subscription. Queued messages keep their QoS when the client downgrades to QoS 0.
- * [MQTT-3.8.4-4] `ends` returns the log end offsets. They also cover messages from peers that this broker has not
+ * [MQTT-3.8.4-4] `ends` are the log end offsets. They also cover messages from peers that this broker has not
  * dispatched yet.
  */
 export function earlierOf(
   { durable }: Session,
-  { target, known, qos }: Resubscription,
-  ends: () => ReadonlyMap<number, number>,
+  known: SubscriptionRecord | undefined,
+  qos: QoS,
+  ends: ReadonlyMap<number, number>,
 ): SubscriptionRecord['earlier'] {
-  if (target.kind === 'shared' || target.kind === 'replay') return undefined;
   const isLowered = known !== undefined && known.qos > 0 && qos === 0;
   if (durable === undefined || (!isLowered && known?.earlier === undefined)) return undefined;
-  const until = durable.waitingBelow(ends());
+  const until = durable.waitingBelow(ends);
   if (until.size === 0) return undefined;
   const earlier = known?.earlier ?? [];
   if (!isLowered) return earlier;

@@ -403,6 +403,7 @@ export class Subscriptions {
   ): SubscriptionRecord {
     const { options, retained: store, replays } = this.#deps;
     const isPinned = target.kind === 'replay' && isBridge(session.clientId);
+    const isPlain = target.kind !== 'shared' && target.kind !== 'replay';
     const qos = lowerQoS(asked, options.maximumQoS);
     // An upgrade from QoS 0 needs new start offsets, which exclude the messages already delivered.
     const wasStored = known !== undefined && (known.qos > 0 || qos === 0);
@@ -417,7 +418,7 @@ export class Subscriptions {
       retainHandling,
       identifier,
       since: wasStored ? known.since : (this.#sinceRaised(session, target, known) ?? ends),
-      earlier: earlierOf(session, { target, known, qos }, () => replays.endsBefore(session, target.filter, ends)),
+      earlier: isPlain ? earlierOf(session, known, qos, replays.endsBefore(session, target.filter, ends)) : undefined,
       retained: isPending ? 'owed' : known?.retained,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
     };
