@@ -65,6 +65,8 @@ const LOGGED_REASONS_MAX = 3;
 export class Bridge {
   readonly name: string;
   readonly stats: BridgeStats = newBridgeStats();
+  /** Whether the session must take no more messages from its queue, because it is about to be replaced. */
+  isDraining = false;
   readonly #deps: BridgeDeps;
   readonly #ended = new AbortController();
   readonly #running: Promise<void>;
@@ -138,6 +140,7 @@ export class Bridge {
       end = error;
     }
     this.#session = undefined;
+    this.isDraining = false;
     if (end !== 'outdated' && !signal.aborted && this.#deps.isOwner()) await this.#backOff(end, signal);
   }
 
@@ -165,6 +168,7 @@ export class Bridge {
   async #untilOutdated(session: OpenSession, outdated: AbortController, signal: AbortSignal): Promise<void> {
     const { clock, isOutdated, hasStreamChanged } = this.#deps;
     await this.#until(async () => (await isOutdated()) || (await hasStreamChanged?.()), signal);
+    if (!signal.aborted) this.isDraining = true;
     const untilMs = clock.now() + BUSY.msMax;
     while (session.hasPending && clock.now() < untilMs && !signal.aborted) await pause(clock, BUSY.pollMs, signal);
     if (!signal.aborted) outdated.abort();

@@ -206,7 +206,6 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     refused.say({ bridge: name, topic }, `a message was rejected: ${why}`);
   const stalled = new LimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
   const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
-  const session = { clock, onRejected, broker, records: deps.records };
   const newSink = deps.createSink ?? createSink;
   const resend = new Resend(name, options.out, deps);
   let current: Queue | undefined;
@@ -215,17 +214,19 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
     resend,
     hasStreamChanged: () => hasStreamChanged(name, deps),
     isOutdated: async () => resend.isRequested || (current !== undefined && (await isOutdated(name, current, deps))),
-    open: async ({ stats }, signal) => {
+    open: async (bridge, signal) => {
       if (resend.isRequested) await resend.enqueue();
       const queue = await nextQueue(queueOptionsOf(name, settings), deps);
       // The history is indexed by packet id, which is valid only within one session.
       if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
       const reading = { ...options, queue, out: routesOf(options.out, queue) };
+      const isDraining = () => bridge.isDraining;
+      const session = { clock, onRejected, broker, records: deps.records, stats: bridge.stats, isDraining };
       if (urls.every(isBrokerUrl))
-        return await MqttSession.open(reading, { ...session, stats, history, dial: deps.dial ?? dial }, signal);
+        return await MqttSession.open(reading, { ...session, history, dial: deps.dial ?? dial }, signal);
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
-      return await SinkSession.open(reading, { ...session, stats, sink, onStalled }, signal);
+      return await SinkSession.open(reading, { ...session, sink, onStalled }, signal);
     },
   });
 }

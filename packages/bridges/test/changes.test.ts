@@ -1,3 +1,4 @@
+import { Duplex, PassThrough } from 'node:stream';
 import { describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -214,4 +215,32 @@ it('ordinary clients cannot read a range of the log', async () => {
   await using edge = await ChangingEdge.start('broker', { out: ['s/#'], streams: STREAM });
   const client = await edge.two.edge.connect();
   expect(await client.subscribe('$replay/range-0-0-100/#')).toMatchObject({ reasonCodes: [0x83] });
+});
+
+it.each([
+  ['added', [], STREAM],
+  ['removed', STREAM, []],
+  ['renamed', STREAM, ['two s/#']],
+])('a busy bridge sends each message once while its stream is %s', async (_, before, after) => {
+  await using two = await TwoBrokers.start({ edge: { engine: { streams: before } } });
+  const reader = await two.cloud.connect({ keepAlive: 0 });
+  await reader.subscribe('#', { qos: 0 });
+  // The next message is sent before the previous one is acknowledged.
+  const dial = async () => {
+    const line = two.cloud.openStream();
+    const readable = new PassThrough();
+    line.on('data', (bytes) => two.clock.setTimer(250, () => readable.write(bytes)));
+    return Duplex.from({ readable, writable: line }).on('error', () => {});
+  };
+  await two.startBridge({ out: ['s/#'] }, { dial });
+  for (let round = 0; round < 10; round++) await two.advance(100);
+  for (let count = 0; count < 300; count++) {
+    if (count === 5) void two.edge.broker.streams.set(after);
+    await two.edge.broker.publish({ topicName: 's/a', payload: String(count), qos: 1 });
+    await two.advance(100);
+  }
+  expect(two.edge.broker.streams.status.pending).toBeUndefined();
+  for (let round = 0; round < 10; round++) await two.advance(1000);
+  const arrived = taken(reader).map(({ payload }) => `s/a ${payload}`);
+  expect(arrived.toSorted()).toEqual(numbered('s/a', 0, 300).sort());
 });

@@ -8,7 +8,7 @@ import type { ClientConnection } from '../client/client-connection.js';
 import { presetViolation } from '../contract/cloud-broker-limits.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
 import { BridgeError } from '../errors.js';
-import { clientIdOf, connectLocal, type LocalBroker } from '../queue/local-session.js';
+import { clientIdOf, connectLocal, type LocalSessionDeps } from '../queue/local-session.js';
 import { isStray, type Queue } from '../queue/queue-preparation.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
@@ -19,8 +19,7 @@ import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-s
 
 export type MqttSessionOptions = RemoteOptions & RelayOptions & { readonly queue: Queue };
 
-export interface MqttSessionDeps extends Omit<RelayDeps, 'onMisconfigured'> {
-  readonly broker: LocalBroker;
+export interface MqttSessionDeps extends Omit<RelayDeps, 'onMisconfigured'>, Omit<LocalSessionDeps, 'events'> {
   readonly records: QueueRecords;
   readonly history: RelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;

@@ -46,6 +46,8 @@ export interface LocalSessionDeps {
   readonly broker: LocalBroker;
   readonly clock: Clock;
   readonly events: ConnectionEvents;
+  /** While true, further QoS 1 messages stay unacknowledged, so that the next connection receives them. */
+  readonly isDraining?: () => boolean;
 }
 
 export interface LocalSubscription {
@@ -83,6 +85,7 @@ export async function connectLocal(
   // The subscriptions use No Local, so the bridge receives its own dead letters only during a resend.
   const prefix = deadLetterPrefix(name);
   const onPublish = (packet: PublishPacket): void => {
+    if (packet.qos > 0 && deps.isDraining?.()) return;
     if (!packet.topicName.startsWith(prefix)) events.onPublish(packet);
     else if (isInbound(packet)) connection.acknowledge(packet.packetId);
     else events.onPublish(fromDeadLetter(name, packet));

@@ -8,14 +8,14 @@
 import { hash } from 'node:crypto';
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
 import type { Routed, Routes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
-import type { LocalBroker } from '../queue/local-session.js';
+import type { LocalSessionDeps } from '../queue/local-session.js';
 import type { Queue } from '../queue/queue-preparation.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
 import { LocalBrokerReader, type SourceMessage } from './local-broker-reader.js';
@@ -29,14 +29,12 @@ export interface SinkSessionOptions {
   readonly maxAgeMs: number | undefined;
 }
 
-export interface SinkSessionDeps {
-  readonly clock: Clock;
+export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly stats: BridgeStats;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
   /** Called when a message has been deferred several times. */
   readonly onStalled: (why: string) => void;
-  readonly broker: LocalBroker;
   readonly sink: Sink;
 }
 

@@ -30,6 +30,8 @@ export interface AssignmentOwner {
   settled(at: StoredAt | undefined): void;
   /** Called when the member disconnected without acknowledging the message, which must be reassigned. */
   returned(assignment: Assignment): void;
+  /** Whether even `keep` assignments are returned, because another subscription delivers their messages now. */
+  isSuperseded?: boolean;
 }
 
 /** A message of a shared subscription that one member has to deliver. */

@@ -347,7 +347,7 @@ export class DurableInflight {
   *takeReturnable(): Generator<Inflight & { readonly assignment: Assignment }> {
     for (const entry of this.#entries.values()) {
       const { packetId, assignment, qos } = entry;
-      if (assignment === undefined || assignment.onDetach === 'keep' || qos === 2) continue;
+      if (!assignment || (assignment.onDetach === 'keep' && !assignment.owner.isSuperseded) || qos === 2) continue;
       this.remove(packetId);
       yield { ...entry, assignment };
     }

@@ -52,6 +52,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
   /** Retries the position lookup; set after the lookup has failed. Errors: StorageError. */
   findPosition: (() => Promise<void>) | undefined;
   state: 'open' | 'ended' = 'open';
+  isSuperseded = false;
   /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
   before: Replay | undefined;
   /** The offset at which the replay pauses to move to another stream. */
@@ -130,7 +131,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
   }
 
   returned(): void {
-    // Nothing to do: the session and its reader have ended.
+    // Nothing to do: the replay has ended.
   }
 
   needed(): number[] {

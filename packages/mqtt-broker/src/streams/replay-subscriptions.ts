@@ -253,6 +253,7 @@ export class ReplaySubscriptions {
     const replay = this.#bySession.get(session)?.get(topicFilter);
     if (replay === undefined) return;
     this.#drop(replay);
+    replay.isSuperseded = isBridge(session.clientId); // a bridge has subscribed to the backlog as a range
     if (session.lifetime === 'transient') return;
     this.#deps.cursors.forget(replay).catch((error: unknown) => {
       this.#deps.logger.warn({ topicFilter, error: errorMessage(error) }, 'the replay cursor could not be deleted');
