@@ -94,8 +94,6 @@ interface Activated {
 const OWN_SUBSCRIPTIONS = 1000;
 assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'the session limit must be higher');
 
-const LATEST = { kind: 'latest' } as const;
-
 /** Handles SUBSCRIBE and UNSUBSCRIBE for all sessions of one broker. */
 export class Subscriptions {
   readonly #deps: SubscriptionsDeps;
@@ -478,7 +476,7 @@ export class Subscriptions {
     const subscription = { session, qos, noLocal, retainAsPublished, subscriptionIdentifier, since, earlier };
     if (target.kind === 'replay') {
       // A client that declines retained messages with Retain Handling gets no history either.
-      const start = record.retainHandling === 2 ? { ...target.start, ...LATEST } : target.start;
+      const start = record.retainHandling === 2 ? { ...target.start, kind: 'latest' as const } : target.start;
       return this.#deps.replays.begin(session, { record, filter: target.filter, start }, replay);
     }
     if (target.kind === 'exclusive') this.#exclusive.set(target.filter, session);
