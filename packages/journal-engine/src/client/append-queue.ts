@@ -8,8 +8,8 @@
 //     after them.
 //   - The journal starts the sequence of an epoch at the first group that it receives. So only one group is in flight
 //     until the journal has stored a group of that epoch.
-//   - Conditional (`ifEnd`) appends use a separate producer, and each gets a new epoch. Only one of them is in flight
-//     at a time. Rejecting such an append therefore leaves no sequence gap.
+//   - Conditional (`ifEnd`) appends without a producer of their own use a separate one, and each gets a new epoch. Only
+//     one of them is in flight at a time. Rejecting such an append therefore leaves no sequence gap.
 //   - Ordinary appends are gathered into groups. If such a group is rejected or times out, all later gathered groups
 //     fail too, even unsent ones. The next group starts a new epoch.
 
@@ -124,7 +124,7 @@ export class AppendQueue {
     const [next] = this.#waiting;
     if (!next || this.#sent.length >= this.#inFlightMax) return false;
     if (next.attempt > 0) return true;
-    if (next.ifEnd !== undefined && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
+    if (next.ifEnd !== undefined && !next.producer && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
     return this.#refusal === undefined && !this.#sent.some(({ gap }) => gap);
   }
 
