@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryShardStorage, MemoryShards, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import type { EngineOptions } from '../src/engine-api/engine-options.js';
-import { BRIDGE_QUEUES_PREFIX } from '../src/metadata/bridge-queues.js';
+import { BRIDGE_QUEUES_PREFIX } from '../src/protocol/bridge-session-interface.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 

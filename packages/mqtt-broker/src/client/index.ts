@@ -1,7 +1,8 @@
 // Codec for MQTT clients such as the load generator, bridges and tests. It handles bytes only and opens no sockets.
-export { BRIDGE_QUEUES_PREFIX } from '../metadata/bridge-queues.js';
+
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
 export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
+export { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
 export { ClientFrameDecoder } from '../protocol/client-side-decoder.js';
 export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
 export {

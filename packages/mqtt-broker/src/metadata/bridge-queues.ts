@@ -1,7 +1,5 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
-
-/** Followed by a bridge's name, the key of its QueueRecord (@robustmq/bridges). */
-export const BRIDGE_QUEUES_PREFIX = 'mqtt/bridges/queues/';
+import { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
 
 type QueuedFilter = { readonly filter: string; readonly shard?: number };
 

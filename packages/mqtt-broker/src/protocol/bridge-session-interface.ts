@@ -2,6 +2,9 @@
 
 import type { Message } from './message.js';
 
+/** Followed by a bridge's name, the key of its QueueRecord (@robustmq/bridges). */
+export const BRIDGE_QUEUES_PREFIX = 'mqtt/bridges/queues/';
+
 export interface BridgeSubscription {
   /** The filter exactly as subscribed. */
   readonly topicFilter: string;
