@@ -276,3 +276,28 @@ it.each(SEEDS)(
     expect(received.toSorted()).toEqual(sent.toSorted());
   },
 );
+
+it('a node that starts with other streams fences the brokers whose lease has ended before it reads the log ends', async () => {
+  const partitioned = await start(3, A);
+  await subscribeAndLeave('$replay/latest/logs/1');
+  for (const life of lives.splice(1)) await cluster.stop(life);
+  partitioned.meta.kill();
+  await cluster.meta.delete({ key: 'mqtt/brokers/1' });
+  // The partitioned broker appends while the starting node writes its plan.
+  const acknowledged: string[] = [];
+  const transact = cluster.meta.transact.bind(cluster.meta);
+  cluster.meta.transact = async (request, ...rest) => {
+    if (JSON.stringify(request.then).includes('default/streams"'))
+      await partitioned.engine
+        .publish({ topicName: 'logs/1', payload: Buffer.from('late'), qos: 1, retain: false })
+        .then(
+          () => acknowledged.push('late'),
+          () => {},
+        );
+    return await transact(request, ...rest);
+  };
+  lives = [await cluster.start(2, { streams: B })];
+  cluster.kill(partitioned);
+  await publish('new');
+  expect(await receive()).toEqual([...acknowledged, 'new']);
+});

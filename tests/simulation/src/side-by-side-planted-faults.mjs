@@ -9,14 +9,14 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'stream-step-unconfirmed',
     what: 'a stream change proceeds before all brokers have completed its current step',
-    from: 416,
+    from: 443,
     file: `${CLUSTER}/stream-plan.ts`,
     changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
   },
   {
     name: 'retry-in-new-stream',
     what: 'a will or delayed message is retried in the new shard of its topic, although the old one has it',
-    from: 437,
+    from: 444,
     file: `${BROKER}/log/find-earlier-attempt.ts`,
     changes: [['producer.shard = shard;', '']],
   },
@@ -32,7 +32,12 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'sessions are adopted from a broker that is not fenced yet',
     from: 63,
     file: `${CLUSTER}/broker-membership.ts`,
-    changes: [['await storage.fence({ writer', 'if (epoch < 0) await storage.fence({ writer']],
+    changes: [
+      [
+        'for (const storage of storages)\n      await storage.fence(',
+        'for (const storage of [])\n      await storage.fence(',
+      ],
+    ],
   },
   {
     name: 'handshakes-die-with-their-machine',

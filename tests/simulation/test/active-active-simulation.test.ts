@@ -26,7 +26,7 @@ describe('active-active brokers under chaos', () => {
   it(
     'keep them while their streams change',
     async () => {
-      const { run } = await reportsOf('--many-brokers', '--from', '436', '--seeds', '4', '--seconds', '15');
+      const { run } = await reportsOf('--many-brokers', '--from', '442', '--seeds', '4', '--seconds', '15');
       expect([run.code, run.lines.filter((line) => line.includes('VIOLATION'))]).toEqual([0, []]);
     },
     5 * MINUTES,

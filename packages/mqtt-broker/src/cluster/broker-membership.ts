@@ -511,6 +511,15 @@ async function allocateEpoch(
   }
 }
 
+/** Fences in storage the brokers whose lease has ended, for a caller that has not joined. Errors: as for join(). */
+export async function fenceUnlisted(meta: MetaClient, storage: ShardStorage): Promise<void> {
+  for (const { key, value } of (await meta.range({ prefix: BROKER_KEYS.epochs })).kvs) {
+    const { node, epoch, state } = decodeInstance(Number(key.slice(BROKER_KEYS.epochs.length)), value);
+    if (state === 'fenced' || (await meta.get(BROKER_KEYS.brokers + node)) !== undefined) continue;
+    await storage.fence({ writer: writerOf(node), epoch: epoch + 1 }).catch(unlessHigher);
+  }
+}
+
 const fenceOf = (node: number): string => BROKER_KEYS.fences + node;
 const writerOf = (node: number): string => `broker/${node}`;
 

@@ -93,8 +93,6 @@ export function nextStep(plan: StreamPlan, wanted: StreamSet, reports: Reports, 
   return activated(plan, change.to, nowMs, nowMs);
 }
 
-export const encodePlan = (plan: StreamPlan): Buffer => Buffer.from(JSON.stringify(plan));
-
 /** Errors: TypeError, SyntaxError, INVALID_OPTION. */
 export function decodePlan(bytes: Buffer | undefined): StreamPlan {
   if (bytes === undefined) return NO_STREAMS;

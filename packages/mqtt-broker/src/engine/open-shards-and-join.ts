@@ -9,17 +9,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { BROKER_KEYS, decodeBroker } from '../cluster/broker-list.js';
+import { fenceUnlisted } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { ShardLayout } from '../cluster/shard-numbering.js';
-import {
-  decodePlan,
-  digestOf,
-  encodePlan,
-  NO_STREAMS,
-  ownPlan,
-  planKey,
-  type StreamPlan,
-} from '../cluster/stream-plan.js';
+import { decodePlan, digestOf, NO_STREAMS, ownPlan, planKey, type StreamPlan } from '../cluster/stream-plan.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import {
   holdersOf,
@@ -88,6 +81,9 @@ async function openByPlan(options: ResolvedEngineOptions, deps: JoinDeps & { rea
   const { stored, revision, replace } = await readPlan(options.tenant, deps);
   const { kvs } = await others.meta.range({ prefix: BROKER_KEYS.brokers });
   const isFollowed = kvs.some((one) => decodeBroker(0, one.value)?.streams || one.createRevision < revision);
+  // A broker that has lost its lease may still append by the old plan, after the log ends have been read.
+  const isOutdated = stored.change !== undefined || digestOf(stored.active) !== digestOf(streamSetOf(options));
+  if (!isFollowed && isOutdated) await fenceUnlisted(others.meta, deps.storage);
   const shards = await openMessageShards(options, { ...deps, set: isFollowed ? writtenBy(stored) : undefined });
   const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
   const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
@@ -113,7 +109,7 @@ export async function readPlan(tenant: string, { meta, others }: JoinDeps) {
   const key = planKey(tenant);
   const [kv, newest] = await Promise.all([others.meta.get(key), others.meta.get(BROKER_KEYS.newest)]);
   const replace = async (plan: StreamPlan, { when = [], then = [] }: Partial<Transaction> = {}) => {
-    const value = encodePlan(plan);
+    const value = Buffer.from(JSON.stringify(plan));
     const { succeeded, revision } = await others.meta.transact({
       when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest), ...when],
       then: [{ put: { key, value } }, ...then],
