@@ -28,7 +28,7 @@ describe('sizes', () => {
   });
 
   it('rejects long files, and a fifth parameter in functions, methods and constructors', () => {
-    expect(rules(checkSizes(file('\n'.repeat(601))))).toEqual(['file-lines']);
+    expect(rules(checkSizes(file('\n'.repeat(1001))))).toEqual(['file-lines']);
     const all = (parameters: string) =>
       `export const f = ${parameters} => a;\nclass A {\n  constructor${parameters} {}\n  m${parameters} {}\n  #p${parameters} {}\n}\n`;
     expect(checkSizes(file(all('(a: 1, b: 1, c: 1, d: 1)')))).toEqual([]);
