@@ -2,11 +2,14 @@
 // node tests/acceptance/write-past.mjs NAME LAUNCHER
 //
 // Populates a data directory with the earlier server that LAUNCHER starts (built by tests/e2e/build-earlier.mjs), and
-// stores it as past/NAME-killed.tar.gz. A second one, after a graceful shutdown, becomes past/NAME-stopped.tar.gz.
-// test/data-directories.test.ts opens both.
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+// stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
+// began as the import of a Mosquitto, which must be installed) and NAME-backup. test/data-directories.test.ts opens them.
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
@@ -16,7 +19,8 @@ const here = dirname(fileURLToPath(import.meta.url));
 const bundles = mkdtempSync(join(here, '.run-'));
 cpSync(join(here, 'src/paho_client.py'), join(bundles, 'paho_client.py'));
 process.on('exit', () => rmSync(bundles, { recursive: true, force: true }));
-const contents = ['deployment', 'past', 'programs'].map((file) => `export * from './src/${file}.ts';`).join('\n');
+const modules = ['./src/deployment.ts', './src/past.ts', './src/programs.ts', '@robustmq/e2e/server-process'];
+const contents = modules.map((module) => `export * from '${module}';`).join('\n');
 await build({
   stdin: { contents, resolveDir: here, loader: 'ts' },
   outfile: join(bundles, 'write-past.mjs'),
@@ -28,19 +32,47 @@ await build({
   external: ['mqtt', 'mqtt-packet'],
   logLevel: 'warning',
 });
-const { clientPrograms, deploy, leaveBehind, PAST_SETTINGS } = await import(
+const { clientPrograms, deploy, freePort, leaveBehind, leaveInMosquitto, PAST_SETTINGS } = await import(
   pathToFileURL(join(bundles, 'write-past.mjs')).href
 );
 
 mkdirSync(join(here, 'past'), { recursive: true });
 const clients = clientPrograms();
-for (const [end, signal] of Object.entries({ killed: 'SIGKILL', stopped: 'SIGTERM' })) {
-  const deployment = await deploy('one node', { program: { launcher }, settings: PAST_SETTINGS });
+const variants = {
+  killed: { signal: 'SIGKILL' },
+  stopped: { signal: 'SIGTERM' },
+  imported: { signal: 'SIGTERM', prepare: importMosquitto },
+  backup: { signal: 'SIGKILL', directory: 'backup' },
+};
+for (const [variant, { signal, prepare, directory = '1' }] of Object.entries(variants)) {
+  const deployment = await deploy('one node', { program: { launcher }, settings: PAST_SETTINGS, prepare });
   await leaveBehind(deployment, clients);
+  if (directory === 'backup') await deployment.command(['backup', 'create', '--to', join(deployment.root, directory)]);
   await deployment.process.end(signal);
-  const archive = join(here, 'past', `${name}-${end}.tar.gz`);
+  const archive = join(here, 'past', `${name}-${variant}.tar.gz`);
   // Ballast files reserve disk space with megabytes of random bytes; a start creates them again.
-  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, '1']);
+  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, directory]);
   await deployment.stop();
 }
 await Promise.all(clients.map((client) => client.close()));
+
+async function importMosquitto(root) {
+  const port = await freePort();
+  const configuration = join(root, 'mosquitto.conf');
+  const lines = [
+    `user ${userInfo().username}`,
+    `listener ${port} 127.0.0.1`,
+    'allow_anonymous true',
+    'persistence true',
+    `persistence_location ${root}/`,
+    'persistent_client_expiration 50y',
+  ];
+  writeFileSync(configuration, `${lines.join('\n')}\n`);
+  const mosquitto = spawn('mosquitto', ['-c', configuration], { stdio: ['ignore', 'ignore', 'pipe'] });
+  for await (const line of createInterface({ input: mosquitto.stderr })) if (line.endsWith(' running')) break;
+  await leaveInMosquitto({ tcp: `127.0.0.1:${port}`, ws: '' }, clients[0]);
+  mosquitto.kill(); // it saves mosquitto.db when it stops
+  await once(mosquitto, 'exit');
+  const targets = ['--config', join(root, 'robust-server.toml'), '--data-path', join(root, '1')];
+  execFileSync(launcher, ['import', configuration, ...targets]);
+}

@@ -1,6 +1,6 @@
 // Populates a data directory with typical state. test/data-directories.test.ts checks that later versions recover it.
 
-import type { ClientProgram, Login } from './client.js';
+import type { BrokerAddress, ClientProgram, Login } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
 
@@ -43,6 +43,19 @@ export const UNRELEASED = {
   messageId: 7,
   retain: false,
 } as const;
+
+/** Two sessions of a Mosquitto. Each has queued messages that the other must not receive. */
+export const IMPORTED = ['boiler', 'pump'].map((name) => ({
+  session: { clientId: name, sessionSeconds: 4294967295, filters: [`commands/${name}`] },
+  queued: [`start ${name}`, `stop ${name}`],
+}));
+
+export async function leaveInMosquitto(broker: BrokerAddress, client: ClientProgram): Promise<void> {
+  for (const { session, queued } of IMPORTED) {
+    await (await client.listen(broker, session)).leave();
+    await client.publish(broker, { topic: `commands/${session.clientId}`, payloads: queued });
+  }
+}
 
 /**
  * Leaves sessions with queued messages for each of the programs, and one of everything else: a shared subscription with

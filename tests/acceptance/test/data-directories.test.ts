@@ -1,5 +1,5 @@
-// The server opens data directories written by earlier versions and by this one, and delivers all their messages.
-// write-past.mjs creates the archives in past/.
+// The server opens data directories and backups written by earlier versions and by this one, and delivers all their
+// messages. write-past.mjs creates the archives in past/.
 
 import { execFile } from 'node:child_process';
 import { readdirSync } from 'node:fs';
@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, expect, it } from '@jest/globals';
+import { runCommand } from '@robustmq/e2e/server-process';
 import { type ClientProgram, Refused } from '../src/client.js';
 import { type Deployment, deploy } from '../src/deployment.js';
 import { PacketClient } from '../src/packet-client.js';
@@ -15,6 +16,7 @@ import {
   ANN,
   BANNED,
   EVE,
+  IMPORTED,
   JOBS,
   leaveBehind,
   PAST_SETTINGS,
@@ -32,10 +34,14 @@ const clients = clientPrograms();
 afterAll(() => Promise.all(clients.map((client) => client.close())));
 
 it.each(readdirSync(archives))('opens %s', async (name) => {
-  const prepare = (root: string) => promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
+  const prepare = async (root: string) => {
+    await promisify(execFile)('tar', ['-xzf', join(archives, name), '-C', root]);
+    if (name.includes('backup')) await restore(root);
+  };
   const deployment = await deploy('one node', { settings: PAST_SETTINGS, prepare });
   try {
     await findAgain(deployment, clients);
+    if (name.includes('imported')) await findImported(deployment);
   } finally {
     await deployment.stop();
   }
@@ -65,6 +71,22 @@ it('opens a directory written by this version', async () => {
     await deployment.stop();
   }
 });
+
+async function restore(root: string): Promise<void> {
+  const settings = Object.entries(PAST_SETTINGS).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
+  const paths = ['--from', join(root, 'backup'), '--data-path', join(root, '1')];
+  expect(await runCommand(['restore', ...paths, ...settings])).toMatchObject({ code: 0 });
+}
+
+async function findImported({ broker }: Deployment): Promise<void> {
+  for (const client of clients.slice(0, 1))
+    for (const { session, queued } of IMPORTED) {
+      const { inbox, leave } = await client.listen(broker, { ...session, login: ANN });
+      await client.publish(broker, { topic: `commands/${session.clientId}`, payloads: ['the end'], login: ANN });
+      expect(await inbox.before('the end')).toEqual(queued);
+      await leave();
+    }
+}
 
 /** Checks all state that {@link leaveBehind} created. */
 async function findAgain(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {

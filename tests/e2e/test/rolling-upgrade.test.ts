@@ -8,7 +8,7 @@ import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
-const LAST_RELEASE = '200089a2';
+const LAST_RELEASE = 'fbbe0072';
 /** A node that shuts down disconnects its clients at once. */
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
 const WORKER = { ...DASHBOARD, clientId: 'worker' };
