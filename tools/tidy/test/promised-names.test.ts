@@ -1,6 +1,5 @@
 // Applications, configuration files, scripts and dashboards depend on these names, so each must remain, at least as an
-// alias. promised-names.json lists the names of the first version that users built on. Names may be added to it, but
-// never removed.
+// alias. promised-names.json lists the names of all releases. Names may be added to it, but never removed.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
