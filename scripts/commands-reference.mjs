@@ -6,17 +6,21 @@ const HEAD = `# Commands
 
 Every command accepts \`--help\`. See also the [exit codes](errors.md#exit-codes).`;
 
-/** Each of `programs` lists its commands, flags and examples. */
-export function commandsReference(programs) {
-  return `${[HEAD, ...programs.map(sectionOf)].join('\n\n')}\n`;
+/** Each of `programs` lists its commands, flags and examples. `bySection` groups commands as --help does. */
+export function commandsReference(programs, bySection) {
+  return `${[HEAD, ...programs.map((program) => sectionOf(program, bySection))].join('\n\n')}\n`;
 }
 
-function sectionOf({ name, about, commands }) {
+function sectionOf({ name, about, sections, commands }, bySection) {
   const shared = sharedFlags(commands);
-  const rows = commands.map(({ typed, about: what, flags }) => {
+  const rowOf = ({ typed, about: what, flags }) => {
     const own = Object.entries(flags).filter(([flag]) => !shared.has(flag));
     return [code(typed), what, own.map(([flag, options]) => `${code(`--${flag}`)}: ${aboutOf(options)}`).join('<br>')];
-  });
+  };
+  const tableOf = (listed) => table(['command', 'description', 'flags'], listed.map(rowOf));
+  const tables = sections
+    ? bySection(sections, commands).flatMap((section) => [`### ${section.title}`, tableOf(section.commands)])
+    : [tableOf(commands)];
   const flags = [...shared].map(([flag, options]) => [
     [`--${flag}`, ...(options.alias ? [`-${options.alias}`] : [])].map(code).join(', '),
     aboutOf(options),
@@ -25,8 +29,8 @@ function sectionOf({ name, about, commands }) {
   return [
     `## ${name}`,
     about,
-    table(['command', 'description', 'flags'], rows),
-    'Common flags:',
+    ...tables,
+    sections ? '### Common flags' : 'Common flags:',
     table(['flag', 'meaning', 'default'], flags),
   ].join('\n\n');
 }

@@ -125,8 +125,9 @@ async function configurationReference() {
 async function programsReference() {
   const { programOf: server } = await load('packages/roles/src/cli/command-line.ts');
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
-  const app = { name: 'robust-server', summary: 'The server and its administration commands.' };
-  return commandsReference([server(app, {}), bench({})]);
+  const { bySection } = await load('packages/roles/src/cli-parser/help-sections.ts');
+  const app = { name: 'robust-server', summary: 'The server. `meta-only` and `broker-only` have the same commands.' };
+  return commandsReference([server(app, {}), bench({})], bySection);
 }
 
 async function routesReference() {

@@ -1,4 +1,4 @@
-// The startup sequence of meta-only: steps 1, 2, 5 and 7 of robust-server.
+// The startup sequence of meta-only: the steps of robust-server, without the journal and the broker.
 
 import {
   metaHint,

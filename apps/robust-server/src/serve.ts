@@ -19,30 +19,30 @@ import {
 export async function serve(node: Node): Promise<void> {
   const { steps } = node;
 
-  //   1. Listen for gRPC, so that peers can reach this node. Each service returns UNAVAILABLE until it is mounted.
+  // Listen for gRPC, so that peers can reach this node. Each service returns UNAVAILABLE until it is mounted.
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node));
   await steps.step(STEPS.http, {}, () => startHttp(node));
 
-  //   2. A metadata node recovers the Raft log, finds its peers and elects a leader. Any other node connects to the
-  //      metadata nodes. (There is no step 3.)
+  // A metadata node recovers the Raft log, finds its peers and elects a leader. Any other node connects to the
+  // metadata nodes.
   const meta = runsRole(node, 'meta')
     ? await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal))
     : await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));
 
-  //   4. Recover the journal from disk and serve it to the other nodes.
+  // Recover the journal from disk and serve it to the other nodes.
   const journal = runsRole(node, 'journal')
     ? await steps.step(STEPS.journal, {}, () => startJournalRole(node, meta, rpc))
     : undefined;
 
-  //   5. Register this node and its roles with the cluster.
+  // Register this node and its roles with the cluster.
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal, journal }),
   );
 
-  //   6. Join the other brokers, or wait on standby while the other roles keep running. The broker recovers its
-  //      sessions and then opens its listeners.
+  // Join the other brokers, or wait on standby while the other roles keep running. The broker recovers its
+  // sessions and then opens its listeners.
   if (runsRole(node, 'broker')) await serveClients(node, { meta, registration, journal });
 
-  //   7. Report readiness to the cluster and print the startup banner.
+  // Report readiness to the cluster and print the startup banner.
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration));
 }

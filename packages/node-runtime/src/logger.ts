@@ -99,8 +99,8 @@ export function createLogger(options: LoggerOptions): NodeLogger {
 function prettyStream(destination: LogDestination, colours: 'coloured' | 'plain'): DestinationStream {
   const format = pretty.prettyFactory({
     colorize: colours === 'coloured',
-    // A terminal shows a single node, and step messages already include their number and duration.
-    ignore: 'pid,hostname,node,step,tookMs',
+    // A terminal shows a single node, and step messages already include their name and duration.
+    ignore: 'pid,hostname,node,step,stepName,tookMs',
     translateTime: 'SYS:HH:MM:ss.l',
     singleLine: true,
     levelKey: 'level',

@@ -116,7 +116,7 @@ export class StartSteps implements AsyncDisposable {
    * with the cause, START_DEADLINE, or INTERRUPTED.
    */
   async step<Result>(title: StepTitle, options: StepOptions, work: StepWork<Result>): Promise<Result> {
-    const label = `step ${title.number} (${title.name})`;
+    const label = labelOf(title);
     const startMs = this.#clock.now();
     this.#activity = `starting ${title.name}`;
     this.#current = { label, atMs: startMs, logAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
@@ -124,7 +124,7 @@ export class StartSteps implements AsyncDisposable {
       const result = await this.#withDeadline(title, options, work);
       this.#track(title.name, result);
       const tookMs = Math.round(this.#clock.now() - startMs);
-      this.#done({ step: title.number, tookMs }, `${label} done in ${tookMs} ms`);
+      this.#done({ step: title.number, stepName: title.name, tookMs }, `${label} done in ${tookMs} ms`);
       return result;
     } finally {
       this.#activity = undefined;
@@ -140,7 +140,7 @@ export class StartSteps implements AsyncDisposable {
 
   /** Logs that a step is skipped, and why. */
   skip(title: StepTitle, why: string): void {
-    this.#done({ step: title.number }, `step ${title.number} (${title.name}) skipped: ${why}`);
+    this.#done({ step: title.number, stepName: title.name }, `${labelOf(title)} skipped: ${why}`);
   }
 
   /**
@@ -269,12 +269,15 @@ export class StartSteps implements AsyncDisposable {
 }
 
 export interface StepTitle {
-  /** The step number. Related steps may share one. */
-  readonly number: number;
+  /** The `step` field of JSON log lines. Related steps may share a number. */
+  readonly number?: number;
+  /** Names the step in messages, and in the `stepName` field. */
   readonly name: string;
   /** The prefix of the error message if the step fails. Default: `the NAME did not start`. */
   readonly notDone?: string;
 }
+
+const labelOf = ({ name }: StepTitle): string => `startup step (${name})`;
 
 /** Converts a synchronous throw to a rejection. */
 async function runWork<Result>(work: () => Result | Promise<Result>): Promise<Result> {

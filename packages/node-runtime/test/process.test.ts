@@ -354,7 +354,7 @@ describe('StartSteps', () => {
       steps.progress(`${MB} MB so far`);
     }
     expect(said).toEqual(
-      [2, 13, 24, 35, 46, 57, 68, 79, 90].map((MB) => `step 2 (meta) is still running: ${MB} MB so far`),
+      [2, 13, 24, 35, 46, 57, 68, 79, 90].map((MB) => `startup step (meta) is still running: ${MB} MB so far`),
     );
     const checks = { metadata: { ok: false, reason: 'not started yet' } };
     const waitsFor = 'starting meta; 100 MB so far';
@@ -418,8 +418,12 @@ describe('StartSteps', () => {
     steps.skip({ number: 4, name: 'journal' }, 'storage.type is memory');
     expect(steps.elapsedMs).toBe(12);
     expect(lines.map((line) => JSON.parse(line))).toEqual([
-      expect.objectContaining({ step: 1, tookMs: 12, msg: 'step 1 (gRPC) done in 12 ms' }),
-      expect.objectContaining({ step: 4, msg: 'step 4 (journal) skipped: storage.type is memory' }),
+      expect.objectContaining({ step: 1, stepName: 'gRPC', tookMs: 12, msg: 'startup step (gRPC) done in 12 ms' }),
+      expect.objectContaining({
+        step: 4,
+        stepName: 'journal',
+        msg: 'startup step (journal) skipped: storage.type is memory',
+      }),
     ]);
   });
 });

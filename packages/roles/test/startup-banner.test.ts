@@ -37,10 +37,11 @@ async function screenOf(set: readonly string[], shown: Shown = {}): Promise<stri
 }
 
 describe('The startup banner', () => {
-  it('has eight lines', async () => {
+  it('has nine lines', async () => {
     expect((await screenOf(['data_path=./data'])).split('\n')).toEqual([
       'robust-server 1.2.3 is ready (0.4 s)',
       '',
+      '  Roles       meta, journal, broker',
       '  MQTT        mqtt://127.0.0.1:1884',
       '  Messages    on disk in ./data, safe from power loss',
       '  Clients     anonymous from this machine; remote clients need a user',
@@ -50,6 +51,15 @@ describe('The startup banner', () => {
     ]);
   });
 
+  it('shows the roles of a node without a broker', async () => {
+    const node = { ...(await nodeWith(['roles=["meta"]'], {})), addresses: new Map([['grpc', '127.0.0.1:1228']]) };
+    expect(terminalBanner(node, { state: 'is ready' }).slice(2)).toEqual([
+      '  Roles         meta',
+      '  Peer address  127.0.0.1:1228',
+    ]);
+    expect(bannerLogLines(node)[0]).toBe('roles: meta');
+  });
+
   it('wraps text between words on a narrow terminal, and never wraps commands', async () => {
     const node = await nodeWith(['data_path=./data', 'storage.type=memory'], {
       mqtt: '[::]:1884',
@@ -57,6 +67,7 @@ describe('The startup banner', () => {
     });
     const screen = terminalBanner(node, { state: 'is ready', columns: 40 });
     expect(screen.slice(2)).toEqual([
+      '  Roles       meta, journal, broker',
       '  MQTT        mqtt://127.0.0.1:1884',
       '  Messages    in memory: ALL messages',
       '              are lost when this process',
@@ -77,6 +88,7 @@ describe('The startup banner', () => {
 
   it('is logged line by line if there is no terminal', async () => {
     expect(bannerLogLines(await nodeWith([], {}))).toEqual([
+      'roles: meta, journal, broker',
       'listening: MQTT at [::]:1884',
       expect.stringMatching(/^storage: on disk in /),
       expect.stringMatching(/^authentication: .*: robust-server users add NAME$/),

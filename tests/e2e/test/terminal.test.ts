@@ -45,6 +45,7 @@ describe('a server on a terminal', () => {
     expect(lines).toEqual([
       expect.stringMatching(/^robust-server \S+ is ready \(\d+\.\d s\)$/),
       '',
+      '  Roles       meta, journal, broker',
       expect.stringMatching(/^ {2}MQTT {8}mqtt:\/\/127\.0\.0\.1:\d+ {2}ws:\/\/127\.0\.0\.1:\d+\/mqtt$/),
       expect.stringMatching(/^ {2}Dashboard {3}http:\/\/127\.0\.0\.1:\d+\/#in=\w{4}-\w{4}$/),
       `  Messages    on disk in ${dataPath}, safe from power loss`,
@@ -54,7 +55,7 @@ describe('a server on a terminal', () => {
       expect.stringMatching(/^ {14}(mosquitto_pub|npx mqtt pub) -p \d+ -t hello\/world -m 'it works'$/),
     ]);
 
-    const [, command = ''] = /Add a user {2}(.*)/.exec(lines[6] ?? '') ?? [];
+    const [, command = ''] = /Add a user {2}(.*)/.exec(lines[7] ?? '') ?? [];
     const adding = open(command.replace('NAME', 'ann'));
     await adding.shows('password: ');
     adding.type('secret\r');
@@ -80,7 +81,7 @@ describe('a server on a terminal', () => {
       `${SERVER} start --data-path ${await directory()} ${ANY_PORTS.join(' ')} --set log.level=debug`,
     );
     await server.shows('it works');
-    expect(server.lines.filter((line) => /step \d \(\w+\) done/.test(line)).length).toBeGreaterThan(5);
+    expect(server.lines.filter((line) => /startup step \(\w+\) done/.test(line)).length).toBeGreaterThan(5);
   }, 60_000);
 });
 

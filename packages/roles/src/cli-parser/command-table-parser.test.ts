@@ -55,6 +55,34 @@ it('The help does not wrap copyable commands on a narrow terminal', async () => 
   expect(written.join('').split('\n')).toEqual(expect.arrayContaining(['  # starts', `  tool ${typed}`]));
 });
 
+it('The help lists every command under its task, and wraps the descriptions', async () => {
+  const about = 'add, list and remove the users who may log in to this server from any machine';
+  const program = { ...PROGRAM, groups: { users: about }, sections: [{ title: 'Access', words: ['users'] }] };
+  const written: unknown[] = [];
+  const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);
+  const { columns } = process.stdout;
+  process.stdout.columns = 80;
+  try {
+    await parseCommand(program, ['--help']);
+    await parseCommand(program, ['users', '--help']);
+  } finally {
+    process.stdout.columns = columns;
+    write.mockRestore();
+  }
+  expect(String(written[0]).split('\n').slice(4, 13)).toEqual([
+    'Access:',
+    '  users <command>  add, list and remove the users who may log in to this server',
+    '                   from any machine',
+    '',
+    'Other commands:',
+    '  start            start',
+    '  completion       print a shell completion script for bash or zsh',
+    '',
+    'Options:',
+  ]);
+  expect(written[1]).toContain('Commands:\n  tool users add <name> <role>');
+});
+
 it('completes commands for a shell without running them', async () => {
   const written: unknown[] = [];
   const write = jest.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(text) > 0);

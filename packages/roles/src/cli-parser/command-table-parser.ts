@@ -8,6 +8,7 @@ import yargs, {
   type Options,
   type PositionalOptions,
 } from 'yargs';
+import { firstWord, formatSections, type Listed, type Section } from './help-sections.js';
 import { splitArguments } from './split-arguments.js';
 import { explainUsageError } from './usage-errors.js';
 
@@ -36,7 +37,8 @@ export interface Program<Result> {
   readonly version: string;
   /** The descriptions of command groups, by the first word of their commands. */
   readonly groups: Readonly<Record<string, string>>;
-  /** The commands, in help order. */
+  /** The headings under which --help lists the commands. Without them, it has one list in the order of `commands`. */
+  readonly sections?: readonly Section[];
   readonly commands: readonly Command<Result>[];
   readonly examples: readonly Example[];
   readonly epilogue?: string;
@@ -66,6 +68,8 @@ const COLUMNS_MAX = 110;
 const PIPE_COLUMNS = 80;
 /** The total padding around an example. */
 const MARGINS = 4;
+
+const COMPLETION = { typed: 'completion', about: 'print a shell completion script for bash or zsh' };
 
 const columns = (): number => Math.min(process.stdout.columns || PIPE_COLUMNS, COLUMNS_MAX);
 
@@ -98,7 +102,7 @@ export async function parseCommand<Result>(
       });
   }
   await withExamples(parser, program, { name, whole })
-    .completion('completion', 'print a shell completion script for bash or zsh')
+    .completion(COMPLETION.typed, COMPLETION.about)
     .wrap(columns())
     .demandCommand(1)
     .strict()
@@ -110,9 +114,20 @@ export async function parseCommand<Result>(
       throw new RuntimeError('USAGE', explainUsageError(program, argv, message ?? error?.message), { cause: error });
     })
     .parseAsync(withLiteralMarks(argv), {}, (_error, _given, output) => {
-      if (output !== '') process.stdout.write(`${whole.restoreIn(output)}\n`);
+      if (output !== '') process.stdout.write(`${whole.restoreIn(withSections(program, output))}\n`);
     });
   return chosen;
+}
+
+/** Replaces the command list of the top-level help, because yargs can group only options. */
+function withSections(program: Program<unknown>, output: string): string {
+  const { name, sections, groups } = program;
+  if (sections === undefined || !output.startsWith(`${name} <command>\n`)) return output;
+  const listed = [...byFirstWord(program)].flatMap(([word, members]): readonly Listed[] => {
+    const about = groups[word];
+    return about === undefined ? members : [{ typed: `${word} <command>`, about }];
+  });
+  return output.replace(/^Commands:(\n.+)+/m, () => formatSections(sections, [...listed, COMPLETION], columns()));
 }
 
 /** No command-line argument can contain NUL. */
@@ -147,7 +162,7 @@ function withDefaultCommand({ commands }: Program<unknown>, argv: readonly strin
 function byFirstWord<Result>({ commands }: Program<Result>): ReadonlyMap<string, readonly Command<Result>[]> {
   const found = new Map<string, Command<Result>[]>();
   for (const one of commands) {
-    const [word = ''] = one.typed.split(' ');
+    const word = firstWord(one);
     found.set(word, [...(found.get(word) ?? []), one]);
   }
   return found;

@@ -25,6 +25,7 @@ import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
 import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
+import { sectionsOf } from './command-sections.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
 import { dashboardCommand, printLoginUrl } from './dashboard-login-command.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
@@ -73,6 +74,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
     about: app.summary,
     version: app.version,
     groups: GROUPS,
+    sections: sectionsOf(app),
     commands: [
       ...serverCommands(app, context, load),
       dashboardCommand(async (flags) => printLoginUrl(load(flags), terminal)),

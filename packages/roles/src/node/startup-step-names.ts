@@ -1,7 +1,4 @@
-/**
- * The startup steps. Scripts may match their `number` and `name` in the log, so the steps are never renumbered. Number
- * 3 is unused.
- */
+/** The startup steps. Scripts may match the log fields `step` and `stepName`, so numbers and names never change. */
 export const STEPS = {
   grpc: { number: 1, name: 'grpc', notDone: 'the gRPC server did not start' },
   http: { number: 1, name: 'http', notDone: 'the HTTP server did not start' },

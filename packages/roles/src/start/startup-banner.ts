@@ -1,5 +1,5 @@
-// The startup banner: listener addresses, message durability, who may connect, and example commands. A terminal gets
-// one screen; otherwise each item is a log line.
+// The startup banner: roles, listener addresses, message durability, who may connect, and example commands. A terminal
+// gets one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
 import { suggestedCommand } from '../cli-parser/format-shell-command.js';
@@ -27,7 +27,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
       : [`${hasDashboard(node) ? 'dashboard, ' : ''}health, status, metrics at http://${http}`]),
     ...(grpc === undefined ? [] : [`cluster (gRPC) at ${grpc}`]),
   ];
-  const lines = [`listening: ${endpoints.join(', ')}`];
+  const lines = [`roles: ${describeRoles(config)}`, `listening: ${endpoints.join(', ')}`];
   const { backend, etcd } = config.meta;
   if (backend === 'etcd')
     lines.push(`metadata: etcd at ${etcd.endpoints.join(', ')}, under ${etcd.namespace}${config.cluster_name}/`);
@@ -66,6 +66,7 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
   const listeners = listenersOf(node);
   if (listeners.length === 0) {
     const shown: Row[] = [
+      ['Roles', describeRoles(config)],
       ['Peer address', addresses.get('grpc') ?? ''],
       ['Metrics', http === undefined ? '' : `http://${localAddress(http)}/metrics`],
     ];
@@ -75,6 +76,7 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
   const brokers = node.facts.brokers?.();
   const processes = node.facts.processes?.();
   const shown: Row[] = [
+    ['Roles', describeRoles(config)],
     ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`).join('  ')],
     ['Dashboard', dashboard, 'whole'],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
@@ -86,6 +88,12 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
     ['', publish, 'whole'],
   ];
   return [title, '', ...rows(shown, columns)];
+}
+
+/** Lists the roles in startup order. */
+function describeRoles({ roles }: { readonly roles: Iterable<string> }): string {
+  const running = new Set(roles);
+  return ['meta', 'journal', 'broker'].filter((role) => running.has(role)).join(', ');
 }
 
 export const hasDashboard = ({ app, config }: Pick<Node, 'app' | 'config'>): boolean =>
@@ -119,9 +127,13 @@ function addUserOf(node: Pick<Node, 'app' | 'loaded' | 'config'>): string {
 }
 
 /** Returns the banner of a standby node. */
-export function standbyBanner({ app, facts }: Pick<Node, 'app' | 'facts'>, columns?: number): string[] {
+export function standbyBanner(
+  { app, facts, roles }: Pick<Node, 'app' | 'facts' | 'roles'>,
+  columns?: number,
+): string[] {
   const { node, mqtt = '' } = facts.activeBroker ?? {};
   const shown: Row[] = [
+    ['Roles', describeRoles({ roles })],
     ['MQTT', mqtt],
     ['Then', `this node takes over if node ${node} stops or becomes unreachable`],
   ];
