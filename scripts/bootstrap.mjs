@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The entry point of `npm start`, `npm test`, `npm run test:all|package|release` and bin/robust-server. It installs the
-// pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
+// The entry point of `npm start`, `npm test`, `npm run test:all|package|release` and the launchers in bin/. It installs
+// the pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,13 +12,15 @@ const [task, ...rest] = process.argv.slice(2);
 /** The lockfile from which `npm start` installed its part; pnpm keeps a copy of its own for a whole installation. */
 const START_LOCK = 'node_modules/.start-lock.yaml';
 
+const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
+
 requireNode();
-const BUNDLE = join(root, 'apps/robust-server/dist/robust-server.mjs');
 if (task === 'start') {
-  buildServer();
-  runServer(['start', ...rest]);
+  // The launchers in bin/ never rebuild, so this also updates the other servers that have been used.
+  for (const app of SERVERS) if (app === 'robust-server' || existsSync(launcherOf(app))) buildServer(app);
+  runInForeground(launcherOf('robust-server'), ['start', ...rest]);
 } else if (task === 'build') {
-  buildServer();
+  buildServer(rest[0] ?? 'robust-server');
 } else {
   installAll();
   if (task === 'test') test(['short'], rest);
@@ -50,7 +52,7 @@ function installAll() {
 /** The server needs only a sixth of the development dependencies. */
 function installForStart() {
   if (isInstalled() || read(START_LOCK) === read('pnpm-lock.yaml')) return;
-  install(['--prod', '--filter=@robustmq/robust-server...']);
+  install(['--prod', ...SERVERS.map((app) => `--filter=@robustmq/${app}...`)]);
   writeFileSync(join(root, START_LOCK), read('pnpm-lock.yaml'));
 }
 
@@ -60,18 +62,22 @@ function install(what) {
   run('npx', ['--yes', pnpm, 'install', '--frozen-lockfile', '--prefer-offline', '--reporter=append-only', ...what]);
 }
 
-function buildServer() {
-  installForStart();
-  if (!isOlderThanSources(BUNDLE)) return;
-  console.error('Building robust-server …');
-  run(process.execPath, [join(root, 'scripts/bundle.mjs')], join(root, 'apps/robust-server'));
+function launcherOf(app) {
+  return join(root, 'apps', app, 'dist/bin', app);
 }
 
-function runServer(args) {
-  const launcher = join(root, 'apps/robust-server/dist/bin/robust-server');
+function buildServer(app) {
+  if (!SERVERS.includes(app)) fail(64, `there is no server "${app}": choose one of ${SERVERS.join(', ')}`);
+  installForStart();
+  if (!isOlderThanSources(launcherOf(app))) return;
+  console.error(`Building ${app} …`);
+  run(process.execPath, [join(root, 'scripts/bundle.mjs')], join(root, 'apps', app));
+}
+
+function runInForeground(command, args, cwd) {
   // An interactive Ctrl-C reaches the whole process group, so the server gets it from the terminal; a signal
   // sent to this process alone is passed on.
-  const server = spawn(launcher, args, { stdio: 'inherit' });
+  const server = spawn(command, args, { cwd, stdio: 'inherit' });
   for (const signal of ['SIGTERM', 'SIGHUP']) process.on(signal, () => server.kill(signal));
   process.on('SIGINT', () => {
     if (!process.stdin.isTTY) server.kill('SIGINT');
@@ -84,7 +90,7 @@ function isOlderThanSources(built) {
   if (!existsSync(built)) return true;
   const builtMs = statSync(built).mtimeMs;
   const packages = readdirSync(join(root, 'packages')).map((name) => `packages/${name}`);
-  const folders = [...packages, 'apps/robust-server', 'apps/dashboard'];
+  const folders = [...packages, ...[...SERVERS, 'dashboard'].map((app) => `apps/${app}`)];
   const sources = folders.flatMap((folder) => [`${folder}/package.json`, `${folder}/src`]);
   const isNewer = (path) => {
     if (!existsSync(path)) return false;

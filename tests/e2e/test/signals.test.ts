@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import mqtt, { type MqttClient } from 'mqtt';
-import { repositoryRoot, ServerProcess } from '../src/server-process.js';
+import { repositoryRoot, runCommand, ServerProcess } from '../src/server-process.js';
 
 let directory = '';
 const running: ServerProcess[] = [];
@@ -86,6 +86,11 @@ describe('SIGUSR1 and SIGUSR2', () => {
     expect(await server.end()).toBe(0);
     expect(server.transcript()).not.toContain('Debugger');
   }, 60_000);
+});
+
+it.each(['meta-only', 'broker-only'])('a clone has the launcher bin/%s', async (app) => {
+  const { stdout } = await runCommand(['version'], { launcher: join(repositoryRoot, 'bin', app) });
+  expect(stdout).toMatch(new RegExp(`^${app} \\d`));
 });
 
 it('the launcher in a clone replaces itself with the server, so that SIGKILL reaches it', async () => {
