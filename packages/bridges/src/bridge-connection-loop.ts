@@ -36,6 +36,8 @@ export interface BridgeDeps {
   /** Whether the queue must be prepared again. A stream change waits for that, so it also ends a backoff. */
   readonly hasStreamChanged?: () => Promise<boolean>;
   readonly resend: Pick<Resend, 'request'>;
+  /** Called when this node takes over the bridge, and whenever the bridge connects or disconnects while it owns it. */
+  readonly onConnectionState?: ((state: '0' | '1') => void) | undefined;
 }
 
 export type BridgeState =
@@ -72,6 +74,7 @@ export class Bridge {
   readonly #running: Promise<void>;
   #state: BridgeState = { kind: 'elsewhere' };
   #session: OpenSession | undefined;
+  #announced: '0' | '1' | undefined;
   #retried = new AbortController();
   #backoffMs: number = BACKOFF_MS.first;
   #failedSinceMs: number | undefined;
@@ -118,6 +121,7 @@ export class Bridge {
       if (isOwner()) await this.#connect(signal);
       else {
         this.#state = { kind: 'elsewhere' };
+        this.#announced = undefined;
         await pause(clock, POLL_MS, signal);
       }
     }
@@ -127,12 +131,14 @@ export class Bridge {
     const { clock, open } = this.#deps;
     this.#state = { kind: 'connecting' };
     this.#retried = new AbortController();
+    this.#announce('0'); // after a crash, the retained state is still 1
     let end: unknown;
     try {
       const session = await open(this, signal);
       const sinceMs = clock.now();
       this.#session = session;
       this.#state = { kind: 'connected' };
+      this.#announce('1');
       if (this.#failedSinceMs === undefined) this.#deps.logger.info({ bridge: this.name }, 'a bridge is connected');
       end = await this.#untilEnd(session, sinceMs, signal);
       if (clock.now() - sinceMs >= HEALTHY_MS) this.#backoffMs = BACKOFF_MS.first;
@@ -141,7 +147,15 @@ export class Bridge {
     }
     this.#session = undefined;
     this.isDraining = false;
+    this.#announce('0');
     if (end !== 'outdated' && !signal.aborted && this.#deps.isOwner()) await this.#backOff(end, signal);
+  }
+
+  /** A former owner stays silent, because it could overwrite the state that its successor has published. */
+  #announce(state: '0' | '1'): void {
+    if (state === this.#announced || !this.#deps.isOwner()) return;
+    this.#announced = state;
+    this.#deps.onConnectionState?.(state);
   }
 
   async #untilEnd(session: OpenSession, sinceMs: number, signal: AbortSignal): Promise<BridgeError | 'outdated'> {

@@ -15,6 +15,7 @@ import { checkSink, createSink, type SinkSettings } from './create-sink.js';
 import { BridgeError } from './errors.js';
 import { MqttSession } from './mqtt/bridge-session.js';
 import { checkConnection } from './mqtt/check-connection.js';
+import { publishLocalState } from './mqtt/connection-state-topic.js';
 import { type Dial, dial, isBrokerUrl } from './mqtt/dial-socket.js';
 import { PoisonDetector } from './mqtt/poison-messages.js';
 import type { RetainedHistory } from './mqtt/retained-sync.js';
@@ -212,6 +213,10 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   return new Bridge(name, {
     ...{ clock, logger, prng: prng.fork(name), isOwner: () => isOwner(name) },
     resend,
+    onConnectionState:
+      options.notify && urls.every(isBrokerUrl)
+        ? (state) => publishLocalState(options.clientId, state, deps)
+        : undefined,
     hasStreamChanged: () => hasStreamChanged(name, deps),
     isOutdated: async () => resend.isRequested || (current !== undefined && (await isOutdated(name, current, deps))),
     open: async (bridge, signal) => {

@@ -21,3 +21,23 @@ it('the connection state is published on the remote broker', async () => {
   await two.idle();
   expect(states()).toEqual(['0']);
 });
+
+it('the connection state is retained on the local broker, and a stale state is replaced', async () => {
+  await using two = await TwoBrokers.start();
+  const topicName = '$SYS/broker/connection/plant7/state';
+  await two.edge.broker.publish({ topicName, payload: '1', qos: 1, retain: true });
+  const retained = async () => {
+    const reader = await two.edge.connect();
+    await reader.subscribe(topicName);
+    return String((await reader.receive('publish')).payload);
+  };
+  two.isLineUp = false;
+  const bridge = await two.startBridge({ out: ['#'], client_id: 'plant7', notify: true });
+  expect(await retained()).toBe('0');
+  two.isLineUp = true;
+  await two.advance(10_000);
+  expect(await retained()).toBe('1');
+  await bridge.close();
+  await two.idle();
+  expect(await retained()).toBe('0');
+});

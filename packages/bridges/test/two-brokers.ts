@@ -102,6 +102,7 @@ export class TwoBrokers implements AsyncDisposable {
     const { edge, clock, records } = this;
     const broker: StartBridgesDeps['broker'] = {
       openLink: (options) => edge.broker.openLink(options),
+      publish: (message) => edge.broker.publish(message),
       consume: (filter, options) => edge.broker.consume(filter, options),
       get insight() {
         return edge.broker.insight;

@@ -22,6 +22,7 @@ export interface LocalBroker {
    * message carries its publish time in a user property.
    */
   openLink(options: Pick<LocalSessionOptions, 'publishedAt' | 'isPaused'>): Duplex | undefined;
+  publish(message: Pick<PublishPacket, 'topicName' | 'payload' | 'qos' | 'retain'>): Promise<void>;
   consume(
     filter: string,
     options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now' },

@@ -49,7 +49,7 @@ const bridge = z.strictObject({
   ),
   notify: setting(
     z.boolean().prefault(false),
-    'Whether to publish the connection state (1 or 0) to $SYS/broker/connection/<client id>/state on the remote broker.',
+    'Whether to publish the connection state (1 or 0) to $SYS/broker/connection/<client id>/state on both brokers.',
   ),
   nodes: setting(nodes(), {
     description: 'The ids of the nodes that can reach the target and may run the bridge, such as [1, 2].',
