@@ -1,12 +1,12 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
 
 import { execFileSync } from 'node:child_process';
-import { chownSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { readPasswordFile } from '@robustmq/mqtt-broker/access';
 import { type Config, formatAddress } from '@robustmq/node-runtime';
-import { usedDirectoryAdvice } from '../src/import/import-command.js';
+import { type ImportFlags, usedDirectoryAdvice } from '../src/import/import-command.js';
 import { HASH, HASH_FIELDS, ImportFixture, passwordFile } from './import-fixture.js';
 
 const FILES = {
@@ -33,9 +33,9 @@ beforeAll(() => {
 const fixtureOf = (conf: string, files: Readonly<Record<string, string | Buffer>> = {}): ImportFixture =>
   new ImportFixture({ ...FILES, 'mosquitto.conf': conf, ...files });
 
-async function imported(conf: string, files?: Readonly<Record<string, string | Buffer>>) {
+async function imported(conf: string, files?: Readonly<Record<string, string | Buffer>>, flags?: Partial<ImportFlags>) {
   using fixture = fixtureOf(conf, files);
-  const { config } = await fixture.import();
+  const { config } = await fixture.import(flags);
   const file = config.mqtt.auth.password_file;
   const users = file === undefined ? [] : [...(await readPasswordFile(file)).keys()];
   return { ...config.mqtt, config, users, open: openListeners(config), output: fixture.output };
@@ -158,7 +158,7 @@ describe('users and rules', () => {
     const plugin = 'auth_plugin /go-auth.so\nauth_opt_pg_password hunter2';
     const { auth, acl, users, output } = await imported(`allow_anonymous true\n${USERS}\n${plugin}`);
     expect([auth.anonymous, acl.default, acl.rules, users]).toEqual(['nowhere', 'deny', [], []]);
-    expect(output).toContain('mosquitto.conf:3: this plugin cannot be loaded');
+    expect(output).toMatch(/mosquitto.conf:3: this plugin cannot be loaded.*mqtt.acl.default = "allow"/);
     expect(output).not.toContain('hunter2');
   });
 
@@ -283,13 +283,9 @@ describe('input files', () => {
   it('imports limits, and names the options that have no equivalent', async () => {
     const conf =
       'max_inflight_messages 20\npersistent_client_expiration 2m\nmax_packet_size 4096\nmax_qos 1\nretain_available true\nfrob 1';
-    const { limits, output } = await imported(conf);
+    const { limits, output } = await imported(conf, {}, { accept: ['max_qos', 'frob'] });
     expect(limits).toMatchObject({ max_inflight: 20, session_expiry_max_seconds: 60 * 86_400, max_packet_bytes: 4096 });
     expect(output.match(/mosquitto.conf:\d: \w+:/g)).toEqual(['mosquitto.conf:4: max_qos:', 'mosquitto.conf:6: frob:']);
-  });
-
-  it.each(['max_qos 1', 'retain_available false'])('reports that %s is not enforced', async (line) => {
-    expect((await imported(line)).output).toContain(`${line.split(' ')[0]}: not enforced`);
   });
 
   it('imports a bridge with its password and client id, and disables an invalid one', async () => {
@@ -302,6 +298,61 @@ describe('input files', () => {
   });
 });
 
+describe('decisions', () => {
+  it.each([
+    ['max_qos', 'max_qos 1'],
+    ['retain_available', 'retain_available false'],
+    ['allow_zero_length_clientid', 'allow_zero_length_clientid false'],
+    ['accept_protocol_versions', 'accept_protocol_versions 4,5'],
+    ['acl_flie', 'acl_flie DIR/acl'],
+    ['bridge_require_ocsp', 'connection a\naddress example.com\ntopic a out\nbridge_require_ocsp true'],
+  ])('stops at %s until the operator accepts that it is not enforced', async (option, lines) => {
+    const conf = `listener 1883\nallow_anonymous true\n${lines}`;
+    await expect(imported(conf, {}, { accept: ['other'] })).rejects.toThrow(`add --accept ${option}`);
+    expect((await imported(conf, {}, { accept: [option] })).output).toMatch(new RegExp(`conf:\\d: ${option}: `));
+  });
+
+  it('applies the options after "port" as the version does, and asks if the version is unknown', async () => {
+    const conf = `listener 9001\nprotocol websockets\nport 8883\n${MUTUAL}`;
+    await expect(imported(conf)).rejects.toThrow(/conf:4,5,6,7: .*--mosquitto-version/);
+    const older = await imported(conf, {}, { mosquittoVersion: '2.0.11' });
+    expect(older.open).toEqual(['tcp [::]:8883', 'wss [::]:9001']);
+    expect((await imported(`global_max_connections 9\n${conf}`)).open).toEqual(['tls [::]:8883', 'ws [::]:9001']);
+    await expect(imported(conf, {}, { mosquittoVersion: '2.10' })).rejects.toThrow('must be 1.6, 2.0 or 2.1');
+  });
+
+  it('substitutes a placeholder inside a level as the version does, and asks if the version is unknown', async () => {
+    const rule = async (mosquittoVersion?: string) =>
+      (await imported('acl_file DIR/acl', { acl: 'pattern dev-%c' }, { mosquittoVersion })).acl.rules[0];
+    await expect(rule()).rejects.toThrow(/acl:1: .*--mosquitto-version/);
+    expect(await rule('2.0')).toBe('allow all dev-${clientid}');
+    expect(await rule('2.1')).not.toContain('${clientid}');
+  });
+
+  it('asks which of two files a container path means, and follows the answer', async () => {
+    using fixture = new ImportFixture({
+      'config/mosquitto.conf': 'listener 1883\npassword_file /mosquitto/users',
+      'config/users': FILES.passwords,
+      users: FILES.others,
+    });
+    const file = fixture.path('config/mosquitto.conf');
+    const map = `/mosquitto=${fixture.path('config')}`;
+    await expect(fixture.run({ file })).rejects.toThrow(`--map /mosquitto=${fixture.directory} or --map ${map}`);
+    await fixture.run({ file, map: [map] });
+    expect(fixture.output).toContain('2 users');
+  });
+
+  (existsSync('/etc/mosquitto/conf.d') ? it : it.skip)(
+    "does not read the host's directory for a container",
+    async () => {
+      const conf = 'listener 1883\nallow_anonymous true\ninclude_dir /etc/mosquitto/conf.d';
+      const files = { 'conf.d/users.conf': USERS };
+      await expect(imported(conf, files)).rejects.toThrow(/both \/etc\/mosquitto\/conf.d and .*conf.d exist/);
+      await expect(imported(conf)).rejects.toThrow('may belong to another Mosquitto');
+    },
+  );
+});
+
 describe('output files', () => {
   const DYNAMIC = 'plugin mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/acl';
   it.each([
@@ -310,6 +361,8 @@ describe('output files', () => {
     ['acl_file DIR/others', /others:1: a line must be/],
     ['acl_file DIR', /is not a file/],
     ['allow_anonymous False', /must be true or false/],
+    ['per_listener_settings true', /must precede all other security options/],
+    ['Acl_File DIR/acl', /conf:2: this line is not an option/],
     ['listener 1883:localhost', /the port must be a number/],
     [DYNAMIC, /is not valid JSON/],
     [`listener 8883\n${MUTUAL}\ncrlfile DIR/missing`, /crlfile: .* does not exist/],
@@ -372,7 +425,10 @@ describe('output files', () => {
     using fixture = fixtureOf(`${USERS}\nlistener 8883\n${TLS}`);
     mkdirSync(fixture.path('new'));
     chownSync(fixture.path('new'), 4711, 4712);
-    expect((await fixture.import()).config.mqtt.listeners.tls.key).toEqual([fixture.path('imported/key.pem')]);
+    for (const name of ['.', 'cert.pem']) chmodSync(fixture.path(name), 0o755);
+    // The certificate is readable, but a renewal must not replace it without its key.
+    const { cert, key } = (await fixture.import()).config.mqtt.listeners.tls;
+    expect([cert, key]).toEqual([[fixture.path('imported/cert.pem')], [fixture.path('imported/key.pem')]]);
     for (const name of ['new.toml', 'imported/passwords', 'imported/key.pem'])
       expect(statSync(fixture.path(name))).toMatchObject({ uid: 0, gid: 4712, mode: 0o100640 });
   });

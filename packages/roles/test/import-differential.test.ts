@@ -263,7 +263,7 @@ async function untilPingResponse(client: TestClient): Promise<void> {
 }
 
 async function afterImport(fixture: ImportFixture, scenario: Scenario): Promise<string[]> {
-  const loaded = await fixture.import();
+  const loaded = await fixture.import({ mosquittoVersion: version });
   const { auth = {} } = brokerOptions({ app: APP, config: loaded.config, loaded, log: nullLogger });
   await using broker = await TestBroker.start({ auth });
   return await observe({ open: () => broker.open(), settle: () => broker.idle() }, scenario);

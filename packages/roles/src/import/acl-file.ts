@@ -6,6 +6,7 @@
 // `topic` lines before the first `user` apply to anonymous clients only.
 
 import { CLIENT_ID, isTopicFilter, type Permission, USERNAME } from './access-rules.js';
+import type { MosquittoVersion } from './conversion.js';
 import type { Report, Source } from './report.js';
 
 interface AclContext {
@@ -14,7 +15,7 @@ interface AclContext {
   /** The users that can log in, as far as they are known. */
   readonly usernames: readonly string[];
   /** Mosquitto 2.1 substitutes %c and %u only if they are a whole level. Earlier versions substitute them anywhere. */
-  readonly isVersion21: boolean;
+  readonly version: MosquittoVersion | undefined;
 }
 
 const ACCESS: ReadonlyMap<string, Pick<Permission, 'permission' | 'action'>> = new Map([
@@ -74,19 +75,14 @@ function parseEntry(line: string, source: Source, report: Report): Permission | 
   return undefined;
 }
 
-function withPlaceholders({ permission, topic, source }: Permission, { report, isVersion21 }: AclContext): string {
+function withPlaceholders({ permission, topic, source }: Permission, { report, version }: AclContext): string {
   const substitute = (text: string): string => text.replaceAll('%c', CLIENT_ID).replaceAll('%u', USERNAME);
   const ofLevels = topic.replace(/(?<=^|\/)%[cu](?=\/|$)/g, substitute);
   if (permission === 'deny' && topic.includes('%u'))
     report.add('differs', 'for an anonymous client, this line denies every value of %u', source);
-  if (ofLevels === substitute(topic)) return ofLevels;
-  if (isVersion21) return ofLevels;
-  report.add(
-    'differs',
-    '%c or %u inside a level is substituted, as up to Mosquitto 2.0; 2.1 takes it literally',
-    source,
-  );
-  return substitute(topic);
+  if (ofLevels !== substitute(topic) && version === undefined)
+    report.askForVersion('Mosquitto 2.0 substitutes %c and %u inside a level, and 2.1 takes them literally', source);
+  return version === '2.1' ? ofLevels : substitute(topic);
 }
 
 const denyFirst = (permissions: readonly Permission[]): Permission[] => [

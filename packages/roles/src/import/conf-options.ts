@@ -5,7 +5,7 @@ export const LISTENER_OPTIONS: ReadonlySet<string> = new Set([
   ...['protocol', 'socket_domain', 'bind_interface', 'max_connections', 'mount_point', 'use_username_as_clientid'],
   ...['certfile', 'keyfile', 'cafile', 'capath', 'crlfile', 'tls_version', 'tls_keyform', 'psk_hint'],
   ...['require_certificate', 'use_identity_as_username', 'use_subject_as_username'],
-  ...['listener_allow_anonymous', 'enable_proxy_protocol', 'websockets_origin', 'accept_protocol_versions'],
+  ...['enable_proxy_protocol', 'websockets_origin', 'accept_protocol_versions'],
 ]);
 
 /** Options that belong to a listener if `per_listener_settings` is true, and otherwise to all listeners. */
@@ -17,7 +17,7 @@ export const SECURITY_OPTIONS: ReadonlySet<string> = new Set([
 ]);
 
 export const SERVER_OPTIONS: ReadonlySet<string> = new Set([
-  ...['per_listener_settings', 'clientid_prefixes', 'pid_file'],
+  ...['clientid_prefixes', 'pid_file'],
   ...['persistence', 'persistence_location', 'persistence_file', 'persistent_client_expiration'],
   ...['max_inflight_messages', 'max_keepalive', 'max_packet_size', 'message_size_limit', 'global_max_connections'],
 ]);
@@ -60,7 +60,7 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['queue_qos0_messages'], 'QoS 0 messages are not queued for offline clients', FALSE],
   [['upgrade_outgoing_qos'], 'a message is never delivered above the QoS of its publisher', FALSE],
   [['allow_duplicate_messages'], 'overlapping subscriptions deliver a message once', FALSE],
-  [['allow_zero_length_clientid'], 'a client without an id is assigned one', TRUE],
+  [['allow_zero_length_clientid'], 'not enforced; a client without an id is assigned one', TRUE],
   [['auto_id_prefix', 'listener_auto_id_prefix'], 'assigned client ids have a fixed form'],
   [['check_retain_source'], 'a retained message stays when its publisher loses permission', FALSE],
   [['retain_available'], 'not enforced; every client that may publish can retain messages', TRUE],
@@ -80,6 +80,14 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['auth_plugin_deny_special_chars'], 'Mosquitto plugins cannot be loaded'],
   [['retry_interval', 'store_clean_interval', 'max_log_entries'], 'Mosquitto ignores it too'],
 ];
+
+/** The unsupported options that forbid something to clients. Without them, the import is more open than its source. */
+export const UNENFORCED_RESTRICTIONS: ReadonlySet<string> = new Set([
+  'allow_zero_length_clientid',
+  'retain_available',
+  'max_qos',
+  'maximum_qos',
+]);
 
 export const UNSUPPORTED_OPTIONS: ReadonlyMap<string, Unsupported> = new Map(
   UNSUPPORTED.flatMap(([options, instead, equivalent]) =>

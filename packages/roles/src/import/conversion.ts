@@ -2,17 +2,20 @@ import type { Report } from './report.js';
 import type { Settings } from './settings.js';
 import type { SourceFiles } from './source-files.js';
 
+export type MosquittoVersion = '1.6' | '2.0' | '2.1';
+
 /** The inputs and outputs that all steps of a conversion share. */
 export interface Conversion {
   readonly files: SourceFiles;
   readonly host: Host;
+  /** Undefined if neither the operator nor an option of mosquitto.conf reveals it. */
+  readonly version: MosquittoVersion | undefined;
   readonly settings: Settings;
   readonly report: Report;
 }
 
 /** Facts about this machine. */
 export interface Host {
-  readonly name: string;
   /** Returns the addresses of a network interface. */
   addressesOf(networkInterface: string): readonly string[];
   /** Returns whether the account of the server can read a file. */

@@ -1,22 +1,21 @@
 // Writes the authentication settings, the users and the access rules of the selected listeners.
 
-import type { MosquittoLine } from '@robustmq/bridges';
 import { accessRules, type Permission, ruleLines } from './access-rules.js';
 import { translateAclFile } from './acl-file.js';
-import { OPTIONS_SINCE_2_1 } from './conf-options.js';
 import type { Conversion } from './conversion.js';
 import { translateDynamicSecurity } from './dynamic-security.js';
-import { type DynamicSecurity, parseDynamicSecurity } from './dynamic-security-file.js';
+import { parseDynamicSecurity } from './dynamic-security-file.js';
 import type { Candidate, Selection } from './listener-policy.js';
 import { counted } from './report.js';
 import { readText } from './source-files.js';
 import { passwordLines, readPasswordFile, type User } from './users.js';
 
-export function convertAccess(selection: Selection, lines: readonly MosquittoLine[], conversion: Conversion): void {
-  const { files, settings, report } = conversion;
+export function convertAccess(selection: Selection, conversion: Conversion): void {
+  const { files, settings, report, version } = conversion;
   const { aclFile, dynamicSecurity, foreignPlugin } = selection.primary.policy;
   if (foreignPlugin !== undefined) {
-    const advice = 'use mqtt.auth.http and mqtt.acl.http (docs/logins.md), or remove the line and import again';
+    const advice =
+      'set mqtt.auth.http, and either add access rules, or set mqtt.acl.http and mqtt.acl.default = "allow" (docs/logins.md)';
     report.add('skipped', `this plugin cannot be loaded, so every client is refused: ${advice}`, foreignPlugin);
     settings.set('mqtt.auth.anonymous', 'nowhere');
     settings.set('mqtt.acl.default', 'deny');
@@ -29,7 +28,6 @@ export function convertAccess(selection: Selection, lines: readonly MosquittoLin
   const listed =
     (passwordFile && files.use(passwordFile, (path) => readPasswordFile(readText(path), path, report))) ?? [];
   const dynamic = dynamicSecurity && files.use(dynamicSecurity, (path) => parseDynamicSecurity(readText(path), path));
-  const isVersion21 = showsVersion21(lines, listed, dynamic);
   const canApply = ({ username }: Permission): boolean => username !== '' || anonymous !== 'nowhere';
   const writeRules = (permissions: readonly Permission[]): void =>
     convertRules(permissions.filter(canApply), conversion);
@@ -37,11 +35,7 @@ export function convertAccess(selection: Selection, lines: readonly MosquittoLin
   if (dynamic !== undefined) {
     // Mosquitto consults the dynamic security plugin first. So a client of the plugin, even a disabled one, overrides a
     // user of the same name in the password file.
-    const { users, clientIds, permissions, shares, subscriptions } = translateDynamicSecurity(
-      dynamic,
-      isVersion21,
-      report,
-    );
+    const { users, clientIds, permissions, shares, subscriptions } = translateDynamicSecurity(dynamic, conversion);
     const known = new Set(dynamic.clients.map(({ username }) => username));
     const others = listed.filter(({ username }) => !known.has(username));
     convertUsers([...(logins?.dynamicSecurity ? users : []), ...others], conversion);
@@ -60,10 +54,15 @@ export function convertAccess(selection: Selection, lines: readonly MosquittoLin
   }
   convertUsers(listed, conversion);
   if (aclFile === undefined) return;
-  const context = { report, isVersion21, usernames: listed.map(({ username }) => username) };
+  const context = { report, version, usernames: listed.map(({ username }) => username) };
   const permissions = files.use(aclFile, (file) => translateAclFile(readText(file), { ...context, file })) ?? [];
   writeRules(permissions);
   report.add('differs', 'a subscription that matches no readable topic is rejected; Mosquitto accepts it', aclFile);
+  report.add(
+    'differs',
+    'a shared subscription is rejected unless all its topics are readable; Mosquitto delivers the readable ones',
+    aclFile,
+  );
   if (logins !== undefined && passwordFile === undefined && permissions.some(({ username }) => username))
     report.add(
       'differs',
@@ -114,14 +113,4 @@ function convertRules(permissions: readonly Permission[], { settings, report }: 
   settings.set('mqtt.acl.rules', rules);
   report.add('imported', counted(rules.length, 'access rule'));
   report.add('differs', 'a client that may not publish to its will topic is refused; Mosquitto only drops the will');
-}
-
-/** No file states the version of Mosquitto, but some options, hashes and fields exist only since 2.1. */
-function showsVersion21(lines: readonly MosquittoLine[], users: readonly User[], dynamic?: DynamicSecurity): boolean {
-  return (
-    lines.some(({ option }) => OPTIONS_SINCE_2_1.has(option)) ||
-    users.some(({ hash }) => /^\$(?:argon2id|7\$1000)\$/.test(hash)) ||
-    dynamic?.changeindex !== undefined ||
-    dynamic?.clients.some((client) => client.encoded_password !== undefined) === true
-  );
 }

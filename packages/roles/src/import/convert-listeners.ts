@@ -5,7 +5,7 @@ import type { Conversion } from './conversion.js';
 import { type Candidate, LISTENER_KINDS, type Selection } from './listener-policy.js';
 import { isTrue, numberOf, wordOf } from './mosquitto-conf.js';
 import type { Value } from './settings.js';
-import { authorities, tlsFile } from './tls-files.js';
+import { authorities, tlsFile, tlsFiles } from './tls-files.js';
 
 const CONNECTIONS_MAX = 10_000_000;
 const HTTP_PORT = 8080;
@@ -45,13 +45,15 @@ function convertListener(listener: Candidate, conversion: Conversion): void {
   report.add('imported', `${kind} listener on ${bind}`);
   const remarks = {
     bind_interface: `the listener is bound to ${host}, the current address of the interface`,
-    accept_protocol_versions: 'accept_protocol_versions: every MQTT version is accepted',
     ...((kind === 'tcp' || kind === 'ws') && {
       cafile: 'cafile has no effect without certfile: the listener has no TLS',
     }),
   };
   for (const [option, text] of Object.entries(remarks))
     if (options.has(option)) report.add('differs', text, options.get(option));
+  const versions = options.get('accept_protocol_versions');
+  if (versions !== undefined && !['3', '4', '5'].every((one) => versions.value.split(/[\s,]+/).includes(one)))
+    report.addMoreOpen(versions.option, 'not enforced; every MQTT version is accepted', versions);
   if (kind === 'ws' || kind === 'wss') report.add('differs', 'WebSocket clients must use the path / or /mqtt', line);
 }
 
@@ -74,7 +76,7 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
       report.add('skipped', 'certfile: this listener accepts only pre-shared keys', options.get('certfile'));
     return common;
   }
-  const [cert, key] = ['certfile', 'keyfile'].map((option) => tlsFile(options.get(option), conversion));
+  const [cert, key] = tlsFiles([options.get('certfile'), options.get('keyfile')], conversion);
   // OpenSSL also completes the server's own chain from the CA file.
   const ca =
     cert && authorities(options.get('cafile'), proof === 'certificate' ? options.get('capath') : undefined, conversion);

@@ -1,25 +1,18 @@
 // Converts mosquitto.conf and the text files that it names to settings. Writes nothing.
 
 import { join } from 'node:path';
-import type { MosquittoBridge, MosquittoLine } from '@robustmq/bridges';
+import type { MosquittoLine } from '@robustmq/bridges';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { OPTIONS_SINCE_2_1 } from './conf-options.js';
 import type { Conversion } from './conversion.js';
 import { convertAccess } from './convert-access.js';
+import { type ConvertedBridge, convertBridge } from './convert-bridges.js';
 import { convertListeners } from './convert-listeners.js';
 import { pluginName, selectListeners } from './listener-policy.js';
 import { isTrue, type MosquittoConf, numberOf, parseConf, wordOf } from './mosquitto-conf.js';
 import { notFound } from './source-files.js';
-import { authorities, tlsFile } from './tls-files.js';
-
-interface ConvertedBridge {
-  readonly name: string;
-  /** The `connection` line. */
-  readonly line: MosquittoLine | undefined;
-  /** The client id of its session in mosquitto.db. */
-  readonly localClientId: string;
-}
 
 export interface Converted {
   readonly bridges: readonly ConvertedBridge[];
@@ -33,16 +26,20 @@ export interface Converted {
 }
 
 /** Fills the settings and the report. Errors: USAGE if mosquitto.conf cannot be read, or is another kind of file. */
-export async function convert(conversion: Conversion): Promise<Converted> {
+export async function convert(given: Conversion): Promise<Converted> {
   const { convertBridges } = await import('@robustmq/bridges');
-  const { files, lines } = await conversion.files.readConf();
+  const { files, lines } = await given.files.readConf();
   const { bridges, others } = convertBridges(lines);
-  const conf = parseConf(others, conversion.report);
+  const newOption = others.find(({ option }) => OPTIONS_SINCE_2_1.has(option));
+  if (newOption !== undefined && given.version !== undefined && given.version !== '2.1')
+    given.report.add('errors', `${newOption.option} is not an option of Mosquitto ${given.version}`, newOption);
+  const conversion: Conversion = { ...given, version: newOption === undefined ? given.version : '2.1' };
+  const conf = parseConf(others, conversion);
   if (conf.unknown > lines.length / 2)
     throw new RuntimeError('USAGE', `${files[0]?.name} is not a mosquitto.conf: most of its lines are not options`);
   const selection = selectListeners(conf, conversion);
   convertListeners(selection, conversion);
-  convertAccess(selection, others, conversion);
+  convertAccess(selection, conversion);
   convertLimits(conf, conversion);
   convertExpiry(conf.options.get('persistent_client_expiration'), conversion);
   return {
@@ -59,15 +56,16 @@ function convertLimits({ options }: MosquittoConf, { settings, report }: Convers
   };
   settings.set('mqtt.limits.max_inflight', limit('max_inflight_messages', 65_535));
   settings.set('mqtt.limits.max_keep_alive_seconds', limit('max_keepalive', 65_535));
+  if (limit('max_keepalive', Infinity) !== undefined)
+    report.add('differs', 'max_keepalive applies only to MQTT 5 clients', options.get('max_keepalive'));
   settings.set('mqtt.limits.max_connections', limit('global_max_connections', 10_000_000));
   const [packet = Infinity, payload = Infinity] = [
     limit('max_packet_size', Infinity),
     limit('message_size_limit', Infinity),
   ];
   const bytes = Math.max(KiB, Math.min(packet, payload + KiB));
-  if (bytes === Infinity) return;
-  const used = Math.min(bytes, 64 * MiB); // larger messages cannot be stored
-  settings.set('mqtt.limits.max_packet_bytes', used);
+  const used = Math.min(bytes, 64 * MiB); // the default; larger messages cannot be stored
+  if (bytes !== Infinity) settings.set('mqtt.limits.max_packet_bytes', used);
   const line = options.get(packet <= payload ? 'max_packet_size' : 'message_size_limit');
   if (used !== packet) report.add('differs', `a packet, with its topic and properties, can have ${used} bytes`, line);
 }
@@ -84,40 +82,6 @@ function convertExpiry(line: MosquittoLine | undefined, { settings, report }: Co
   else report.add('errors', `${line.option} must be a number followed by h, d, w, m or y`, line);
   if (seconds > 7 * DAY)
     report.add('differs', 'queued messages expire after journal.retention_ms, by default 7 days', line);
-}
-
-const SYSTEM_AUTHORITIES = /^\/etc\/(?:ssl|pki\/tls)\/certs\/?$/;
-
-/** Unlike `bridges import`, this copies the password and keeps the client id, as the bridge replaces the old one. */
-function convertBridge(
-  { name, lines, remarks, settings: converted }: MosquittoBridge,
-  conversion: Conversion,
-): ConvertedBridge {
-  const { settings, report, host } = conversion;
-  const option = (...names: string[]) => lines.findLast((line) => names.includes(line.option));
-  const [line] = lines;
-  const password = option('password', 'remote_password');
-  const directory = option('bridge_capath');
-  const clientId = String(converted.get('client_id') ?? `${host.name}.${wordOf(line)}`);
-  const values = {
-    ...Object.fromEntries(converted),
-    client_id: clientId,
-    password: password?.value,
-    ca: authorities(
-      option('bridge_cafile'),
-      SYSTEM_AUTHORITIES.test(directory?.value ?? '') ? undefined : directory,
-      conversion,
-    ),
-    cert: tlsFile(option('bridge_certfile'), conversion),
-    key: tlsFile(option('bridge_keyfile'), conversion),
-  };
-  for (const [key, value] of Object.entries(values)) settings.set(`bridges.${name}.${key}`, value);
-  for (const [source, remark] of remarks) {
-    if (/^(?:(?:remote_)?password|bridge_capath)$/.test(source.option)) continue;
-    const isSkipped = /^is (?:not supported|skipped)/.test(remark);
-    report.add(isSkipped ? 'skipped' : 'differs', `${source.option}${isSkipped ? '' : ':'} ${remark}`, source);
-  }
-  return { name, line, localClientId: option('local_clientid')?.value ?? `local.${clientId}` };
 }
 
 function findDatabase(conf: MosquittoConf, { files, report }: Conversion): string | undefined {

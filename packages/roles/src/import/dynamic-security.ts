@@ -6,6 +6,7 @@
 // yields the share rules.
 
 import { CLIENT_ID, isTopicFilter, type Permission, USERNAME } from './access-rules.js';
+import type { Conversion } from './conversion.js';
 import type { DynamicSecurity } from './dynamic-security-file.js';
 import type { Report, Source } from './report.js';
 import type { User } from './users.js';
@@ -35,13 +36,17 @@ interface DynamicAccess {
   readonly subscriptions: 'whole' | 'part';
 }
 
-export function translateDynamicSecurity(file: DynamicSecurity, isVersion21: boolean, report: Report): DynamicAccess {
+export function translateDynamicSecurity(file: DynamicSecurity, conversion: Conversion): DynamicAccess {
+  const { report } = conversion;
+  const isWrittenBy21 =
+    file.changeindex !== undefined || file.clients.some((one) => one.encoded_password !== undefined);
+  const version = conversion.version ?? (isWrittenBy21 ? '2.1' : undefined);
   const topics = ['$SYS', ...file.roles.flatMap(({ acls }) => acls.map(({ topic }) => topic))];
   const dollarLevels = [...new Set(topics.flatMap((topic) => /^\$(?!CONTROL|share\/)[^/+#]*/.exec(topic)?.[0] ?? []))];
   const roles = new Map(
     firstOfEach(file.roles, 'rolename').map((role) => {
       const source = file.sourceOf('rolename', role.rolename);
-      return [role.rolename, checksOf(role, { source, isVersion21, dollarLevels, report })];
+      return [role.rolename, checksOf(role, { source, version, dollarLevels, report })];
     }),
   );
   const rolesOf = (owner: Pick<Client, 'roles'>): Checks[] =>
@@ -119,7 +124,7 @@ const byPriority = <Key extends string, Item extends Record<Key, string> & { rea
 
 interface RoleContext {
   readonly source: Source;
-  readonly isVersion21: boolean;
+  readonly version: Conversion['version'];
   /** The first topic levels that start with $, such as `$SYS`, and that an entry or a default may allow. */
   readonly dollarLevels: readonly string[];
   readonly report: Report;
@@ -178,8 +183,8 @@ function shareEntryOf(entry: Entry, kind: 'literal' | 'pattern', { report }: Rol
 }
 
 /** In Mosquitto 2.0, a first-level wildcard in a subscribePattern also matches filters that start with $. */
-function dollarDenials(entry: Entry, { isVersion21, dollarLevels }: RoleContext): Entry[] {
-  if (isVersion21 || entry.permission === 'allow' || !/^[+#]/.test(entry.topic)) return [];
+function dollarDenials(entry: Entry, { version, dollarLevels }: RoleContext): Entry[] {
+  if (version === '2.1' || entry.permission === 'allow' || !/^[+#]/.test(entry.topic)) return [];
   return dollarLevels.map((level) => ({
     ...entry,
     topic: level + (entry.topic === '#' ? '/#' : entry.topic.slice(1)),
@@ -187,7 +192,7 @@ function dollarDenials(entry: Entry, { isVersion21, dollarLevels }: RoleContext)
 }
 
 function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, context: RoleContext): Entry[] {
-  const { source, isVersion21, report } = context;
+  const { source, version, report } = context;
   const note = (section: 'skipped' | 'differs', text: string): void =>
     report.add(section, `role ${role}: ${text}`, source);
   if (topic.startsWith('$CONTROL')) {
@@ -202,14 +207,13 @@ function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, 
   }
   if (isSubscription && !allow && hasWildcard(topic))
     note('differs', `the denied subscription ${topic} denies its topics under every filter`);
-  const hasPlaceholders = isVersion21 && acltype !== 'subscribeliteral';
-  const filled = topic.replace(/(?<=^|\/)%([cu])(?=\/|$)/g, (_, key) => (key === 'c' ? CLIENT_ID : USERNAME));
-  const permission = allow ? 'allow' : 'deny';
-  if (hasPlaceholders || filled === topic) return [{ permission, topic: hasPlaceholders ? filled : topic, source }];
-  if (!isVersion21) note('differs', `${topic} is taken literally, as in Mosquitto 2.0`);
-  // The version is only a guess, and Mosquitto 2.1 would substitute %c and %u. So deny both the literal topic and the
-  // substituted topic.
-  return (allow ? [topic] : [topic, filled]).map((one) => ({ permission, topic: one, source }));
+  const filled =
+    acltype === 'subscribeliteral'
+      ? topic
+      : topic.replace(/(?<=^|\/)%([cu])(?=\/|$)/g, (_, key) => (key === 'c' ? CLIENT_ID : USERNAME));
+  if (filled !== topic && version === undefined)
+    report.askForVersion(`role ${role}: Mosquitto 2.1 substitutes %c and %u, and 2.0 takes them literally`, source);
+  return [{ permission: allow ? 'allow' : 'deny', topic: version === '2.1' ? filled : topic, source }];
 }
 
 const hasWildcard = (topic: string): boolean => /[+#]/.test(topic);

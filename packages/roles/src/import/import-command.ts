@@ -8,8 +8,9 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { checkDataDirectoryEmpty } from '../recovery/fill-data-directory.js';
 import { checkBridges } from '../start/bridge-role.js';
-import type { Conversion } from './conversion.js';
+import type { Conversion, MosquittoVersion } from './conversion.js';
 import { type Converted, convert } from './convert.js';
+import { identifyBridges } from './convert-bridges.js';
 import { Destination, identityIn } from './destination.js';
 import { type MosquittoDb, openMosquittoDb } from './mosquitto-db.js';
 import { labelled, printable, Report } from './report.js';
@@ -21,6 +22,9 @@ export interface ImportFlags {
   readonly config?: string | undefined;
   readonly dataPath?: string | undefined;
   readonly map?: readonly string[] | undefined;
+  readonly accept?: readonly string[] | undefined;
+  readonly mosquittoVersion?: string | undefined;
+  readonly hostname?: string | undefined;
   readonly dryRun?: boolean | undefined;
 }
 
@@ -41,14 +45,14 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   const dataPath = deps.load({ config: identity.size > 0 ? target : undefined, dataPath: flags.dataPath }).config
     .data_path;
   const destination = new Destination(target, dataPath);
-  const [settings, report] = [new Settings(), new Report()];
+  const [settings, report] = [new Settings(), new Report(flags.accept)];
   for (const [key, value] of [...identity, ['data_path', dataPath] as const]) settings.set(key, value);
   const host = {
-    name: hostname(),
     addressesOf: (name: string) => (networkInterfaces()[name] ?? []).map(({ address }) => address),
     isReadable: (path: string) => destination.isReadable(path),
   };
-  const conversion = { files: new SourceFiles(file, map, report), host, settings, report };
+  const version = parseVersion(flags.mosquittoVersion);
+  const conversion = { files: new SourceFiles(file, map, report), host, version, settings, report };
   const converted = await convert(conversion);
   for (const obstacle of obstaclesTo(converted, dataPath)) report.add(dryRun ? 'differs' : 'errors', obstacle);
 
@@ -63,7 +67,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
       throw new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
     }
     if (converted.database !== undefined) await checkDataDirectoryEmpty(loaded.config);
-    using database = openDatabase(converted, loaded, conversion);
+    using database = openDatabase(converted, loaded, conversion, flags.hostname);
     const fill = database && (() => database.write(progressPrinter(deps.print)));
     const toml = `# Imported from ${printable(resolve(file))}\n\n${settings.toToml(destination.directory)}`;
     if (!dryRun) await destination.write(settings, toml, fill);
@@ -83,6 +87,13 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
       : `done: start the service, or the server with --config ${destination.file}`,
   );
   return EXIT_CODES.ok;
+}
+
+function parseVersion(text: string | undefined): MosquittoVersion | undefined {
+  if (text === undefined) return undefined;
+  const version = (['1.6', '2.0', '2.1'] as const).find((one) => `${text}.`.startsWith(`${one}.`));
+  if (version === undefined) throw new RuntimeError('USAGE', '--mosquitto-version must be 1.6, 2.0 or 2.1');
+  return version;
 }
 
 /**
@@ -131,12 +142,15 @@ async function validate(
 function openDatabase(
   { database: path, bridges }: Converted,
   { config }: LoadedConfig,
-  { report }: Conversion,
+  conversion: Conversion,
+  givenHostname: string | undefined,
 ): MosquittoDb | undefined {
-  if (path === undefined) return undefined;
-  const database = openMosquittoDb(path, config, new Map(bridges.map((one) => [one.localClientId, one.name])));
+  const identify = (sessions: Iterable<string>): ReadonlyMap<string, string> =>
+    identifyBridges(bridges, sessions, { given: givenHostname, local: hostname() }, conversion);
+  if (path === undefined) return void identify([]);
+  const database = openMosquittoDb(path, config, identify);
   for (const section of ['imported', 'differs', 'skipped'] as const)
-    for (const line of database.report[section]) report.add(section, line);
+    for (const line of database.report[section]) conversion.report.add(section, line);
   return database;
 }
 

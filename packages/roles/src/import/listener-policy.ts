@@ -196,7 +196,7 @@ function policyOf(listener: Listener, conf: MosquittoConf): Policy {
       foreignPlugin ??= plugin.line;
     else sources.set(name, file);
   }
-  const anonymous = listener.options.get('listener_allow_anonymous') ?? option('allow_anonymous');
+  const anonymous = option('allow_anonymous');
   const isOpenByDefault = listener.line === undefined && plugins.length === 0 && !sources.get('password_file');
   return {
     allowsAnonymous: anonymous === undefined ? isOpenByDefault : isTrue(anonymous),

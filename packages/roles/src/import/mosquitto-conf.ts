@@ -6,8 +6,10 @@ import {
   LISTENER_OPTIONS,
   SECURITY_OPTIONS,
   SERVER_OPTIONS,
+  UNENFORCED_RESTRICTIONS,
   UNSUPPORTED_OPTIONS,
 } from './conf-options.js';
+import type { Conversion } from './conversion.js';
 import type { Report } from './report.js';
 
 /** The last line of each option. */
@@ -53,8 +55,8 @@ export function numberOf(line: MosquittoLine | undefined, report: Report): numbe
 }
 
 /** `lines` must not contain the lines of bridges. */
-export function parseConf(lines: readonly MosquittoLine[], report: Report): MosquittoConf {
-  const parser = new ConfParser(report);
+export function parseConf(lines: readonly MosquittoLine[], conversion: Conversion): MosquittoConf {
+  const parser = new ConfParser(conversion);
   for (const line of lines) parser.add(line);
   return parser.finish();
 }
@@ -67,6 +69,7 @@ const PLUGIN_OPTION = /^(?:auth|plugin)_opt_/;
 
 class ConfParser {
   readonly #report: Report;
+  readonly #version: Conversion['version'];
   readonly #server: Scope = { options: new Map(), plugins: [] };
   /** The listener of `port` and `bind_address`, which also receives the options before a file's first `listener`. */
   readonly #default: Scope = { options: new Map(), plugins: [] };
@@ -74,29 +77,35 @@ class ConfParser {
   /** The current listener of each file. */
   readonly #current = new Map<string | undefined, Scope>();
   readonly #namedPlugins = new Map<string, Plugin>();
+  /** The files whose current listener is uncertain, because it depends on the version. */
+  readonly #uncertain = new Set<string | undefined>();
   #plugin: Plugin | undefined;
+  #isPerListener = false;
+  #hasSecurityOptions = false;
   #unknown = 0;
 
-  constructor(report: Report) {
+  constructor({ report, version }: Conversion) {
+    this.#version = version;
     this.#report = report;
   }
 
   add(line: MosquittoLine): void {
     const option = ALIASES.get(line.option) ?? line.option;
-    const listener = this.#current.get(line.file) ?? this.#default;
-    const security = isTrue(this.#server.options.get('per_listener_settings')) ? listener : this.#server;
     if (BOOLEAN_OPTIONS.has(option) && !/^(?:true|false|0|1)$/.test(wordOf(line) ?? ''))
       this.#report.add('errors', `${option} must be true or false`, line);
 
     if (option === 'listener') this.#addListener(line);
-    else if (option === 'port' || option === 'bind_address') this.#default.options.set(option, line);
-    else if (LISTENER_OPTIONS.has(option)) listener.options.set(option, line);
-    else if (SECURITY_OPTIONS.has(option)) security.options.set(option, line);
+    else if (option === 'port' || option === 'bind_address') this.#addDefault(line);
+    else if (option === 'per_listener_settings') this.#setPerListener(line);
+    else if (option === 'listener_allow_anonymous') this.#listenerOf(line).options.set('allow_anonymous', line);
+    else if (LISTENER_OPTIONS.has(option)) this.#listenerOf(line).options.set(option, line);
+    else if (SECURITY_OPTIONS.has(option)) this.#securityOf(line).options.set(option, line);
     else if (SERVER_OPTIONS.has(option)) this.#server.options.set(option, line);
-    else if (option === 'plugin') security.plugins.push(this.#load(line));
+    else if (option === 'plugin') this.#securityOf(line).plugins.push(this.#load(line));
     else if (option === 'global_plugin') this.#server.plugins.push(this.#load(line));
     else if (option === 'plugin_load') this.#namedPlugins.set(wordOf(line) ?? '', this.#load(line));
-    else if (option === 'plugin_use') listener.plugins.push(this.#namedPlugins.get(line.value) ?? this.#load(line));
+    else if (option === 'plugin_use')
+      this.#listenerOf(line).plugins.push(this.#namedPlugins.get(line.value) ?? this.#load(line));
     else if (PLUGIN_OPTION.test(option) && this.#plugin !== undefined)
       this.#plugin.options.set(option.replace(PLUGIN_OPTION, ''), line);
     else this.#skip(line);
@@ -130,6 +139,37 @@ class ConfParser {
     const listener = { line, port, host: host?.startsWith('#') ? undefined : host, options: new Map(), plugins: [] };
     this.#listeners.push(listener);
     this.#current.set(line.file, listener);
+    this.#uncertain.delete(line.file);
+  }
+
+  /** Since Mosquitto 2.1, `port` and `bind_address` also end the options of the preceding listener. */
+  #addDefault(line: MosquittoLine): void {
+    this.#default.options.set(line.option, line);
+    if (this.#version === '2.1') this.#current.delete(line.file);
+    else if (this.#version === undefined && this.#current.has(line.file)) this.#uncertain.add(line.file);
+  }
+
+  #setPerListener(line: MosquittoLine): void {
+    if (isTrue(line) === this.#isPerListener) return;
+    // Mosquitto rejects a late `true`, and its versions disagree about a `false` that follows a `true`.
+    if (this.#isPerListener) this.#report.add('errors', `${line.option} contradicts an earlier line: remove one`, line);
+    else if (this.#hasSecurityOptions)
+      this.#report.add('errors', `${line.option} must precede all other security options: move it up`, line);
+    this.#isPerListener = true;
+  }
+
+  #listenerOf(line: MosquittoLine): Scope {
+    if (this.#uncertain.has(line.file))
+      this.#report.askForVersion(
+        'after "port" or "bind_address", Mosquitto 2.1 applies an option to that port, and 2.0 to the preceding listener',
+        line,
+      );
+    return this.#current.get(line.file) ?? this.#default;
+  }
+
+  #securityOf(line: MosquittoLine): Scope {
+    this.#hasSecurityOptions = true;
+    return this.#isPerListener ? this.#listenerOf(line) : this.#server;
   }
 
   #load(line: MosquittoLine): Plugin {
@@ -139,15 +179,19 @@ class ConfParser {
 
   /** Never prints the value, or a word that is not an option name: either may be a password. */
   #skip(line: MosquittoLine): void {
-    const known = UNSUPPORTED_OPTIONS.get(line.option);
-    if (known === undefined) this.#unknown++;
-    if (known?.equivalent?.test(wordOf(line) ?? '')) return;
-    const name = /^[a-z]+(?:_[a-z\d.]+)*$/.test(line.option) ? line.option : 'this line';
-    const subject = /^log_|^connection_messages/.test(name) && known ? 'log options' : name;
-    this.#report.add(
-      'skipped',
-      `${subject}: ${known?.instead ?? 'not an option of Mosquitto 1.6 to 2.1 at this position'}`,
-      line,
-    );
+    const { option } = line;
+    const known = UNSUPPORTED_OPTIONS.get(option);
+    if (known === undefined) {
+      // Mosquitto does not start with such a line. It may be a mistyped restriction, or one of a later version.
+      this.#unknown++;
+      const text = 'not an option of Mosquitto 1.6 to 2.1 at this position';
+      if (/^[a-z]+(?:_[a-z\d.]+)*$/.test(option)) this.#report.addMoreOpen(option, text, line);
+      else this.#report.add('errors', `this line is ${text}: correct or remove it`, line);
+      return;
+    }
+    if (known.equivalent?.test(wordOf(line) ?? '')) return;
+    const subject = /^log_|^connection_messages/.test(option) ? 'log options' : option;
+    if (UNENFORCED_RESTRICTIONS.has(option)) this.#report.addMoreOpen(option, known.instead, line);
+    else this.#report.add('skipped', `${subject}: ${known.instead}`, line);
   }
 }

@@ -249,8 +249,13 @@ function readFormat({ path, size, read }: ByteSource): number {
       path,
       'is an SQLite database of the persist-sqlite plugin, which cannot be imported. Let the clients empty their queues, and move the file away to import only the settings',
     );
+  if (size > 1 && header.every((byte) => byte === 0))
+    throw unusable(path, `is damaged: it starts with zeros, as it can after a power failure. ${ADVICE}`);
   if (!header.subarray(0, MAGIC.length).equals(MAGIC.subarray(0, size)))
-    throw unusable(path, 'is not a Mosquitto database. Check persistence_location and persistence_file');
+    throw unusable(
+      path,
+      `is not a Mosquitto database. Check persistence_location and persistence_file. If they are right, the file is damaged. ${ADVICE}`,
+    );
   if (size < HEADER_BYTES) throw truncated(path, size);
   const format = header.readUInt32BE(19);
   if (format < 5)

@@ -81,6 +81,10 @@ export class MosquittoSource implements ImportSource {
     }
   }
 
+  clientIds(): Iterable<string> {
+    return this.#sessions.keys();
+  }
+
   retained(): Iterable<number> {
     return this.#retained;
   }

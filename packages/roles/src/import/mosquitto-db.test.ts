@@ -124,6 +124,7 @@ describe('mosquitto.db', () => {
   it.each([
     [Buffer.from('SQLite format 3\0 and more bytes'), /SQLite database of the persist-sqlite plugin/],
     [Buffer.from('listener 1883\n'), /is not a Mosquitto database/],
+    [Buffer.alloc(8192), /is damaged: it starts with zeros.* move the file away/],
     [concat(fileParts({ ...AMD64, format: 4 })), /Mosquitto 1.5 or older. Start Mosquitto 2/],
     [concat(fileParts({ ...AMD64, format: 7 })), /has format 7/],
     [concat([...fileParts(AMD64), Buffer.alloc(4096)]), /damaged at byte \d+: an unexpected record of type 0/],

@@ -21,17 +21,21 @@ export interface MosquittoDb extends Disposable {
 }
 
 /**
- * Validates the whole file and writes nothing. `bridges` maps the local client id of each Mosquitto bridge to the
- * bridge that takes over its queue. Errors: RuntimeError.
+ * Validates the whole file and writes nothing. `bridgesAmong` receives the client ids of all sessions, and maps those
+ * of Mosquitto's bridges to the bridge that takes over the queue. Errors: RuntimeError.
  */
-export function openMosquittoDb(path: string, config: Config, bridges: ReadonlyMap<string, string>): MosquittoDb {
+export function openMosquittoDb(
+  path: string,
+  config: Config,
+  bridgesAmong: (clientIds: Iterable<string>) => ReadonlyMap<string, string>,
+): MosquittoDb {
   checkTarget(config);
   const file = openFile(path);
   try {
     const nowMs = systemClock.wallTime();
     const source = new MosquittoSource(file, nowMs);
     const { engine, limits } = optionsFromSettings(config);
-    const plan = planImport(source, { engine, limits, bridges, nowMs });
+    const plan = planImport(source, { engine, limits, bridges: bridgesAmong(source.clientIds()), nowMs });
     return {
       report: describeImport(source, plan),
       write: (onProgress) => fillStores(config, (stores) => plan.write({ ...stores, onProgress })),

@@ -19,6 +19,28 @@ export class Report {
     { section: Section; file?: string | undefined; text: string; numbers: Set<number> }
   >();
 
+  readonly #accepted: ReadonlySet<string>;
+
+  /** `accepted` are the values of `--accept`. */
+  constructor(accepted: readonly string[] = []) {
+    this.#accepted = new Set(accepted);
+  }
+
+  isAccepted(option: string): boolean {
+    return this.#accepted.has(option);
+  }
+
+  /** Adds a difference that allows more than Mosquitto did. It stops the import unless the operator accepts it. */
+  addMoreOpen(option: string, text: string, source: Source | undefined): void {
+    if (this.isAccepted(option)) this.add('differs', `${option}: ${text}`, source);
+    else this.add('errors', `${option}: ${text}. To import anyway, add --accept ${option}`, source);
+  }
+
+  /** Stops the import at a line whose meaning depends on the version of Mosquitto. */
+  askForVersion(text: string, source: Source | undefined): void {
+    this.add('errors', `${text}. Add --mosquitto-version 2.0 or --mosquitto-version 2.1`, source);
+  }
+
   add(section: Section, text: string, source?: Source): void {
     const key = JSON.stringify([section, source?.file, text]);
     const finding = this.#findings.get(key) ?? { section, file: source?.file, text, numbers: new Set() };

@@ -1,18 +1,21 @@
-// Finds and reads Mosquitto's files. If Mosquitto ran in a container, its paths do not exist on this machine.
+// Finds and reads Mosquitto's files. If Mosquitto ran in a container, its paths do not exist on this machine,
+// or belong to another Mosquitto.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import type { MosquittoFile, MosquittoLine } from '@robustmq/bridges';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
-import type { Report } from './report.js';
+import { counted, type Report } from './report.js';
 
 const FILE_BYTES_MAX = 256 * MiB;
 /** The paths at which Mosquitto's configuration directory is usually mounted inside a container. */
 const CONFIG_DIRECTORY = /^\/(?:(?:mosquitto|mqtt)\/config|etc\/mosquitto)(?:\/|$)/;
 const CONTAINER_ROOT = /^\/(?:mosquitto|mqtt)\//;
+/** The directories that both a container and a Mosquitto on this machine may have. */
+const STANDARD_DIRECTORY = /^\/(?:mosquitto|mqtt|etc\/mosquitto|var\/lib\/mosquitto)(?=\/|$)/;
 
 export class SourceFiles {
   readonly #conf: string;
@@ -38,12 +41,21 @@ export class SourceFiles {
     try {
       // Mosquitto ignores include_dir in an included file.
       const lines = read(this.#conf).flatMap((line) =>
-        line.option === 'include_dir' ? (this.use(line, confFilesIn) ?? []).flatMap(read) : [line],
+        line.option === 'include_dir' ? this.#included(line).flatMap(read) : [line],
       );
       return { files, lines };
     } catch (error) {
       throw new RuntimeError('USAGE', `${this.#conf} cannot be imported: ${errorMessage(error)}`, { cause: error });
     }
+  }
+
+  #included(line: MosquittoLine): string[] {
+    const listed = this.use(line, (directory) => {
+      const names = confFilesIn(directory);
+      this.#report.add('imported', `${counted(names.length, 'file')} from ${directory}`);
+      return names;
+    });
+    return listed ?? [];
   }
 
   /** Calls `read` with the local path of the file that a line names. Reports an error if that fails. */
@@ -58,19 +70,43 @@ export class SourceFiles {
     return undefined;
   }
 
-  /** Returns the local path, or undefined if there is none. Throws the system error if access is denied. */
+  /**
+   * Returns the local path, or undefined if there is none. Throws the system error if access is denied. Errors: USAGE
+   * if the path is ambiguous, because the wrong file could have fewer restrictions.
+   */
   locate(line: MosquittoLine, written: string): string | undefined {
-    const path = written === '' ? undefined : this.#candidates(written).find(exists);
-    if (path !== undefined && path !== resolve(written))
-      this.#report.add('differs', `${written} is read from ${path}`, line);
+    const unquoted = written.replace(/^"(.*)"$/, '$1');
+    const slashed = unquoted.replaceAll('\\', '/');
+    const mapping = this.#mappings.find(([from]) => `${slashed}/`.startsWith(`${from}/`));
+    const candidates = mapping ? [join(mapping[1], slashed.slice(mapping[0].length))] : this.#candidates(unquoted);
+    const [path, ...others] = written === '' ? [] : candidates.filter(exists);
+    if (path === undefined) return undefined;
+    const other = others.find((one) => realpathSync(one) !== realpathSync(path));
+    const from = STANDARD_DIRECTORY.exec(slashed)?.[0] ?? slashed;
+    if (other !== undefined) {
+      const choices = [path, other].map((local) => {
+        const rest = slashed.slice(from.length).replace(/\/+$/, '');
+        const to = resolve(local);
+        return to.endsWith(rest) ? `--map ${from}=${to.slice(0, to.length - rest.length)}` : `--map ${slashed}=${to}`;
+      });
+      throw new RuntimeError('USAGE', `both ${path} and ${other} exist. Choose with ${choices.join(' or ')}`);
+    }
+    if (mapping === undefined && path === resolve(slashed) && others.length === 0 && this.#mayBeForeign(slashed))
+      throw new RuntimeError(
+        'USAGE',
+        `${path} may belong to another Mosquitto. If it is a path in a container, add --map ${from}=LOCAL_PATH; otherwise add --map ${from}=${from}`,
+      );
+    if (path !== resolve(written)) this.#report.add('differs', `${written} is read from ${path}`, line);
     return path;
   }
 
-  #candidates(written: string): string[] {
-    const path = written.replace(/^"(.*)"$/, '$1');
+  /** Returns whether the path is that of an installed Mosquitto, although mosquitto.conf is somewhere else. */
+  #mayBeForeign(path: string): boolean {
+    return STANDARD_DIRECTORY.test(path) && !STANDARD_DIRECTORY.test(this.#conf);
+  }
+
+  #candidates(path: string): string[] {
     const slashed = path.replaceAll('\\', '/');
-    const mapping = this.#mappings.find(([from]) => `${slashed}/`.startsWith(`${from}/`));
-    if (mapping !== undefined) return [join(mapping[1], slashed.slice(mapping[0].length))];
     const directory = dirname(this.#conf);
     const local = [resolve(path)];
     if (!isAbsolute(path)) return [...local, resolve(directory, slashed), resolve(directory, '..', slashed)];

@@ -9,17 +9,26 @@ import type { Conversion } from './conversion.js';
 import type { Value } from './settings.js';
 import { readBytes } from './source-files.js';
 
-/** Uses a file in place, so that its renewal keeps working. Copies it only if the server could not read it. */
-export function tlsFile(line: MosquittoLine | undefined, conversion: Conversion): Value | undefined {
+/**
+ * Uses files in place, so that their renewal keeps working. If the server could not read one of them, copies them all:
+ * a renewed certificate would not match the copy of its key.
+ */
+export function tlsFiles(lines: readonly (MosquittoLine | undefined)[], conversion: Conversion): (Value | undefined)[] {
   const { files, host, settings, report } = conversion;
-  if (line === undefined) return undefined;
-  return files.use(line, (path) => {
-    const content = readBytes(path);
-    if (host.isReadable(path)) return path;
-    report.add('differs', `the server cannot read ${path}, so it uses a copy: renew the copy from now on`, line);
-    return settings.addFile(path, content);
-  });
+  const found = lines.map((line) => line && files.use(line, (path) => ({ line, path, content: readBytes(path) })));
+  const unreadable = found.find((file) => file !== undefined && !host.isReadable(file.path));
+  if (unreadable === undefined) return found.map((file) => file?.path);
+  const paths = [...new Set(found.flatMap((file) => file?.path ?? []))].join(' and ');
+  report.add(
+    'differs',
+    `the server cannot read ${unreadable.path}, so it uses a copy of ${paths}. A renewal must replace the copy`,
+    unreadable.line,
+  );
+  return found.map((file) => file && settings.addFile(file.path, file.content));
 }
+
+export const tlsFile = (line: MosquittoLine | undefined, conversion: Conversion): Value | undefined =>
+  tlsFiles([line], conversion)[0];
 
 /** Returns one file with the certificates of a CA file and a CA directory. */
 export function authorities(
