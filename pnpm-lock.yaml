@@ -338,6 +338,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      aedes:
+        specifier: 'catalog:'
+        version: 1.2.0
       esbuild:
         specifier: 'catalog:'
         version: 0.28.2

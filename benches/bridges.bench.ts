@@ -81,7 +81,7 @@ async function sendToBroker(kind: BrokerKind, remote: CountingBroker, sizes: typ
   await remote.until(await queue(sizes.warmup));
   const total = await queue(sizes.fast);
   const remaining = total - remote.arrived;
-  const cpuUs = (await cpuMicroseconds(broker.process, () => remote.until(total))) / remaining;
+  const cpuUs = (await cpuMicroseconds([broker.process], () => remote.until(total))) / remaining;
   remote.roundTripMs = ROUND_TRIP_MS;
   const slowTotal = await queue(sizes.slow);
   const slowMs = (await elapsedMs(() => remote.until(slowTotal))) + ROUND_TRIP_MS; // until the last PUBACK

@@ -1,7 +1,7 @@
 // Configures and starts the brokers under test.
 
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { findPeer } from './peers.js';
@@ -120,6 +120,29 @@ export function flashmq(): BrokerKind[] {
       return [program, '-c', writeConfig(directory, lines)];
     },
   }));
+}
+
+export const aedes: BrokerKind = {
+  name: `aedes ${JSON.parse(readFileSync('benches/node_modules/aedes/package.json', 'utf8')).version}`,
+  command: async (port) => [process.execPath, resolve('benches/aedes-server.mjs'), String(port)],
+};
+
+/** Returns one of three NATS nodes, which serve MQTT from streams with three replicas. */
+export function natsNode(program: string, routePorts: readonly number[], index: number): BrokerKind {
+  return {
+    name: 'NATS',
+    command: async (port, directory) => {
+      const routes = routePorts.map((route) => `"nats://127.0.0.1:${route}"`).join(', ');
+      const lines = [
+        `server_name: node${index}`,
+        `listen: 127.0.0.1:${await freePort()}`,
+        `jetstream { store_dir: "${directory}" }`,
+        `cluster { name: bench, listen: 127.0.0.1:${routePorts[index]}, routes: [${routes}] }`,
+        `mqtt { listen: 127.0.0.1:${port}, stream_replicas: 3, max_ack_pending: 1000, ack_wait: "60s" }`,
+      ];
+      return [program, '-c', writeConfig(directory, lines)];
+    },
+  };
 }
 
 export const bareForwarder: BrokerKind = {

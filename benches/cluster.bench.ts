@@ -1,66 +1,157 @@
-// Measures a cluster of three nodes that run all roles: message cost, session takeover and failover.
+// Measures three nodes that run all roles, beside three NATS nodes: messages, sessions, idle cost and failover.
 
-import { Broker, robustmq } from './brokers.js';
-import { elapsedMs, freePort, pinToClientCore, poll } from './processes.js';
-import { connectPacket, createSession, openClient, publishAll, receiveQueued } from './raw-clients.js';
-import { median, OURS, Samples } from './samples.js';
-import { attempt, type BenchContext, type Report } from './section.js';
-import { LoadGenerator } from './workloads.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Broker, type BrokerKind, natsNode, robustmq } from './brokers.js';
+import { findPeer } from './peers.js';
+import { cpuMicroseconds, elapsedMs, freePort, pinToClientCore, poll } from './processes.js';
+import {
+  concurrently,
+  connectPacket,
+  createSession,
+  openClient,
+  publishAll,
+  receiveQueued,
+  runClient,
+} from './raw-clients.js';
+import { EARLIER, median, OURS, Samples } from './samples.js';
+import { attempt, type BenchContext, interleave, type Report } from './section.js';
+import { DURABLE_ROWS, LoadGenerator, recordDurable } from './workloads.js';
 
 const TAKEOVERS = 50;
 const RECONNECT_DELAY_MS = 50;
+const CONCURRENCY = 32;
+/** V8 collects the garbage of the startup during the first half minute. */
+const IDLE = { settleMs: 45_000, measureMs: 5000 };
 
 const ROWS = {
+  ...DURABLE_ROWS,
+  create: { title: 'Creating a session, CPU µs' },
+  resume: { title: 'Resuming a session, CPU µs' },
+  move: { title: 'Resuming a session on another node, CPU µs' },
+  idle: { title: 'Idle, CPU ms per second' },
   local: { title: '`pair1` on one node, CPU µs' },
   remote: { title: '`pair1` from one node to another, CPU µs' },
   single: { title: '`single1` from one node to another, CPU µs' },
-  durable: { title: '`durable-single`, CPU µs' },
   takeover: { title: 'Session takeover by another node: CONNACK, ms' },
   SIGKILL: { title: 'Client failover after `kill -9`, ms' },
   SIGSTOP: { title: 'Client failover after SIGSTOP, ms' },
 };
 
 type Nodes = readonly [Broker, Broker, Broker];
+type Recorder = (row: keyof typeof ROWS, value: number) => void;
+
+interface Contender {
+  readonly name: string;
+  /** NATS starts a Raft group for each subscription, so it gets fewer sessions. */
+  readonly sessions: number;
+  /** `ports` are the ports on which the nodes reach each other. */
+  node(ports: readonly number[], index: number): Promise<BrokerKind>;
+}
 
 export async function run(context: BenchContext): Promise<Report> {
+  const { quick, rounds } = context;
   const generator = new LoadGenerator(context);
-  const samples = new Samples(ROWS, context.rounds);
+  const samples = new Samples(ROWS, rounds);
+  const earlier = process.env['BENCH_EARLIER_SERVER'];
+  const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : []), ...nats()];
+  const idling: { readonly nodes: Nodes; readonly record: Recorder }[] = [];
   pinToClientCore();
-  for (let round = 0; round < context.rounds; round++) {
-    const record = samples.recorder(OURS, round);
-    await withCluster('messages and kill -9', async (nodes) => {
+
+  for (const [contender, round] of interleave(contenders, rounds))
+    await attempt(`${contender.name}, messages and sessions`, async () => {
+      const record = samples.recorder(contender.name, round);
+      const nodes = await startCluster(contender);
+      const local = { port: nodes[0].port, pids: nodes.map(({ process }) => process.pid) };
+      for (const name of ['durable-single', 'durable-latency'] as const)
+        recordDurable(record, name, await generator.measure(name, local));
+      await measureSessions(nodes, quick ? 20 : contender.sessions, record);
+      await removeCluster(nodes);
+    });
+
+  for (let round = 0; round < rounds; round++)
+    await attempt('forwarding and kill -9', async () => {
+      const record = samples.recorder(OURS, round);
+      const nodes = await startCluster(build(OURS));
       const local = { port: nodes[0].port, pids: nodes.map(({ process }) => process.pid) };
       const remote = { ...local, subscriberPort: nodes[1].port };
       await generator.measure('pair1', remote); // warm-up
       record('local', (await generator.measure('pair1', local)).cpuUs);
       record('remote', (await generator.measure('pair1', remote)).cpuUs);
       record('single', (await generator.measure('single1', remote)).cpuUs);
-      record('durable', (await generator.measure('durable-single', local)).cpuUs);
       record('takeover', await takeoverMs(nodes));
       record('SIGKILL', await failoverMs(nodes, 'SIGKILL'));
+      await removeCluster(nodes);
     });
-    await withCluster('SIGSTOP', async (nodes) => record('SIGSTOP', await failoverMs(nodes, 'SIGSTOP')));
+
+  // The clusters of all rounds run at the same time, so that their idle periods overlap.
+  for (const [contender, round] of interleave(contenders, rounds)) {
+    const nodes = await attempt(`${contender.name}, startup`, () => startCluster(contender));
+    if (nodes !== undefined) idling.push({ nodes, record: samples.recorder(contender.name, round) });
   }
-  return { markdown: samples.byRow() };
+  await sleep(quick ? 0 : IDLE.settleMs);
+  for (const { nodes, record } of idling) {
+    const durationMs = quick ? 100 : IDLE.measureMs;
+    record('idle', (await clusterCpuUs(nodes, () => sleep(durationMs))) / durationMs);
+  }
+  for (const { nodes } of idling) await removeCluster(nodes);
+
+  for (let round = 0; round < rounds; round++)
+    await attempt('SIGSTOP', async () => {
+      const nodes = await startCluster(build(OURS));
+      samples.recorder(OURS, round)('SIGSTOP', await failoverMs(nodes, 'SIGSTOP'));
+      await removeCluster(nodes);
+    });
+  return { markdown: samples.byRow(), comparison: samples.comparison() };
 }
 
-async function withCluster(name: string, work: (nodes: Nodes) => Promise<void>): Promise<void> {
-  await attempt(name, async () => {
-    const addresses: string[] = [];
-    while (addresses.length < 3) addresses.push(`127.0.0.1:${await freePort()}`);
-    const peers = addresses.map((address, i) => `meta.peers.${i + 1}=${address}`);
-    const start = async (id: number) => {
-      const node = [
-        `node_id=${id}`,
-        `grpc.bind=${addresses[id - 1]}`,
+function build(name: string, launcher?: string): Contender {
+  return {
+    name,
+    sessions: 1500,
+    node: async (ports, index) => {
+      const settings = [
+        `node_id=${index + 1}`,
+        `grpc.bind=127.0.0.1:${ports[index]}`,
         `mqtt.cluster.bind=127.0.0.1:${await freePort()}`,
+        'mqtt.cluster.brokers=many',
+        ...ports.map((port, i) => `meta.peers.${i + 1}=127.0.0.1:${port}`),
       ];
-      return await Broker.start(robustmq([...node, 'mqtt.cluster.brokers=many', ...peers]));
-    };
-    const nodes = await Promise.all([start(1), start(2), start(3)]);
-    await work(nodes);
-    await Promise.all(nodes.map((node) => node.remove()));
-  });
+      return robustmq(settings, launcher);
+    },
+  };
+}
+
+function nats(): Contender[] {
+  return findPeer('NATS').map(({ name, program }) => ({
+    name,
+    sessions: 96,
+    node: async (ports, index) => natsNode(program, ports, index),
+  }));
+}
+
+async function startCluster({ node }: Contender): Promise<Nodes> {
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const start = async (index: number) => await Broker.start(await node(ports, index));
+  return await Promise.all([start(0), start(1), start(2)]);
+}
+
+const removeCluster = (nodes: Nodes): Promise<unknown> => Promise.all(nodes.map((node) => node.remove()));
+
+const clusterCpuUs = (nodes: Nodes, work: () => Promise<unknown>): Promise<number> =>
+  cpuMicroseconds(
+    nodes.map(({ process }) => process),
+    work,
+  );
+
+/** The clients are spread over the nodes, so the position of the leader does not decide the result. */
+async function measureSessions(nodes: Nodes, count: number, record: Recorder): Promise<void> {
+  const portOf = (i: number) => (nodes[i % nodes.length] ?? nodes[0]).port;
+  const cpuUsEach = async (client: (i: number) => Promise<void>) =>
+    (await clusterCpuUs(nodes, () => concurrently(count, CONCURRENCY, client))) / count;
+  await cpuUsEach((i) => createSession(portOf(i), `warmup${i}`, `warmup/${i}`));
+  record('create', await cpuUsEach((i) => createSession(portOf(i), `device${i}`, `device/${i}`)));
+  record('resume', await cpuUsEach((i) => runClient(portOf(i), [connectPacket(`device${i}`)])));
+  record('move', await cpuUsEach((i) => runClient(portOf(i + 1), [connectPacket(`device${i}`)])));
 }
 
 /** Returns the median time to the CONNACK for a client that is still connected to the other node. */

@@ -1,7 +1,4 @@
-// Estimates the speedup from `mqtt.processes` on a machine that has too few cores to measure it.
-//
-// All processes of a server share one core. With a core per process, the busiest process would limit the throughput,
-// so the speedup is the CPU time of a single-process server divided by the CPU time of the busiest process.
+// Measures how `mqtt.processes` divides the CPU time of a message among the processes, which all share one core.
 
 import { spawnSync } from 'node:child_process';
 import { Broker, robustmq } from './brokers.js';
@@ -16,9 +13,9 @@ const WORKLOADS: readonly WorkloadName[] = ['single1', 'durable-single', 'pair1'
 const WARMUP_ROUNDS = 2;
 
 const ROWS = {
+  single: { title: 'Single-process server, CPU µs' },
   listeners: { title: `${PROCESSES - 1} listener processes together, CPU µs` },
   main: { title: 'Main process, CPU µs' },
-  speedup: { title: `Speedup on ${PROCESSES} cores (computed)` },
 };
 
 export async function run(context: BenchContext): Promise<Report> {
@@ -43,9 +40,9 @@ export async function run(context: BenchContext): Promise<Report> {
       if (round < warmupRounds) return;
       const mainUs = cpuUsByProcess[0] ?? Number.NaN;
       const record = samples.recorder(`\`${name}\``, round - warmupRounds);
+      record('single', singleUs);
       record('listeners', cpuUs - mainUs);
       record('main', mainUs);
-      record('speedup', singleUs / Math.max(mainUs, (cpuUs - mainUs) / (PROCESSES - 1)));
     });
   return { markdown: samples.byContender(`Workload, on Node ${version}`) };
 }

@@ -1,26 +1,25 @@
-// Compares the broker's CPU time and latency with Mosquitto, FlashMQ and a bare Node forwarder.
+// Compares the broker's CPU time and latency with Mosquitto, FlashMQ, aedes and a bare Node forwarder.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Broker, bareForwarder, builds, flashmq, mosquitto } from './brokers.js';
+import { aedes, Broker, bareForwarder, builds, flashmq, mosquitto } from './brokers.js';
 import { pinToClientCore } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
-import { LoadGenerator, WORKLOADS, type WorkloadName } from './workloads.js';
+import { DURABLE_ROWS, LoadGenerator, recordDurable, WORKLOADS, type WorkloadName } from './workloads.js';
 
 /** Lets a broker finish its startup work before the first measurement. */
 const SETTLE_MS = 300;
 
 const ROWS = {
-  'durable-single': { title: '`durable-single`, CPU µs', target: '0.65× Mosquitto' },
+  ...DURABLE_ROWS,
   'durable-batch': { title: '`durable-batch`, CPU µs' },
-  'durable-latency': { title: '`durable-latency`, median µs to PUBACK' },
-  storm: { title: '`storm`, CPU µs', target: '0.5× Mosquitto' },
-  single0: { title: '`single0`, CPU µs', target: '1× Mosquitto' },
-  single1: { title: '`single1`, CPU µs', target: '1× Mosquitto' },
-  latency1: { title: '`latency1`, CPU µs', target: '0.85× Mosquitto' },
-  p99: { title: '`latency1`, p99 µs to delivery', target: '1× Mosquitto' },
-  pair0: { title: '`pair0`, CPU µs', target: '1× FlashMQ' },
-  pair1: { title: '`pair1`, CPU µs', target: '1× FlashMQ' },
+  storm: { title: '`storm`, CPU µs' },
+  single0: { title: '`single0`, CPU µs' },
+  single1: { title: '`single1`, CPU µs' },
+  latency1: { title: '`latency1`, CPU µs' },
+  p99: { title: '`latency1`, p99 µs to delivery' },
+  pair0: { title: '`pair0`, CPU µs' },
+  pair1: { title: '`pair1`, CPU µs' },
   fanout0: { title: '`fanout0`, CPU µs' },
   fanin0: { title: '`fanin0`, CPU µs' },
 };
@@ -32,7 +31,7 @@ export async function run(context: BenchContext): Promise<Report> {
   if (scenarios && workloads.length < scenarios.length) throw new Error(`--scenarios accepts: ${all.join(', ')}`);
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
-  const kinds = [...builds(), ...mosquitto(['max_inflight_messages 0']), ...flashmq(), bareForwarder];
+  const kinds = [...builds(), ...mosquitto(['max_inflight_messages 0']), ...flashmq(), aedes, bareForwarder];
   pinToClientCore();
   for (const [kind, round] of interleave(kinds, rounds)) {
     const record = samples.recorder(kind.name, round);
@@ -51,7 +50,8 @@ export async function run(context: BenchContext): Promise<Report> {
         broker = undefined;
         continue;
       }
-      record(name, name === 'durable-latency' ? result.p50Us : result.cpuUs);
+      if (name === 'durable-latency' || name === 'durable-single') recordDurable(record, name, result);
+      else record(name, result.cpuUs);
       if (name === 'latency1') record('p99', result.p99Us);
     }
     await broker?.remove();

@@ -88,11 +88,15 @@ export async function waitForPort(server: ChildProcess, port: number): Promise<v
   if (!isRunning(server)) throw new Error('the server exited during startup');
 }
 
-/** Returns the CPU time in microseconds that the threads of a process use while `work` runs. */
-export async function cpuMicroseconds({ pid }: ChildProcess, work: () => Promise<unknown>): Promise<number> {
+/** Returns the CPU time in microseconds that the threads of the processes use while `work` runs. */
+export async function cpuMicroseconds(
+  processes: readonly ChildProcess[],
+  work: () => Promise<unknown>,
+): Promise<number> {
   const usedNs = () =>
-    readdirSync(`/proc/${pid}/task`)
-      .map((thread) => Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10))
+    processes
+      .flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}/schedstat`))
+      .map((file) => Number.parseInt(readFileSync(file, 'utf8'), 10))
       .reduce((sum, ns) => sum + ns);
   const beforeNs = usedNs();
   await work();

@@ -15,10 +15,10 @@ import { buildWorkspace, root } from '../scripts/artefact.mjs';
 
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
-  mqtt: 15,
+  mqtt: 18,
   sessions: 6,
   startup: 7,
-  cluster: 5,
+  cluster: 14,
   journal: 4,
   meta: 4,
   bridges: 4,

@@ -7,7 +7,6 @@ export interface Row {
   readonly title: string;
   /** The default is `lower`. */
   readonly better?: 'lower' | 'higher';
-  readonly target?: string;
 }
 
 export class Samples<Key extends string> {
@@ -36,12 +35,11 @@ export class Samples<Key extends string> {
   /** Formats a table with one column per contender. A peer's cell has its median and our ratio to it. */
   byRow(): string {
     const peers = [...this.#values.keys()].filter((name) => name !== OURS && name !== EARLIER);
-    const hasTargets = [...this.#rows.values()].some(({ target }) => target !== undefined);
-    const lines = [...this.#rows].flatMap(([row, { title, target = '' }]) => {
+    const lines = [...this.#rows].flatMap(([row, { title }]) => {
       const cells = [this.#range(OURS, row), ...peers.map((peer) => this.#peerCell(peer, row))];
-      return cells.some(Boolean) ? [[title, ...cells, ...(hasTargets ? [target] : [])]] : [];
+      return cells.some(Boolean) ? [[title, ...cells]] : [];
     });
-    return table(['Measurement', OURS, ...peers, ...(hasTargets ? ['Target'] : [])], lines);
+    return table(['Measurement', OURS, ...peers], lines);
   }
 
   /** Formats a table with one line per contender. */

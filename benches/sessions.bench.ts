@@ -3,10 +3,19 @@
 // Memory is read after a broker has been idle for 20 seconds. The brokers of all rounds run at the same time and go
 // through each phase one after another, so that these waits overlap.
 
+import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Broker, builds, mosquitto } from './brokers.js';
 import { cpuMicroseconds, elapsedMs, pinToClientCore, residentMib, stop } from './processes.js';
-import { concurrently, connectPacket, createSession, publishAll, receiveQueued, runClient } from './raw-clients.js';
+import {
+  concurrently,
+  connectPacket,
+  createSession,
+  openClient,
+  publishAll,
+  receiveQueued,
+  runClient,
+} from './raw-clients.js';
 import { median, Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
 
@@ -19,6 +28,7 @@ const QUICK = { warmupSessions: 100, sessions: 200, backlog: 2000, idleMs: 100 }
 const ROWS = {
   idle: { title: 'Idle server, MiB' },
   memory: { title: 'Offline session, KiB' },
+  connected: { title: 'Connection, KiB in addition' },
   create: { title: 'Creating a session, CPU µs' },
   resume: { title: 'Resuming a session, CPU µs' },
   device: { title: 'One returning device, ms' },
@@ -74,7 +84,7 @@ async function measureIdle(trial: Trial): Promise<void> {
 async function measureCreation(trial: Trial): Promise<void> {
   const { broker, sizes, record } = trial;
   await createSessions(trial, 'warmup', sizes.warmupSessions); // keeps the compiler's work out of the figure
-  const cpuUs = await cpuMicroseconds(broker.process, () => createSessions(trial, 'session', sizes.sessions));
+  const cpuUs = await cpuMicroseconds([broker.process], () => createSessions(trial, 'session', sizes.sessions));
   record('create', cpuUs / sizes.sessions);
 }
 
@@ -92,7 +102,7 @@ async function measureReturn(trial: Trial): Promise<void> {
   const { port } = broker;
   const resumed = sizes.sessions / 2;
   const resume = () => concurrently(resumed, CONCURRENCY, (i) => runClient(port, [connectPacket(`session${i}`)]));
-  record('resume', (await cpuMicroseconds(broker.process, resume)) / resumed);
+  record('resume', (await cpuMicroseconds([broker.process], resume)) / resumed);
 
   const commands = { count: DEVICES_ALONE + DEVICES_TOGETHER, topic: (i: number) => `device/${i}` };
   await createSessions(trial, 'device', commands.count);
@@ -108,5 +118,14 @@ async function measureReturn(trial: Trial): Promise<void> {
 
   await stop(broker.process, 'SIGTERM');
   record('restart', await elapsedMs(() => broker.restart()));
+
+  // Without an idle period, so the figure includes the garbage of a reconnect storm, for which a server needs room.
+  const beforeMib = residentMib(broker.process);
+  const sockets: Socket[] = [];
+  await concurrently(sizes.sessions, CONCURRENCY, async (i) => {
+    sockets.push((await openClient(port, [connectPacket(`session${i}`)])).socket);
+  });
+  record('connected', ((residentMib(broker.process) - beforeMib) * 1024) / sizes.sessions);
   await broker.remove();
+  for (const socket of sockets) socket.destroy();
 }

@@ -16,8 +16,8 @@ const SLOW_TIMEOUT_MS = 180_000;
 
 const ROWS = {
   empty: { title: 'Empty data directory: first CONNACK, ms' },
-  accepted: { title: 'After `kill -9` with 5 GB queued: first CONNACK, ms', target: '5,000' },
-  delivered: { title: 'After `kill -9` with 5 GB queued: a returning session has its messages, ms', target: '5,000' },
+  accepted: { title: 'After `kill -9` with 5 GB queued: first CONNACK, ms' },
+  delivered: { title: 'After `kill -9` with 5 GB queued: a returning session has its messages, ms' },
 };
 
 export async function run(context: BenchContext): Promise<Report> {

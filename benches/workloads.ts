@@ -31,10 +31,30 @@ export const WORKLOADS = {
     warmupCount: 20_000,
   },
   'durable-batch': { flags: '--persistent --pubs 10 --inflight 100 --count', count: 60_000, warmupCount: 30_000 },
-  'durable-latency': { flags: '--persistent --pubs 1 --inflight 1 --batch 1 --count', count: 1500 },
+  'durable-latency': { flags: '--persistent --pubs 1 --inflight 1 --batch 1 --count', count: 1500, warmupCount: 3000 },
 } as const satisfies Record<string, Workload>;
 
 export type WorkloadName = keyof typeof WORKLOADS;
+
+/** The rows of the two durable workloads that `mqtt` and `cluster` both report. */
+export const DURABLE_ROWS = {
+  'durable-latency': { title: '`durable-latency` (one publisher), CPU µs' },
+  'durable-latency rate': { title: '`durable-latency`, messages/s', better: 'higher' },
+  'durable-latency ack': { title: '`durable-latency`, median µs to PUBACK' },
+  'durable-single': { title: '`durable-single` (200 publishers), CPU µs' },
+  'durable-single rate': { title: '`durable-single`, messages/s', better: 'higher' },
+  'durable-single ack': { title: '`durable-single`, median µs to PUBACK' },
+} as const;
+
+export function recordDurable(
+  record: (row: keyof typeof DURABLE_ROWS, value: number) => void,
+  name: 'durable-latency' | 'durable-single',
+  { cpuUs, perSecond, p50Us }: Measurement,
+): void {
+  record(name, cpuUs);
+  record(`${name} rate`, perSecond);
+  record(`${name} ack`, p50Us);
+}
 
 const WARMUP_SECONDS = 0.6;
 const MEASURED_SECONDS = 1;
