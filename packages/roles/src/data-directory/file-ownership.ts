@@ -2,11 +2,14 @@
 
 import { existsSync, lchownSync, lstatSync, readdirSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import type { Config } from '@robustmq/node-runtime';
+import { type Config, RuntimeError } from '@robustmq/node-runtime';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 
 export type Account = Pick<Stats, 'uid' | 'gid'>;
 
 const LOST_AND_FOUND = 'lost+found';
+/** A data or journal directory has at least one of these, even if it is damaged. */
+const NODE_FILES = ['identity.json', 'meta', 'journal', 'journal.json', 'segments'];
 
 /** Returns the owner of a directory if this process is root and the owner is not. */
 export function serviceAccountOf(directory: string): Account | undefined {
@@ -16,30 +19,74 @@ export function serviceAccountOf(directory: string): Account | undefined {
 }
 
 /**
- * Call this before writing into the directories of a node. On disposal, root's files under each such directory are
- * transferred to that directory's owner. A new or empty journal directory goes to the owner of the data directory.
+ * Call this before writing into the directories of a node. On disposal or exit, and on each `transfer()`, root's files
+ * under each such directory are transferred to that directory's owner. A new or empty journal directory goes to the
+ * owner of the data directory.
  */
-export function preserveOwnership({ data_path: path, journal }: Config): Disposable {
+export function preserveOwnership({ data_path: path, journal }: Config): Disposable & { transfer(): void } {
   const service = serviceAccountOf(path);
   const targets = [path, ...journal.data_dirs].flatMap((directory) => {
-    const account = serviceAccountOf(directory) ?? (service && isUnused(directory) ? service : undefined);
-    return account ? [{ top: existsSync(directory) ? realpathSync(directory) : firstMissing(directory), account }] : [];
+    const owner = serviceAccountOf(directory);
+    const account = owner ?? service;
+    if (account === undefined || !(isUnused(directory) || (owner && isOfNode(directory)))) return [];
+    return [{ top: existsSync(directory) ? realpathSync(directory) : firstMissing(directory), account }];
   });
+  const transfer = (): void => {
+    for (const { top, account } of targets) chownTree(top, account);
+  };
+  process.once('exit', transfer); // a second signal or a missed deadline skips the disposal
   return {
+    transfer,
     [Symbol.dispose]() {
-      for (const { top, account } of targets) chownTree(top, account);
+      process.off('exit', transfer);
+      transfer();
     },
   };
 }
 
+/** Returns the error with a remedy if permission was denied and the node's directories have another user's files. */
+export function explainForeignFiles(error: unknown, { data_path: path, journal }: Config): RuntimeError | undefined {
+  const uid = process.getuid?.() ?? 0;
+  const denial = /(EACCES|EPERM|Permission denied)/.exec(errorMessage(error));
+  if (uid === 0 || denial === null) return undefined;
+  for (const directory of [path, ...journal.data_dirs]) {
+    const file = findForeignFile(directory, uid);
+    if (file === undefined) continue;
+    return new RuntimeError(
+      'DATA_PATH_UNUSABLE',
+      `${file} belongs to another user (${denial[0]}), as after a run with sudo. Run this as root, and start again: chown -R ${uid}:${process.getgid?.()} '${directory}'`,
+      { cause: error },
+    );
+  }
+  return undefined;
+}
+
+function findForeignFile(directory: string, uid: number): string | undefined {
+  try {
+    for (const name of readdirSync(directory).filter((one) => one !== LOST_AND_FOUND)) {
+      const path = join(directory, name);
+      const status = lstatSync(path);
+      const found = status.uid !== uid ? path : status.isDirectory() ? findForeignFile(path, uid) : undefined;
+      if (found !== undefined) return found;
+    }
+  } catch {} // the original error names a directory that cannot be listed
+  return undefined;
+}
+
 /** Root may lack the right to change owners, and a running node may delete a file at any time. */
 export function ignoreChownError(error: unknown): void {
-  if (!['ENOENT', 'EPERM', 'ENOTSUP'].includes(Object(error).code)) throw error;
+  if (!['ENOENT', 'EPERM', 'EACCES', 'ENOTSUP', 'EROFS', 'EINVAL'].includes(Object(error).code)) throw error;
 }
+
+/** A mistyped path must not give root's files to the owner of some other directory. */
+const isOfNode = (directory: string): boolean => NODE_FILES.some((name) => existsSync(join(directory, name)));
 
 function isUnused(directory: string): boolean {
   if (!existsSync(directory)) return true;
-  return statSync(directory).isDirectory() && readdirSync(directory).every((name) => name === LOST_AND_FOUND);
+  return (
+    statSync(directory).isDirectory() &&
+    readdirSync(directory).every((name) => name === LOST_AND_FOUND || /^(\.|LOCK)/.test(name))
+  );
 }
 
 function firstMissing(path: string): string {

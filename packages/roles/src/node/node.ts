@@ -29,6 +29,7 @@ import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import type { UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
+import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
@@ -166,6 +167,8 @@ export async function runNode(options: RunNodeOptions): Promise<undefined> {
     try {
       if ((await runOnce(options)) !== 'recoveryRequested') return undefined;
     } catch (error) {
+      const explained = explainForeignFiles(error, loaded.config);
+      if (explained !== undefined) throw explained;
       if (isRepaired || context.stopSignal.aborted) throw error;
       await repairWithoutLoss(error, { loaded, app, noColor: context.environment.noColor });
       isRepaired = true;
@@ -197,6 +200,12 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   const tls = await loadRpcTls(config.grpc.tls);
   using _expiry = watchExpiry(tls?.files ?? [], systemClock, log);
   const disk = nodeDisk();
+  using ownership = preserveOwnership(config);
+  const owner = serviceAccountOf(config.data_path);
+  if (owner !== undefined)
+    log.warn(
+      `running as root, but ${config.data_path} belongs to uid ${owner.uid}. New files are transferred to that user at shutdown; run the server as that user instead`,
+    );
   await using directory = await openDataDirectory(
     { path: config.data_path, clusterName: config.cluster_name, nodeId: config.node_id, metadata: config.meta.backend },
     { disk, log },
@@ -234,7 +243,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   registerBackupMetric(node.metrics, node.facts);
   node.facts.reload = reloadOnSighup(node, load);
   try {
-    return await serveUntilStopped(app, node, quiet);
+    return await serveUntilStopped(app, node, { quiet, onReady: ownership.transfer });
   } finally {
     await writeServerFile(node); // before closing anything, so that `stop` waits instead of signaling again
   }
@@ -243,13 +252,14 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
 async function serveUntilStopped(
   { serve }: RunNodeOptions['app'],
   node: Node,
-  quiet: QuietLog,
+  { quiet, onReady }: { readonly quiet: QuietLog; readonly onReady: () => void },
 ): Promise<'recoveryRequested' | 'stopped'> {
   const { context, recoveryRequested, log, steps, health } = node;
   try {
     await preloadPlugins(node);
     await serve(node);
     await writeServerFile(node);
+    onReady();
     log.info({ ...Object.fromEntries(node.addresses), tookMs: Math.round(steps.elapsedMs) }, 'ready');
   } catch (error) {
     // stopping a standby is not a failed start
