@@ -32,7 +32,8 @@ storage:
 service:
   type: ClusterIP # LoadBalancer exposes it externally
   annotations: {}
-  # Add the port of each listener that `settings` enables, such as `tls: 8883`.
+  # Add the port of each listener that `settings` enables, such as `tls: 8883`. `quic` is UDP, and `http` leads to
+  # the dashboard, health checks and metrics.
   ports:
     mqtt: 1883
     ws: 8083
@@ -40,6 +41,9 @@ service:
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
+
+# How long a terminating pod waits for all messages to be fully replicated, from 0 to 600.
+replicationWaitSeconds: 300
 
 # Requires a separate machine for each pod. Disable it only for trials.
 spread: true

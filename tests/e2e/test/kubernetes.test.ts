@@ -39,6 +39,24 @@ it('misspelled and contradictory values are rejected', () => {
   expect(() => renderChart('nodeIds: [1]')).toThrow('founders lists more nodes than nodeIds');
 });
 
+it('the Service can expose HTTP on any port, and exposes QUIC as UDP', () => {
+  const values = 'service: { ports: { http: 80, quic: 14567 } }\nsettings: { http: { bind: "[::]:9090" } }';
+  const { clients, set } = renderChart(values);
+  expect(clients.spec.ports).toContainEqual({ name: 'http', port: 80, targetPort: 'http', protocol: 'TCP' });
+  expect(clients.spec.ports).toContainEqual({ name: 'quic', port: 14567, targetPort: 'quic', protocol: 'UDP' });
+  expect(set.spec.template.spec.containers[0].ports.filter(({ name }) => /http|quic/.test(name))).toEqual([
+    { name: 'quic', containerPort: 14567, protocol: 'UDP' },
+    { name: 'http', containerPort: 9090 },
+  ]);
+});
+
+it('a pod waits for full replication before it stops, and still has time to shut down', () => {
+  const { containers, terminationGracePeriodSeconds } = renderChart().set.spec.template.spec;
+  expect(containers[0].lifecycle?.preStop.exec.command.at(-1)).toContain('timeout 300 robust-server stop --when-safe');
+  expect(terminationGracePeriodSeconds).toBe(330);
+  expect(renderChart('replicationWaitSeconds: 0').set.spec.template.spec.containers[0].lifecycle).toBeUndefined();
+});
+
 it('the server accepts the rendered settings', async () => {
   const example = blocksIn(repositoryRoot, PAGE).find(({ language }) => language === 'yaml')?.text;
   const single = 'nodeIds: [1]\nfounders: [1]\nsettings: { meta: { disk_reserve_bytes: 100000000 } }';
@@ -129,6 +147,8 @@ it('the objects match each other, and the ports and directories of the server', 
     await dashboard.subscribeAsync('plant/#', { qos: 1 });
     await dashboard.endAsync();
 
+    const preStop = ['stop', '--when-safe', '--config', join(directory, 'robustmq-1.toml')];
+    expect(await pods.exec(1, preStop)).toMatchObject({ code: 0, stdout: expect.stringContaining('stopped') });
     await pods.end(1, 'SIGTERM');
     const moved = await pods.start(1);
     await moved.server.ready();

@@ -61,3 +61,8 @@ securityContext:
 - {{ toJson . }}
 {{- end }}
 {{- end }}
+
+{{/* The protocol of an entry of service.ports, by its name. */}}
+{{- define "robustmq.protocol" -}}
+{{ ternary "UDP" "TCP" (hasPrefix "quic" .) }}
+{{- end }}

@@ -25,7 +25,7 @@ spec:
   selector: {{- include "robustmq.selector" . | nindent 4 }}
   ports:
     {{- range $listener, $port := .Values.service.ports }}
-    - { name: {{ $listener }}, port: {{ int $port }} }
+    - { name: {{ $listener }}, port: {{ int $port }}, targetPort: {{ $listener }}, protocol: {{ include "robustmq.protocol" $listener }} }
     {{- end }}
 {{- if gt (len .Values.nodeIds) 1 }}
 ---

@@ -8,7 +8,7 @@ spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ len .Values.nodeIds }}
   podManagementPolicy: Parallel # no pod is ready without a quorum
-  minReadySeconds: 30 # lets replicas catch up during an upgrade
+  minReadySeconds: 30 # some controllers ignore this for parallel pods, so the preStop hook also waits
   selector:
     matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
   template:
@@ -19,7 +19,7 @@ spec:
         checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
     spec:
       {{- include "robustmq.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: {{ add .Values.replicationWaitSeconds 30 }}
       {{- if .Values.spread }}
       affinity:
         podAntiAffinity:
@@ -38,9 +38,20 @@ spec:
             {{- include "robustmq.env" . | nindent 12 }}
           ports:
             {{- range $listener, $port := .Values.service.ports }}
-            - { name: {{ $listener }}, containerPort: {{ int $port }} }
+            {{- if ne $listener "http" }}
+            - { name: {{ $listener }}, containerPort: {{ int $port }}, protocol: {{ include "robustmq.protocol" $listener }} }
             {{- end }}
-            - { name: http, containerPort: 8080 }
+            {{- end }}
+            - { name: http, containerPort: {{ dig "http" "bind" ":8080" .Values.settings | splitList ":" | last | int }} }
+          {{- if .Values.replicationWaitSeconds }}
+          lifecycle:
+            preStop: # a ready pod may still be catching up, so wait for full replication before the next one stops
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - exec timeout {{ int .Values.replicationWaitSeconds }} robust-server stop --when-safe --config "/etc/robustmq/$POD_NAME.toml"
+          {{- end }}
           readinessProbe: # whether the pod accepts clients
             httpGet: { path: /health/ready, port: http }
             periodSeconds: 2
@@ -50,6 +61,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - { name: data, mountPath: /data }
