@@ -95,7 +95,10 @@ export function nativesOf(platform) {
 function publishedManifest() {
   const { name, version, description, keywords, license, type, engines, bin, exports } = manifest;
   const scripts = { start: 'exec bin/robust-server start' }; // README says `npm start`
-  const published = { name, version, description, keywords, license, type, engines, bin, exports, scripts };
+  // npm rejects a package with provenance unless this field names the repository that built it.
+  const { GITHUB_SERVER_URL: server = 'https://github.com', GITHUB_REPOSITORY: path } = process.env;
+  const repository = path ? { type: 'git', url: `git+${server}/${path}.git` } : manifest.repository;
+  const published = { name, version, description, keywords, license, repository, type, engines, bin, exports, scripts };
   return JSON.parse(JSON.stringify(published).replaceAll(PREFIX, './').replaceAll(PREFIX.slice(2), ''));
 }
 

@@ -33,6 +33,8 @@ jobs:
       - run: npm run release
       - name: Check that the tag is the version
         run: test -f "dist/robustmq-${GITHUB_REF_NAME#v}.tgz"
+      - name: Check the repository field, which npm requires for provenance
+        run: tar -xzOf "dist/robustmq-${GITHUB_REF_NAME#v}.tgz" package/package.json | grep -F "/$GITHUB_REPOSITORY.git"
       - name: Install, reload, back up and upgrade under systemd
         run: |
           ready() { timeout 60 sh -c 'until sudo -u robustmq robust-server status --config /etc/robustmq/robust-server.toml; do sleep 1; done'; }
