@@ -27,7 +27,7 @@ RUN groupadd --gid 1000 robustmq \
  && install --directory --owner=1000 --group=1000 /data
 RUN --mount=type=bind,from=package,target=/package \
     dpkg --install /package/robustmq_*_"$(dpkg --print-architecture)".deb \
- && rm /etc/robustmq/robust-server.toml
+ && rm /etc/robustmq/robust-server.toml /etc/robustmq/grpc.secret
 # Derived images add libraries with `npm install --prefix /opt`. These take precedence over the package's own.
 COPY --from=node /usr/local/lib/node_modules/npm /usr/local/lib/node_modules/npm
 RUN ln -s /usr/lib/robustmq/bin/* /usr/lib/robustmq/lib/node /usr/local/bin/ \

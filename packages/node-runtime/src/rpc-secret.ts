@@ -35,7 +35,8 @@ export function requireSecret(
   };
 }
 
-const MISSING = 'the shared secret is missing: set the same grpc.secret on the calling node';
+const MISSING =
+  "the shared secret is missing: set the same grpc.secret on the calling node, or run the command with the server's --config";
 const WRONG = 'the shared secret is wrong: grpc.secret must be the same on every node';
 
 /** Digests have a fixed length, which allows a constant-time comparison. */

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
@@ -8,7 +8,10 @@ import { formatAddress, isLoopback, parseAddress } from '../src/config/address.j
 import { readEnvironment } from '../src/config/environment.js';
 import { configurationReference } from '../src/config/generate-reference.js';
 import { type ConfigSources, loadConfig } from '../src/config/load-config.js';
-import { printConfig } from '../src/config/print-config.js';
+import { withLocalSecret } from '../src/config/local-secret.js';
+import { printConfig, printToml } from '../src/config/print-config.js';
+import { allSettings } from '../src/config/schema-key-tree.js';
+import { parseSettingText } from '../src/config/setting-assignment.js';
 import { otherStorages } from '../src/config/storage-settings.js';
 import { RUNTIME_ERRORS, RuntimeError } from '../src/errors.js';
 import { EXIT_CODES } from '../src/exit-codes.js';
@@ -92,7 +95,78 @@ describe('the file encoding', () => {
   });
 });
 
+describe('the file grpc.secret beside the configuration', () => {
+  function service(settings: string, secret?: string) {
+    const home = mkdtempSync(join(directory, 'etc-'));
+    chmodSync(home, 0o755);
+    const file = join(home, 'robust-server.toml');
+    writeFileSync(file, settings, { mode: 0o640 });
+    if (secret !== undefined) writeFileSync(join(home, 'grpc.secret'), secret, { mode: 0o640 });
+    return { home, file, warnings: () => withLocalSecret(load({ file }), home).warnings };
+  }
+
+  it('is the secret unless the settings have a credential', () => {
+    const { file } = service('', `${SECRET}\n`);
+    expect(load({ file }).config.grpc.secret).toBe(SECRET);
+    expect(printConfig(load({ file }))).toMatch(/^# secret = "\*+" .*grpc\.secret$/m);
+    expect(load({ file, set: ['grpc.secret=the-secret-of-the-cluster'] }).config.grpc.secret).toMatch(/^the-/);
+    expect(load({ file, set: ['grpc.tls={cert="c",key="k",ca="a"}'] }).config.grpc.secret).toBeUndefined();
+  });
+
+  it('does not serve a cluster, whose machines have different files', () => {
+    expect(refusal(service('grpc.bind = "0.0.0.0:1228"', SECRET)).message).toContain('grpc.secret is required');
+  });
+
+  it.each(['', 'short', `${SECRET}\n${SECRET}`])('is refused if it contains %j', (secret) => {
+    expect(refusal(service('', secret)).message).toContain('grpc.secret must be one line');
+  });
+
+  it('causes a warning if a service lacks it, or if its secret is world-readable', () => {
+    const open = service('');
+    expect(open.warnings()).toEqual([expect.stringContaining('grpc.secret is not set')]);
+    expect(load(open).warnings).toEqual([]);
+    const inline = service(`grpc.secret = "${SECRET}"`);
+    expect(inline.warnings()).toEqual([]);
+    chmodSync(inline.file, 0o644);
+    expect(inline.warnings()).toEqual([expect.stringContaining(`chmod 640 ${inline.file}`)]);
+  });
+});
+
 describe('text from the environment and from flags', () => {
+  it.each([
+    ['backup.pace', '0.5'],
+    ['backup.pace', '5e-1'],
+    ['journal.retention_ms', '8.64e+07'],
+    ['node_id', '0x10'],
+    ['node_id', '+2'],
+    ['mqtt.processes', '"auto"'],
+    ['meta.peers.1', '"127.0.0.1:1228"'],
+    ['mqtt.limits', '{ max_inflight = 5, rate_exceeded = "disconnect" }'],
+    ['bridges.cloud', '{ url = "mqtt://cloud.example", out = ["a/#"] }'],
+  ])('%s=%s means what it means in the file', (key, text) => {
+    const { config } = load({ file: toml(`${key} = ${text}`) });
+    expect(load({ set: [`${key}=${text}`] }).config).toEqual(config);
+    const variable = `ROBUSTMQ_${key.replaceAll('.', '__').toUpperCase()}`;
+    expect(load({ variables: { [variable]: text } }).config).toEqual(config);
+  });
+
+  it('may be the printed default of any setting', () => {
+    for (const setting of allSettings().filter((one) => one.default !== undefined))
+      expect(parseSettingText(printToml(setting.default), setting, setting.path)).toEqual(setting.default);
+  });
+
+  it('may have a quoted key, or a list that starts with an IPv6 address', () => {
+    const { given } = load({
+      set: ['bridges.a.url=https://a.example', 'bridges.a.out=#', 'bridges.a.headers."x.y"=1', 'http.hosts=[::1]:80,b'],
+    });
+    expect(given.get('bridges.a.headers')).toEqual({ 'x.y': '1' });
+    expect(given.get('http.hosts')).toEqual(['[::1]:80', 'b']);
+  });
+
+  it('is refused if a point may separate thousands', () => {
+    expect(refusal({ set: ['mqtt.limits.max_connections=10.000'] }).message).toContain('not "10.000"');
+  });
+
   it('is parsed completely, or used literally', () => {
     const secretOf = (text: string) => load({ set: [`grpc.secret=${text}`] }).config.grpc.secret;
     expect(secretOf('"a secret of many words"')).toBe('a secret of many words');

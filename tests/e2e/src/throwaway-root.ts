@@ -17,7 +17,7 @@ const MOUNT = `
   mount -t proc proc root/proc
   for directory in dev run tmp; do mount -t tmpfs tmpfs root/$directory; done
   for device in null zero random urandom; do touch root/dev/$device && mount --bind /dev/$device root/dev/$device; done
-  ln -s /proc/self/fd root/dev/fd
+  ln -s /proc/self/fd root/dev/fd && ln -s fd/0 root/dev/stdin
   mkdir -p root/package && mount --bind -o ro "$2" root/package
   ip link set lo up`;
 

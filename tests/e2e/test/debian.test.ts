@@ -21,6 +21,7 @@ if (!isPossible)
   );
 
 const CONFIG = '/etc/robustmq/robust-server.toml';
+const SECRET = '/etc/robustmq/grpc.secret';
 const SERVER_PID = 'cat /run/robustmq.service.pid';
 const SUBSCRIBER = 'mosquitto_sub -c -i display -q 1 -t plant/#';
 const manual = commandsIn(repositoryRoot, 'docs/install.md');
@@ -73,6 +74,12 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
       await root.run(fromManual(start));
     await root.run('systemctl start robustmq-backup && robust-server backup check --from /var/backups/robustmq');
 
+    for (const command of ['users add eve --role admin', 'backup create --to /tmp/stolen', 'dashboard'])
+      await expect(root.run(`echo a-long-password | runuser -u nobody -- robust-server ${command}`)).rejects.toThrow(
+        'the shared secret is missing',
+      );
+    await expect(root.run(`runuser -u nobody -- cat ${SECRET}`)).rejects.toThrow('Permission denied');
+
     // The next version ships another default configuration, which must not cause a prompt.
     const before = await root.run(SERVER_PID);
     await root.run(`dpkg-deb --raw-extract ${deb} /tmp/next && cd /tmp
@@ -82,6 +89,13 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     expect(await root.run(SERVER_PID)).not.toBe(before);
     expect(await root.run(`tail -n 1 ${CONFIG}`)).toBe('level = "debug"\n');
     await root.run('mosquitto_pub -q 1 -t plant/press -m upgraded');
+
+    await root.run('systemctl stop robustmq');
+    const asRoot = root.start(`exec robust-server start --config ${CONFIG}`);
+    await asRoot.until(/running as root.*"msg":"ready"/s);
+    await root.run(`robust-server stop --config ${CONFIG}`);
+    await asRoot.ended;
+    expect(await root.run('find /var/lib/robustmq -user root')).toBe('');
 
     await root.run(`dpkg --remove robustmq && test -e ${CONFIG} && ! systemctl is-active robustmq`);
     expect(await root.run('apt-get purge --yes robustmq')).toContain('/var/lib/robustmq contains data and was kept');
@@ -101,11 +115,15 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     expect(await root.run(`dpkg --install ${deb}`)).toContain('port 1883 is in use');
     await root.run(`dpkg-reconfigure robustmq && ! systemctl is-enabled robustmq && ! systemctl is-active robustmq`);
     expect(await root.run(`cat ${CONFIG}`)).toBe('node_id = 7\n');
+    // An installation without a secret stays as it is.
+    expect(await root.run(`rm ${SECRET} && dpkg --install ${deb} && test ! -e ${SECRET}`)).toContain(
+      'warning: grpc.secret is not set',
+    );
   });
 
   it('is not needed for the service: the manual sets one up from the files of the archive', async () => {
     await using root = await rootWithSystemd();
-    const commands = ['useradd', 'install -D', 'sed'].map(fromManual);
+    const commands = ['useradd', 'install -D', 'openssl rand', 'sed'].map(fromManual);
     await root.run(`dpkg-deb --extract ${deb} /opt/unpacked && cd /opt/unpacked/usr/lib/robustmq && PATH=$PWD/bin:$PATH
       ${[...commands, manual.findLast((line) => line.startsWith('systemctl'))].join('\n')}`);
     await root.run(READY);
@@ -132,6 +150,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     await server.until(/"msg":"ready"/);
     await root.run(`mosquitto_pub -q 1 -r -t plant/press -m on && ${inContainer(words('HEALTHCHECK'))}`);
     expect(await root.run('id -u node && stat -c %u /data/journal')).toBe('1000\n1000\n');
+    expect(await root.run('ls /etc/robustmq')).toBe(''); // a secret in an image is public
 
     const load = (name: string, exported: string) =>
       root.run(

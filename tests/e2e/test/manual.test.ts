@@ -35,6 +35,7 @@ const NOT_TYPED = {
   'docs/install.md: robust-server status': 'debian.test.ts',
   'docs/install.md: useradd': 'debian.test.ts',
   'docs/install.md: install -D': 'debian.test.ts',
+  'docs/install.md: openssl rand': 'debian.test.ts',
   'docs/install.md: sed': 'debian.test.ts',
   'helm ': 'kubernetes.test.ts',
   'robust-server bridges deliver': 'bridge-changes.test.ts',

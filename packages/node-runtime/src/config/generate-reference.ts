@@ -31,14 +31,15 @@ function typeText(setting: Setting): string {
   return setting.word === undefined ? valuesText(setting) : `${valuesText(setting)}, or \`${setting.word}\``;
 }
 
-function valuesText({ kind, choices, minimum, maximum }: Setting): string {
+function valuesText({ kind, choices, isFractional, minimum, maximum }: Setting): string {
   const choice = choices?.map((one) => `\`${one}\``).join(', ');
   if (kind === 'list') return choice ? `list of ${choice}` : 'list';
   if (choice) return `one of ${choice}`;
   if (kind !== 'number') return kind;
-  if (minimum === undefined && maximum === undefined) return 'whole number';
-  if (maximum === undefined) return `whole number from ${minimum}`;
-  return `whole number from ${minimum} to ${maximum}`;
+  const number = isFractional ? 'number' : 'whole number';
+  if (minimum === undefined && maximum === undefined) return number;
+  if (maximum === undefined) return `${number} from ${minimum}`;
+  return `${number} from ${minimum} to ${maximum}`;
 }
 
 function defaultText(setting: Setting): string {

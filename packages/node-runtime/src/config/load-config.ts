@@ -1,7 +1,7 @@
 // Loads the configuration. Precedence: defaults < TOML file < environment < flags < values fixed by the application.
 //
 // All problems are collected in one pass and reported in one error, each with its source location. Loading opens no
-// file other than the configuration file, and creates nothing.
+// file other than the configuration file and its secret file, and creates nothing.
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
@@ -10,11 +10,18 @@ import { maskUrlsIn } from '@robustmq/stdx/url-secrets';
 import { RuntimeError } from '../errors.js';
 import { isLoopback, isWildcard } from './address.js';
 import { type Environment, readEnvironment, settingOfVariable } from './environment.js';
+import { withLocalSecret } from './local-secret.js';
 import { expandPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
 import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './schema-key-tree.js';
 import type { Assignment } from './setting-assignment.js';
-import { environmentAssignments, fileAssignments, flagAssignments, programAssignments } from './sources.js';
+import {
+  environmentAssignments,
+  fileAssignments,
+  flagAssignments,
+  isTomlTable,
+  programAssignments,
+} from './sources.js';
 import { oneBrokerBecause } from './storage-settings.js';
 import { literalValueWarning } from './suspicious-value-warnings.js';
 import { explainIssue } from './validation-messages.js';
@@ -101,7 +108,8 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   };
   const file = sources.file === undefined ? undefined : resolve(sources.file);
   const assumedHost = configuredHost === undefined && hasOtherMachines(settings) ? hostName : undefined;
-  return { config, given, origins, file, oneBrokerBecause: oneBrokerBecause(config), assumedHost, warnings };
+  const loaded = { config, given, origins, file, oneBrokerBecause: oneBrokerBecause(config), assumedHost, warnings };
+  return withLocalSecret(loaded);
 }
 
 /** Returns the source location of the setting, or of its nearest enclosing table. */
@@ -175,7 +183,7 @@ function merge(assignments: readonly Assignment[]): MergedSettings {
     let table = tree;
     for (const part of path.slice(0, -1)) {
       const below = table[part];
-      const next = isPlainTable(below) ? below : {};
+      const next = isTomlTable(below) ? below : {};
       table[part] = next;
       table = next;
     }
@@ -192,12 +200,8 @@ function merge(assignments: readonly Assignment[]): MergedSettings {
 /** With etcd as the metadata backend, `roles` defaults to all roles except meta. */
 function withDefaultRoles(tree: Record<string, unknown>): Record<string, unknown> {
   const { meta } = tree;
-  if (tree['roles'] !== undefined || !isPlainTable(meta) || meta['backend'] !== 'etcd') return tree;
+  if (tree['roles'] !== undefined || !isTomlTable(meta) || meta['backend'] !== 'etcd') return tree;
   return { ...tree, roles: ROLES.filter((role) => role !== 'meta') };
-}
-
-function isPlainTable(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date);
 }
 
 /** Returns the default replication factor. A cluster of three or more nodes should survive the loss of any one node. */

@@ -89,6 +89,8 @@ function effectiveValue({ path, default: byDefault }: Setting, { config, given }
       return config.journal.replication_factor;
     case 'data_path':
       return config.data_path;
+    case 'grpc.secret':
+      return config.grpc.secret;
     case 'meta.peers':
       return Object.fromEntries([...config.meta.peers].map(([id, address]) => [id, formatAddress(address)]));
     default:

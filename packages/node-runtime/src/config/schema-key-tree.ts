@@ -35,6 +35,7 @@ export interface Setting {
   readonly choices: readonly string[] | undefined;
   /** A keyword that is accepted instead of a number, such as `auto`. */
   readonly word: string | undefined;
+  readonly isFractional: boolean;
   readonly minimum: number | undefined;
   readonly maximum: number | undefined;
   readonly secret: boolean;
@@ -130,6 +131,7 @@ function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<S
     defaultText: schema.defaultText,
     choices: schema.enum ?? schema.items?.enum,
     word: undefined,
+    isFractional: schema.type === 'number',
     minimum: schema.minimum,
     // zod bounds every integer by MAX_SAFE_INTEGER, which is not worth documenting.
     maximum: schema.maximum === Number.MAX_SAFE_INTEGER ? undefined : schema.maximum,

@@ -20,7 +20,7 @@ export const ROLES = ['meta', 'broker', 'journal'] as const;
 export type Role = (typeof ROLES)[number];
 
 /** Shorter secrets can be brute-forced. */
-const SECRET_LENGTH_MIN = 16;
+export const SECRET_LENGTH_MIN = 16;
 
 const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, {
   message: 'must be 1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit',
@@ -43,6 +43,7 @@ const grpc = z
       {
         description:
           'The shared secret that authenticates calls between nodes. This or grpc.tls is required if grpc.bind is not a loopback address.',
+        defaultText: 'without `grpc.tls`, the content of a file `grpc.secret` beside the configuration file',
         secret: true,
       },
     ),

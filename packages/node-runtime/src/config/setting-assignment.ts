@@ -20,17 +20,29 @@ export interface Assignment {
 export function parseSettingText(text: string, setting: Setting, path: readonly string[]): unknown {
   switch (setting.kind) {
     case 'text':
-      // Accept quotes, because `config print` writes them and env files pass them through.
-      return /^".*"$/.test(text) ? parseTomlValue(text) : text;
+      return parseText(text);
     case 'number':
-      return /^-?\d+(_\d+)*$/.test(text) ? Number(text.replaceAll('_', '')) : text;
+      return parseNumber(text);
     case 'boolean':
       return text === 'true' ? true : text === 'false' ? false : text;
     case 'list':
-      return text.startsWith('[') ? parseTomlValue(text) : splitList(text);
+      return text.startsWith('[') && !IPV6_ADDRESS.test(text) ? parseTomlValue(text) : splitList(text);
     case 'map':
-      return path.length > setting.path.length ? text : parseTomlValue(text);
+      return path.length > setting.path.length ? parseText(text) : parseTomlValue(text);
   }
+}
+
+const IPV6_ADDRESS = /^\[[\da-f]*:[\w:.%]+\](:\d+)?\s*(,|$)/i;
+
+/** Accepts quotes, because `config print` writes them and env files pass them through. */
+const parseText = (text: string): unknown => (/^".*"$/.test(text) ? parseTomlValue(text) : text);
+
+/** Accepts every TOML number, leading zeros, and a quoted keyword such as "auto". */
+function parseNumber(text: string): unknown {
+  if (/^-?\d+(_\d+)*$/.test(text)) return Number(text.replaceAll('_', ''));
+  if (/^\+?[1-9]\d*\.000$/.test(text)) return text; // 10.000 may mean ten thousand
+  const value = parseTomlValue(text);
+  return typeof value === 'number' || typeof value === 'string' ? value : text;
 }
 
 function splitList(text: string): readonly string[] {
@@ -41,7 +53,7 @@ function splitList(text: string): readonly string[] {
 }
 
 /** Parses the whole text as one TOML value. Wrapping it in an inline table rejects trailing text and comments. */
-function parseTomlValue(text: string): unknown {
+export function parseTomlValue(text: string): unknown {
   try {
     const { table, ...others } = parseToml(`table = { value = ${text} }`);
     const { value, ...more } = table as Record<string, unknown>; // the inline table above

@@ -7,8 +7,8 @@ import { parse as parseToml, TomlError } from 'smol-toml';
 import { RuntimeError } from '../errors.js';
 import { settingOfVariable } from './environment.js';
 import { isPathSetting } from './path-expansion.js';
-import { settingAt } from './schema-key-tree.js';
-import { type Assignment, parseSettingText, type Warn } from './setting-assignment.js';
+import { isTable, settingAt } from './schema-key-tree.js';
+import { type Assignment, parseSettingText, parseTomlValue, type Warn } from './setting-assignment.js';
 import { findTomlLines, lineOf } from './toml-line-numbers.js';
 import { explainTomlMistake } from './toml-syntax-errors.js';
 
@@ -64,13 +64,13 @@ function readConfigFile(file: string): string {
 function* leaves(table: Record<string, unknown>, above: readonly string[]): Iterable<Omit<Assignment, 'origin'>> {
   for (const [key, value] of Object.entries(table)) {
     const path = [...above, key];
-    const isTable = typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date);
-    if (isTable && !settingAt(path) && Object.keys(value).length > 0) {
-      yield* leaves(value as Record<string, unknown>, path); // a TOML table, checked above
-    } else if (!isTable || settingAt(path)) {
-      yield { path, value };
-    }
+    if (isTomlTable(value) && !settingAt(path)) yield* leaves(value, path);
+    else yield { path, value };
   }
+}
+
+export function isTomlTable(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Date);
 }
 
 /**
@@ -78,25 +78,26 @@ function* leaves(table: Record<string, unknown>, above: readonly string[]): Iter
  * written by `echo`.
  */
 export function environmentAssignments(variables: Readonly<Record<string, string>>, warn: Warn): readonly Assignment[] {
-  return Object.entries(variables).map(([name, text]) => {
+  return Object.entries(variables).flatMap(([name, text]) => {
     const [path, origin] = [settingOfVariable(name), `environment ${name}`];
     const line = text.replace(/[\r\n]+$/, '');
-    if (line === text) return textAssignment(path, text, origin);
+    if (line === text) return textAssignments(path, text, origin);
     if (KEY_PREFIX_SETTINGS.has(path.at(-1) ?? '')) {
       warn(
         `${origin} ends with a newline, which is part of every storage key. Removing it would select different keys`,
       );
-      return textAssignment(path, text, origin);
+      return textAssignments(path, text, origin);
     }
-    const assignment = textAssignment(path, line, origin);
     // expandPaths() handles the trailing newline of a path.
-    return isPathSetting(path) && assignment.value === line ? { ...assignment, value: text } : assignment;
+    return textAssignments(path, line, origin).map((assignment) =>
+      isPathSetting(path) && assignment.value === line ? { ...assignment, value: text } : assignment,
+    );
   });
 }
 
 /** Throws USAGE if a `--set` argument is not `key.path=value`. */
 export function flagAssignments(set: readonly string[], dataPath: string | undefined): readonly Assignment[] {
-  const assignments = set.map((flag) => {
+  const assignments = set.flatMap((flag) => {
     const equals = flag.indexOf('=');
     if (equals < 1) {
       throw new RuntimeError(
@@ -105,9 +106,9 @@ export function flagAssignments(set: readonly string[], dataPath: string | undef
       );
     }
     const key = flag.slice(0, equals).trim();
-    return textAssignment(key.split('.'), flag.slice(equals + 1).trim(), `flag --set ${key}`);
+    return textAssignments(splitKey(key), flag.slice(equals + 1).trim(), `flag --set ${key}`);
   });
-  if (dataPath !== undefined) assignments.push(textAssignment(['data_path'], dataPath, 'flag --data-path'));
+  if (dataPath !== undefined) assignments.push(...textAssignments(['data_path'], dataPath, 'flag --data-path'));
   return assignments;
 }
 
@@ -115,7 +116,16 @@ export function programAssignments(fixed: Readonly<Record<string, unknown>>): re
   return Object.entries(fixed).map(([key, value]) => ({ path: key.split('.'), value, origin: 'this program' }));
 }
 
-function textAssignment(path: readonly string[], text: string, origin: string): Assignment {
+/** As in TOML, a quoted part may contain dots: `mqtt.auth.users."ann@example.com"`. */
+function splitKey(key: string): readonly string[] {
+  return Array.from(`${key}.`.matchAll(/(?:"([^"]*)"|([^.]*))\./g), ([, quoted, plain]) => quoted ?? plain ?? '');
+}
+
+/** An inline table assigns each of its keys, as it does in the file. */
+function textAssignments(path: readonly string[], text: string, origin: string): readonly Assignment[] {
   const setting = settingAt(path);
-  return { path, value: setting ? parseSettingText(text, setting, path) : text, origin };
+  if (setting) return [{ path, value: parseSettingText(text, setting, path), origin }];
+  const table = isTable(path) ? parseTomlValue(text) : undefined;
+  if (!isTomlTable(table)) return [{ path, value: text, origin }];
+  return Array.from(leaves(table, path), (leaf) => ({ ...leaf, origin }));
 }
