@@ -76,6 +76,11 @@ export interface RunningJournal extends AsyncDisposable {
   readonly lostRanges: number;
   /** The number of shards that this node must take over but cannot yet, because too few peers respond. */
   readonly waitingShards: number;
+  /**
+   * The number of segments in the cluster that have fewer live replicas than its nodes could hold. It is 0 except on
+   * the auditor.
+   */
+  readonly underReplicatedSegments: number;
   /** Registers a listener for shards that this node stops writing. */
   onLeft(listener: (shard: ShardId) => void): void;
   /** Writes all durable batches to the segment files and releases the WAL. */
@@ -218,6 +223,9 @@ function running(engine: JournalEngine): RunningJournal {
     },
     get waitingShards() {
       return engine.replication.queue.size;
+    },
+    get underReplicatedSegments() {
+      return engine.replication.isAuditor ? engine.replication.auditor.belowAttainable : 0;
     },
     onLeft: (listener) => void engine.replication.left.add(listener),
     checkpoint: async () => {

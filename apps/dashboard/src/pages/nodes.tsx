@@ -52,7 +52,7 @@ export function Nodes(): JSX.Element {
 }
 
 function NodeLine({ row, canDrain }: { row: NodeRow; canDrain: boolean }): JSX.Element {
-  const { node, isReady, isDrained, roles, clients, diskUsed, version } = row;
+  const { node, isReady, isDrained, roles, metaRole, clients, diskUsed, version } = row;
   return (
     <tr class={isReady || isDrained ? '' : 'gone'}>
       <td>
@@ -61,7 +61,9 @@ function NodeLine({ row, canDrain }: { row: NodeRow; canDrain: boolean }): JSX.E
       <td data-t="State">
         <NodeState row={row} />
       </td>
-      <td data-t="Roles">{roles.join(', ')}</td>
+      <td data-t="Roles">
+        {roles.map((role) => (role === 'meta' && metaRole ? `meta (${metaRole})` : role)).join(', ')}
+      </td>
       <td class="num" data-t="Clients">
         {clients === undefined ? '–' : formatInteger(clients)}
       </td>

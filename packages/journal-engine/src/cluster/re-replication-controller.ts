@@ -26,7 +26,14 @@ import {
   type SegmentRecord,
   type ShardRecord,
 } from '../model/meta-records.js';
-import { countLive, countReliable, isSameDisk, type NodeView, placeReplacement } from '../model/replica-placement.js';
+import {
+  countLive,
+  countNodes,
+  countReliable,
+  isSameDisk,
+  type NodeView,
+  placeReplacement,
+} from '../model/replica-placement.js';
 import type { ReplicaAnswer } from '../model/replica-transport.js';
 import type { JournalMetadataStore, LoadedRegistry } from '../registry/journal-metadata-store.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
@@ -83,6 +90,8 @@ export class Auditor {
   #steadySinceMs = Number.NEGATIVE_INFINITY;
   /** The number of segments, including open ones, with too few replicas on live, non-draining nodes. */
   underReplicated = 0;
+  /** Like `underReplicated`, but a segment needs no more replicas than the cluster has non-draining nodes. */
+  belowAttainable = 0;
   repaired = 0;
 
   constructor(options: AuditorOptions, deps: AuditorDeps) {
@@ -107,6 +116,8 @@ export class Auditor {
     else if (!due) return;
     const loaded = await registry.load();
     this.underReplicated = this.#countUnderReplicated(loaded, nodes);
+    const serving = countNodes(nodes.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica));
+    this.belowAttainable = this.underReplicated === 0 ? 0 : this.#countUnderReplicated(loaded, nodes, serving);
     const replaced = await this.#replaceWriters(loaded, nodes);
     if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
     this.#repairs = this.#failed.due(await this.#findUnderReplicated(loaded, nodes));
@@ -290,12 +301,16 @@ export class Auditor {
     return since === undefined || this.#deps.clock.now() - since < this.#options.repairGraceMs;
   }
 
-  #countUnderReplicated({ shards, segments }: LoadedRegistry, nodes: readonly NodeView[]): number {
+  #countUnderReplicated(
+    { shards, segments }: LoadedRegistry,
+    nodes: readonly NodeView[],
+    replicasMax = Number.POSITIVE_INFINITY,
+  ): number {
     let count = 0;
     for (const { record } of shards) {
       const { replication = 1, uid } = record;
       if (replication === 1) continue;
-      const planned = this.#deps.directory.plannedFor(replication);
+      const planned = Math.min(this.#deps.directory.plannedFor(replication), replicasMax);
       for (const segment of segments.get(uid) ?? [])
         if (!hasNoReplicas(segment) && countReliable(segment.replicas, nodes) < planned) count++;
     }

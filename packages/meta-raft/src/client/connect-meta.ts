@@ -7,7 +7,7 @@ import { resolveConnectOptions } from './connect-options.js';
 import { Endpoints } from './endpoint-connections.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
-import { type KnownMembers, MemberDiscovery } from './member-discovery.js';
+import { type KnownMembers, MemberDiscovery, type MemberIds } from './member-discovery.js';
 import type { MetaClient } from './meta-client-interface.js';
 
 export interface ConnectMetaDeps {
@@ -19,6 +19,8 @@ export interface ConnectMetaDeps {
    * next startup.
    */
   readonly onMembers?: (members: KnownMembers) => void;
+  /** Called with the voters and learners, reachable or not, each time the client reads the member list. */
+  readonly onMembership?: (members: MemberIds) => void;
 }
 
 /**
@@ -28,14 +30,14 @@ export interface ConnectMetaDeps {
 export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps = {}): MetaClient {
   const { requestTimeoutMs, attemptTimeoutMs, writeRetries, limits } = resolveConnectOptions(options);
   const { group } = options;
-  const { clock = systemClock, logger = nullLogger, onMembers = () => {} } = deps;
+  const { clock = systemClock, logger = nullLogger, onMembers = () => {}, onMembership } = deps;
   const endpoints = new Endpoints({
     addresses: options.endpoints,
     secret: options.secret,
     credentials: options.credentials,
     ...(group === undefined ? {} : { headers: { [GROUP_KEY]: group } }),
   });
-  const members = new MemberDiscovery({ endpoints, known: options.members, onMembers, clock, logger });
+  const members = new MemberDiscovery({ endpoints, known: options.members, onMembers, onMembership, clock, logger });
   return new GrpcMetaClient({
     group: group ?? 'metadata',
     endpoints,

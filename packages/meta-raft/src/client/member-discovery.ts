@@ -14,11 +14,18 @@ export interface KnownMembers {
   readonly addresses: readonly string[];
 }
 
+/** The node ids of a cluster's members, in ascending order. */
+export interface MemberIds {
+  readonly voters: readonly number[];
+  readonly learners: readonly number[];
+}
+
 export interface MemberDiscoveryInit {
   readonly endpoints: Endpoints;
   /** The last known members, possibly from an earlier process. */
   readonly known: KnownMembers | undefined;
   readonly onMembers: (members: KnownMembers) => void;
+  readonly onMembership?: ((members: MemberIds) => void) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -59,6 +66,11 @@ export class MemberDiscovery {
     let nextMs = POLL_INTERVAL_MS;
     try {
       const { header, members } = await this.#listMembers(endpoint, 'linearizable');
+      const ids = (some: typeof members) => some.map(({ ID }) => Number(ID)).sort((one, other) => one - other);
+      this.#init.onMembership?.({
+        voters: ids(members.filter(({ isLearner }) => !isLearner)),
+        learners: ids(members.filter(({ isLearner }) => isLearner)),
+      });
       const addresses = members.flatMap(({ clientURLs: [address] }) => (address === undefined ? [] : [address]));
       if (header && addresses.length > 0) await this.#learn({ clusterId: header.clusterId, addresses });
     } catch (error) {

@@ -40,6 +40,10 @@ export const NodeRow = z.object({
     .describe('The number of clients connected to this node. Absent if the node does not respond.'),
   diskUsed: z.number().optional().describe('The disk usage, from 0 to 1.'),
   isDrained: z.boolean().optional().describe('An operator has drained the node, and it refuses new connections.'),
+  metaRole: z
+    .enum(['leader', 'voter', 'learner'])
+    .optional()
+    .describe('The role in the metadata, if the node is one of several members.'),
 });
 export type NodeRow = z.infer<typeof NodeRow>;
 

@@ -1,10 +1,11 @@
-// Tracks broker nodes that are down although no operator has stopped or removed them. Such nodes are called silent.
+// Tracks nodes of any role that are down although no operator has stopped or removed them. Such nodes are called silent.
 // They are stored in the metadata, so every node knows them, even after a restart:
 //
 //   expected-nodes/<node>    {"roles":["meta","journal","broker"],"silentSince":1766…}
 //
-// The key is written when the node starts serving. It is deleted when the node shuts down gracefully or is removed.
-// While the node is not registered, any other node may set `silentSince`.
+// The key is written when the node registers. It is deleted when the node shuts down gracefully or is removed. While
+// the node is not registered, any other node may set `silentSince`. The journal's auditor adds `underReplicated`, a
+// count of segments, to its own key, so that the other nodes learn it without a further read.
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { type Config, limitedSignal, listNodes } from '@robustmq/node-runtime';
@@ -21,9 +22,17 @@ export interface UnreachableNode {
   readonly roles: readonly string[];
 }
 
+export interface ClusterPoll {
+  /** The ids of the registered nodes. */
+  readonly online: ReadonlySet<number>;
+  readonly unreachable: readonly UnreachableNode[];
+  readonly underReplicatedSegments: number;
+}
+
 interface Expectation {
   readonly roles: readonly unknown[];
   readonly silentSince?: number | undefined;
+  readonly underReplicated?: number | undefined;
 }
 
 interface UnreachableNodesDeps {
@@ -32,6 +41,9 @@ interface UnreachableNodesDeps {
   readonly log: Pick<Logger, 'warn'>;
   /** The nodes known to have been removed from the metadata cluster. */
   readonly removed: () => readonly number[];
+  /** The under-replicated segments that this node's journal has found. */
+  readonly underReplicated?: () => number;
+  readonly onPoll?: (poll: ClusterPoll) => void;
 }
 
 const POLL_INTERVAL_MS = 5_000;
@@ -48,6 +60,8 @@ export class UnreachableNodes {
   readonly #deps: UnreachableNodesDeps;
   /** The result of the last successful poll. */
   #known: readonly UnreachableNode[] = [];
+  /** This node, from expect() until leave(). */
+  #self: Pick<Config, 'node_id' | 'roles'> | undefined;
 
   constructor(deps: UnreachableNodesDeps) {
     this.#deps = deps;
@@ -65,7 +79,7 @@ export class UnreachableNodes {
   async list(): Promise<readonly UnreachableNode[]> {
     const limit = limitedSignal({ afterMs: POLL_MS_MAX, clock: this.#deps.clock });
     try {
-      this.#known = await this.#poll(limit.signal);
+      await this.#poll(limit.signal);
     } catch {
       // The health check reports that the metadata is unavailable.
     } finally {
@@ -81,28 +95,33 @@ export class UnreachableNodes {
     return this.#known.length === 0 ? this.#known : await this.list();
   }
 
-  /** Makes the other nodes report this one if it disappears. Errors: MetaError. */
-  async expect({ node_id: node, roles }: Pick<Config, 'node_id' | 'roles'>): Promise<void> {
-    await this.#deps.meta.put(EXPECTED_NODES + node, encode({ roles }));
+  /** Makes the other nodes report this one if it disappears. If the write fails, the next poll repeats it. */
+  async expect(self: Pick<Config, 'node_id' | 'roles'>): Promise<void> {
+    this.#self = self;
+    await this.#deps.meta.put(EXPECTED_NODES + self.node_id, encode({ roles: self.roles })).catch(() => {});
   }
 
   /** Records a graceful shutdown. */
   async leave({ node_id: node }: Pick<Config, 'node_id'>): Promise<void> {
     const { meta, clock } = this.#deps;
+    this.#self = undefined;
     const limit = limitedSignal({ afterMs: LEAVE_MS_MAX, clock });
     await meta.delete({ key: EXPECTED_NODES + node }, { signal: limit.signal }).catch(() => {}); // then reported as silent
     limit.end();
   }
 
-  async #poll(signal: AbortSignal): Promise<readonly UnreachableNode[]> {
-    const { meta, clock, log } = this.#deps;
+  async #poll(signal: AbortSignal): Promise<void> {
+    const { meta, clock, log, onPoll } = this.#deps;
     const registered = new Set((await listNodes(meta, { signal })).map(({ nodeId }) => nodeId));
     const { kvs } = await meta.range({ prefix: EXPECTED_NODES }, { signal });
     const silent: (Pick<UnreachableNode, 'node' | 'roles'> & { readonly sinceMs: number })[] = [];
+    let underReplicatedSegments = 0;
     for (const entry of kvs) {
       const node = Number(entry.key.slice(EXPECTED_NODES.length));
       const expected = decode(entry);
       if (expected === undefined) continue;
+      if (registered.has(node))
+        underReplicatedSegments = Math.max(underReplicatedSegments, expected.underReplicated ?? 0);
       const sinceMs = registered.has(node) ? undefined : (expected.silentSince ?? clock.wallTime());
       if (sinceMs !== undefined && this.#isRemoved(node, expected)) await meta.delete({ key: entry.key }, { signal });
       else if (await this.#update(entry, { expected, sinceMs, signal }))
@@ -113,9 +132,24 @@ export class UnreachableNodes {
       log.warn({ node }, `more than ${UNREACHABLE_NODES_MAX} nodes are unreachable: this node is no longer tracked`);
       await meta.delete({ key: EXPECTED_NODES + node }, { signal });
     }
-    return byTime
+    this.#known = byTime
       .sort((one, other) => one.node - other.node)
       .map(({ sinceMs, ...one }) => ({ ...one, since: new Date(sinceMs).toISOString() }));
+    onPoll?.({ online: registered, unreachable: this.#known, underReplicatedSegments });
+    if (this.#self && registered.has(this.#self.node_id)) await this.#updateSelf(this.#self, kvs, signal);
+  }
+
+  /** Also restores the key of a node that an operator forgot during a partition. */
+  async #updateSelf(
+    { node_id: node, roles }: Pick<Config, 'node_id' | 'roles'>,
+    entries: readonly KeyValue[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { meta, underReplicated } = this.#deps;
+    const key = EXPECTED_NODES + node;
+    const value = encode({ roles, underReplicated: underReplicated?.() || undefined });
+    if (!entries.some((entry) => entry.key === key && entry.value.equals(value)))
+      await meta.put(key, value, { signal });
   }
 
   /**
@@ -157,9 +191,9 @@ function encode(expected: Expectation): Buffer {
 /** Returns undefined for a malformed record. */
 function decode({ value }: KeyValue): Expectation | undefined {
   try {
-    const { roles, silentSince } = JSON.parse(value.toString('utf8'));
+    const { roles, silentSince, underReplicated } = JSON.parse(value.toString('utf8'));
     const isValid = Array.isArray(roles) && (silentSince === undefined || Number.isSafeInteger(silentSince));
-    return isValid ? { roles, silentSince } : undefined;
+    return isValid ? { roles, silentSince, underReplicated: Number(underReplicated) || 0 } : undefined;
   } catch {
     return undefined;
   }

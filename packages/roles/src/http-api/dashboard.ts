@@ -63,6 +63,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     ...{ program: app.name, config, addresses, cluster, wallTime: () => clock.wallTime() },
     disconnects: new MassDisconnects(cluster),
     silentNodes,
+    health: () => facts.clusterHealth,
     backups: async () => await facts.backups?.report(),
   };
   const stopping = AbortSignal.any([context.stopSignal, recoveryRequested]);

@@ -3,8 +3,9 @@
 import { statfs } from 'node:fs/promises';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
-import { healthProblems } from '../node/health-problems.js';
+import { healthProblems, ownChecks } from '../node/health-problems.js';
 import type { Node } from '../node/node.js';
+import { describePending } from '../node/status-descriptions.js';
 import type { History } from './metrics-history.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
@@ -18,9 +19,10 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
   const { app, clock, config, facts, health, history, summary } = node;
   const [{ state, clients, sessions }, { checks }, diskUsed] = await Promise.all([
     summary(),
-    health.report(),
+    health.report().then(ownChecks),
     fullestDisk([config.data_path, ...config.journal.data_dirs]),
   ]);
+  const pending = facts.broker?.streams.status.pending;
   const isReady = state === 'serves';
   return {
     ...{ isReady, clients, version: app.version, roles: [...config.roles] },
@@ -30,6 +32,8 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     away: Math.max(0, sessions - (facts.broker?.stats.sessionsOnline ?? 0)),
     remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
     problems: healthProblems({ checks }),
+    isLeader: facts.members?.().leader === config.node_id,
+    pendingStreams: pending && describePending(pending),
     losing: facts.broker === undefined ? [] : clientsWithDrops(facts.broker, clock.wallTime()),
     silent: facts.broker && describeSilence(facts.broker.insight.silence.report(), 1),
   };

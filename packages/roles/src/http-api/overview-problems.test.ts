@@ -17,9 +17,24 @@ it('judges the availability of the cluster by its metadata nodes', () => {
   expect(follows(there(1, META), silent(2, META), silent(3, META), there(4, BROKER), there(5, BROKER))).toBe(
     '1 of 3 metadata nodes are reachable: the cluster needs a quorum of 2.',
   );
-  expect(follows(there(1, META), there(2, META), silent(3, META))).toBe(
-    `${goesOn} If one more node fails, the cluster loses its quorum.`,
+  expect(follows(there(1, META), there(2, META), silent(3, META), there(4, BROKER))).toBe(
+    'The brokers are serving clients. If one more node fails, the cluster loses its quorum.',
   );
+  expect(follows(...three, silent(4, BROKER))).toBe('No node is ready for clients.');
+  expect(follows(there(4, BROKER), silent(5, BROKER))).toBe(goesOn); // with etcd
+  const voters = three.map((row) => ({ ...row, metaRole: 'voter' as const }));
+  expect(follows(...voters, { ...silent(6, META), metaRole: 'learner' }, there(4, BROKER))).not.toContain('quorum');
+});
+
+it('reports under-replicated segments, and a pending stream change once', () => {
+  const reports = [
+    { node: 1, pendingStreams: ': node 2 has other streams' },
+    { node: 2, pendingStreams: ' (add logs): node 1 has other streams' },
+  ];
+  expect(problemsOf([there(1, BROKER), there(2, BROKER)], reports, 3)).toMatchObject([
+    { grave: true, say: '3 segments are under-replicated' },
+    { say: 'A stream change is pending', more: expect.stringContaining('On node 2 (add logs): node 1 has') },
+  ]);
 });
 
 it('shows failing writes once for all nodes with the same cause, with a remedy', () => {

@@ -1,24 +1,34 @@
 // Builds the problem list at the top of the overview. Each problem has a cause, a consequence and a remedy.
 
 import type { BackupReport, NodeRow, Problem } from '../api-schemas/index.js';
+import { REPLICATION_ADVICE } from '../node/cluster-health.js';
+import { describeUnderReplicated, quorumOf } from '../node/status-descriptions.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { DROP_ADVICE, DROPS, sentence } from './status-descriptions.js';
 
 /** The fields of a node's report that problems are derived from. */
-type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing'> & { readonly node: number };
+type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing' | 'pendingStreams'> & {
+  readonly node: number;
+};
 
 /** The disk usage above which a problem is reported. */
 const FULL = 0.9;
 const DROPPING_CLIENTS_MAX = 5;
 
 /** Returns the problems, most serious first. */
-export function problemsOf(nodes: readonly NodeRow[], reports: readonly NodeReport[]): Problem[] {
+export function problemsOf(
+  nodes: readonly NodeRow[],
+  reports: readonly NodeReport[],
+  underReplicatedSegments = 0,
+): Problem[] {
   const full = nodes.filter(({ diskUsed = 0 }) => diskUsed > FULL);
   const dropping = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
     ...failingNodes(nodes, reports),
     ...degradedNodes(nodes, reports),
+    ...(underReplicatedSegments === 0 ? [] : [underReplicated(underReplicatedSegments)]),
     ...full.map(diskFull),
+    ...pendingStreamChange(reports),
     ...reports.flatMap(({ node, remarks = [], problems = [] }) =>
       remarks.filter((text) => !problems.includes(text)).map((text) => healthWarnings(node, text)),
     ),
@@ -48,6 +58,32 @@ export function backupProblems({ last, failure, problem }: BackupReport = {}): P
       more,
       ...(last && { sinceMs: last.createdMs }),
       todo,
+    },
+  ];
+}
+
+const underReplicated = (segments: number): Problem => ({
+  id: 'under-replicated',
+  grave: true,
+  say: describeUnderReplicated(segments),
+  more: 'Their messages survive fewer failures than planned.',
+  todo: [{ say: `${REPLICATION_ADVICE.replaceAll('`', '"')}.`, command: 'robust-server journal nodes' }],
+});
+
+/** Every broker reports the same change. A node that has the new streams describes it best, because it names them. */
+function pendingStreamChange(reports: readonly NodeReport[]): Problem[] {
+  const pending = reports.filter(({ pendingStreams }) => pendingStreams !== undefined);
+  const report = pending.find(({ pendingStreams }) => pendingStreams?.startsWith(' (')) ?? pending[0];
+  if (report === undefined) return [];
+  return [
+    {
+      id: 'streams-pending',
+      grave: false,
+      say: 'A stream change is pending',
+      more: `On node ${report.node}${report.pendingStreams}. The previous streams stay active.`,
+      todo: [
+        { say: 'Give every broker the same mqtt.topics.streams, and reload each.', command: 'robust-server reload' },
+      ],
     },
   ];
 }
@@ -154,15 +190,26 @@ function notReady({ node, state }: NodeRow, reports: readonly NodeReport[]): Pro
   };
 }
 
-/** Describes the effect on the metadata quorum. The roles of a node that has just become unreachable are unknown. */
+/**
+ * Describes the effect on clients and on the metadata quorum. The roles of a node that has just become unreachable are
+ * unknown.
+ */
 function describeConsequence(unreachable: readonly NodeRow[], all: readonly NodeRow[]): string {
-  const voters = all.filter(({ roles }) => roles.length === 0 || roles.includes('meta'));
-  const left = voters.filter((node) => !isFailing(node)).length;
-  const majority = Math.floor(voters.length / 2) + 1;
-  if (left < majority)
-    return `${left} of ${voters.length} metadata nodes are reachable: the cluster needs a quorum of ${majority}.`;
-  const isNext = left === majority && unreachable.some((node) => voters.includes(node));
-  return isNext
-    ? 'The other nodes serve its clients. If one more node fails, the cluster loses its quorum.'
-    : 'The other nodes serve its clients.';
+  const mayHave = (role: string) => (row: NodeRow) => row.roles.length === 0 || row.roles.includes(role);
+  const members = all.filter(({ metaRole }) => metaRole !== undefined);
+  const voters =
+    members.length > 0 ? members.filter(({ metaRole }) => metaRole !== 'learner') : all.filter(mayHave('meta'));
+  const left = voters.filter((node) => !unreachable.includes(node)).length;
+  const quorum = quorumOf(voters.length);
+  if (voters.length > 0 && left < quorum)
+    return `${left} of ${voters.length} metadata nodes are reachable: the cluster needs a quorum of ${quorum}.`;
+  const isServed = all.some((node) => node.isReady && node.roles.includes('broker'));
+  const clients = isServed ? 'The other nodes serve its clients.' : 'No node is ready for clients.';
+  const isNext = left === quorum && left < voters.length;
+  return [
+    unreachable.some(mayHave('broker')) ? clients : isServed && 'The brokers are serving clients.',
+    isNext && 'If one more node fails, the cluster loses its quorum.',
+  ]
+    .filter(Boolean)
+    .join(' ');
 }

@@ -4,8 +4,9 @@ import type { Config } from '@robustmq/node-runtime';
 import type { BackupReport, Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import type { MissingNode } from '../node/cluster-fan-out.js';
+import { type ClusterHealth, offlineVoters, type Redundancy } from '../node/cluster-health.js';
 import { listenersOf } from '../node/describe-listeners.js';
-import { describeClients } from '../node/status-descriptions.js';
+import { describeClients, type MetadataStatus } from '../node/status-descriptions.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
 import type { MassDisconnects } from './mass-disconnect-detector.js';
 import { backupProblems, problemsOf } from './overview-problems.js';
@@ -23,8 +24,10 @@ export interface OverviewDeps {
   readonly cluster: ClusterQueries;
   readonly disconnects: MassDisconnects;
   readonly wallTime: () => number;
-  /** Returns the brokers that became unreachable without a graceful shutdown. */
+  /** Returns the nodes that became unreachable without a graceful shutdown. */
   readonly silentNodes: () => Promise<readonly UnreachableNode[]>;
+  /** Returns undefined until this node is registered. */
+  readonly health: () => ClusterHealth | undefined;
   /** Returns undefined while the state of backups is unknown. */
   readonly backups: () => Promise<BackupReport | undefined>;
 }
@@ -35,6 +38,8 @@ interface ClusterSnapshot {
   readonly answers: readonly NodeResponse[];
   readonly missing: readonly MissingNode[];
   readonly silent: readonly UnreachableNode[];
+  readonly metadata: MetadataStatus | undefined;
+  readonly lostRedundancy: Redundancy | undefined;
   readonly backup: BackupReport | undefined;
 }
 
@@ -67,14 +72,22 @@ export async function overview(deps: OverviewDeps, span: Input<'history'>['span'
   };
 }
 
-async function queryNodes({ cluster, silentNodes, backups }: OverviewDeps): Promise<ClusterSnapshot> {
+async function queryNodes({ cluster, silentNodes, health, backups }: OverviewDeps): Promise<ClusterSnapshot> {
   const [{ answers, missing }, silent, backup] = await Promise.all([
     cluster.query('node', {}, 'everybody'),
     silentNodes(),
     backups(),
   ]);
   const answered = new Set(answers.map(({ node }) => node)); // such a node has only lost the metadata
-  return { answers, missing, silent: silent.filter(({ node }) => !answered.has(node)), backup };
+  const { metadata, lostRedundancy } = health() ?? {};
+  return {
+    answers,
+    missing,
+    silent: silent.filter(({ node }) => !answered.has(node)),
+    metadata,
+    lostRedundancy,
+    backup,
+  };
 }
 
 /** Detects mass disconnects. Only nodes that report both their current and their past client counts are included. */
@@ -103,7 +116,7 @@ async function toOverviewNow(snapshot: ClusterSnapshot, deps: OverviewDeps): Pro
   const ackMs = answers.flatMap(({ now }) => now.ackMs ?? []);
   const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
   const problems = [
-    ...problemsOf(nodes, answers),
+    ...problemsOf(nodes, answers, snapshot.lostRedundancy?.underReplicatedSegments),
     ...(await massDisconnects(answers, deps)),
     ...backupProblems(backup),
     ...silenceProblems(silence),
@@ -126,7 +139,7 @@ async function toOverviewNow(snapshot: ClusterSnapshot, deps: OverviewDeps): Pro
 
 type NodeState = Pick<NodeRow, 'state'> & Partial<Pick<NodeRow, 'sinceMs' | 'roles'>>;
 
-function nodeRows({ answers, missing, silent }: ClusterSnapshot): NodeRow[] {
+function nodeRows({ answers, missing, silent, metadata, lostRedundancy }: ClusterSnapshot): NodeRow[] {
   const answering = answers.map(({ node, isReady, state, roles, version, clients, diskUsed, isDrained }) => ({
     ...{ node, isReady, state, roles, version, clients },
     ...(diskUsed === undefined ? {} : { diskUsed }),
@@ -134,10 +147,21 @@ function nodeRows({ answers, missing, silent }: ClusterSnapshot): NodeRow[] {
   }));
   const absent = new Map<number, NodeState>();
   for (const { node, reason } of missing) absent.set(node, { state: `silent: ${reason}` });
+  for (const node of offlineVoters(lostRedundancy?.metadata))
+    if (!answers.some((answer) => answer.node === node)) absent.set(node, { state: 'offline', roles: ['meta'] });
   for (const { node, since, roles } of silent)
     absent.set(node, { state: 'silent', sinceMs: Date.parse(since), roles: [...roles] });
   const others = Array.from(absent, ([node, standing]) => ({ node, isReady: false, roles: [], ...standing }));
-  return [...answering, ...others].sort((one, other) => one.node - other.node);
+  const { voters = [], learners = [] } = metadata ?? {};
+  const withMetaRole = (row: NodeRow): NodeRow => {
+    if (learners.includes(row.node)) return { ...row, metaRole: 'learner' };
+    if (!voters.includes(row.node) || voters.length + learners.length === 1) return row;
+    return {
+      ...row,
+      metaRole: answers.some(({ node, isLeader }) => node === row.node && isLeader) ? 'leader' : 'voter',
+    };
+  };
+  return [...answering, ...others].map(withMetaRole).sort((one, other) => one.node - other.node);
 }
 
 /** Shifts a node's history to the local clock, because that node's clock may be wrong. */

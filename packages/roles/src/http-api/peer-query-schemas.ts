@@ -111,6 +111,10 @@ export const QUERIES = {
       remarks: z.array(z.string()).optional(),
       /** Why the node is not ready or its writes fail, each with a remedy, most serious first. */
       problems: z.array(z.string()).optional(),
+      /** Whether the node leads the metadata. */
+      isLeader: z.boolean().optional(),
+      /** The changes and the reason, if a stream change is pending. */
+      pendingStreams: z.string().optional(),
       /** Clients that lost messages in the last 30 seconds, worst first. */
       losing: z
         .array(z.object({ client: z.string(), reason: z.string(), count: z.number(), sinceMs: z.number() }))

@@ -7,6 +7,12 @@ export const NOT_STARTED = 'not started yet';
 /** Lists causes before consequences. For example, if the metadata fails, the registration and the shards fail too. */
 const ORDER = ['metadata', 'storage', 'shards'];
 
+/** Omits the check of the whole cluster, for a view that lists failed nodes itself. */
+export function ownChecks({ checks }: Pick<HealthReport, 'checks'>): Pick<HealthReport, 'checks'> {
+  const { cluster: _cluster, ...own } = checks;
+  return { checks: own };
+}
+
 /** Returns the messages of failing checks, then those of degraded checks. Each message gives a cause and a remedy. */
 export function healthProblems({ checks }: Pick<HealthReport, 'checks'>): string[] {
   const rank = (name: string) => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length);

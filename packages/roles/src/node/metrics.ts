@@ -2,17 +2,14 @@ import type { Health, NodeMetrics } from '@robustmq/node-runtime';
 import type { BackupMonitor } from './backup-monitor.js';
 import { healthProblems } from './health-problems.js';
 
-/** A scrape does not wait for the health checks. It starts them, and reports the result of the previous run. */
+/** A scrape waits for the health checks, which take at most a second. */
 export function registerHealthMetric({ health, metrics }: { readonly health: Health; readonly metrics: NodeMetrics }) {
-  let count = 0;
   metrics.gauge(
-    { name: 'health_problems', help: 'Health checks that failed or were degraded at the previous scrape.' },
-    () => {
-      void health.report().then((report) => {
-        count = healthProblems(report).length;
-      });
-      return count;
+    {
+      name: 'health_problems',
+      help: 'Health checks that fail or are degraded, including the check for failed nodes and lost redundancy.',
     },
+    async () => healthProblems(await health.report()).length,
   );
 }
 

@@ -39,10 +39,12 @@ import type { ReplicaStatus } from './actual-replica-count.js';
 import type { BackupMonitor } from './backup-monitor.js';
 import type { BridgeReport } from './bridge-status.js';
 import type { ClusterFanOut } from './cluster-fan-out.js';
+import type { ClusterHealth } from './cluster-health.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
 import { registerBackupMetric, registerHealthMetric } from './metrics.js';
 import type { OrphanReport } from './orphaned-bridge-queues.js';
 import { preloadPlugins } from './plugin-loader.js';
+import type { MetadataStatus } from './status-descriptions.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
 export interface Page {
@@ -138,8 +140,12 @@ export interface NodeFacts {
   reload?: Reload;
   /** Sends requests to all nodes. */
   fanOut?: ClusterFanOut;
-  /** Brokers that became unreachable without a graceful shutdown. */
+  /** Nodes that became unreachable without a graceful shutdown. */
   silentNodes?: UnreachableNodes;
+  /** Failed nodes and lost redundancy, once this node is registered. */
+  clusterHealth?: ClusterHealth;
+  /** The members of the embedded metadata, once they are known. */
+  members?: () => Omit<MetadataStatus, 'offline'>;
   /** The state of the cluster's backups, once the metadata is connected. */
   backups?: BackupMonitor;
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */

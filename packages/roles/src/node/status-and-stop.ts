@@ -166,8 +166,12 @@ export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config
 
 export async function fetchStatus(address: ServerAddress): Promise<ServerStatus> {
   const at = `http://${formatAddress(address)}`;
-  const responses = ['/status', '/health/ready'].map((path) => fetchJson(`${at}${path}`, address));
-  const [status, health] = await Promise.all(responses).catch((error: unknown) => {
+  // In this order, because /status updates the unreachable nodes that the health report names.
+  const fetchBoth = async () => [
+    await fetchJson(`${at}/status`, address),
+    await fetchJson(`${at}/health/ready`, address),
+  ];
+  const [status, health] = await fetchBoth().catch((error: unknown) => {
     throw new RuntimeError('NO_ANSWER', `no response from ${at}: ${errorMessage(error)}. ${ADVICE}`, {
       cause: error,
     });

@@ -75,6 +75,42 @@ export function describeBrokers({ nodes, silent, drained = [] }: ServingBrokers)
   ].join('; ');
 }
 
+export interface MetadataStatus {
+  /** Null while there is none. Absent on a node without the meta role, which does not follow elections. */
+  readonly leader?: number | null;
+  readonly voters: readonly number[];
+  readonly learners: readonly number[];
+  /** The members that are not registered. */
+  readonly offline: readonly number[];
+}
+
+export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
+
+/** Without a leader, it is unknown which members are offline. */
+export function describeMetadata({ leader, voters, learners, offline }: MetadataStatus): string {
+  const names = (nodes: readonly number[]) =>
+    nodes.map((node) => (leader !== null && offline.includes(node) ? `${node} (offline)` : node)).join(', ');
+  return [
+    leader !== undefined && (leader === null ? 'no leader' : `leader node ${leader}`),
+    `${voters.length === 1 ? 'voter' : 'voters'} ${names(voters)}`,
+    learners.length > 0 && `${learners.length === 1 ? 'learner' : 'learners'} ${names(learners)}`,
+    `quorum ${quorumOf(voters.length)} of ${voters.length}`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}
+
+export function describeQuorum(online: number, voters: number): string {
+  const spare = online - quorumOf(voters);
+  const state = `${online} of ${voters} metadata voters ${online === 1 ? 'is' : 'are'} online`;
+  if (spare < 0) return `${state}, and the quorum is ${quorumOf(voters)}`;
+  if (spare === 0) return `${state}, so one more failure loses the quorum`;
+  return `${state}, so the quorum survives ${spare} more ${spare === 1 ? 'failure' : 'failures'}`;
+}
+
+export const describeUnderReplicated = (segments: number): string =>
+  `${segments} ${segments === 1 ? 'segment is' : 'segments are'} under-replicated`;
+
 /** The count includes the main process. */
 export function describeProcesses(listeners: readonly ProcessNumbers[], nowMs: number): string {
   const count = `${listeners.length + 1} processes`;
@@ -96,10 +132,14 @@ export function describeStreams({ active, pending, previousVersion }: StreamsSta
     const since = sinceMs === undefined ? '' : ` since ${formatTime(new Date(sinceMs), nowMs)}`;
     return `${name} (${topicFilter}) is active${since}`;
   });
-  const changes = pending?.changes.length ? ` (${pending.changes.join(', ')})` : '';
-  if (pending !== undefined) return [...lines, `a change is pending${changes}: ${pending.reason}`];
+  if (pending !== undefined) return [...lines, `a change is pending${describePending(pending)}`];
   if (active.length === 0 || previousVersion.length === 0) return lines;
   return [...lines, `previous version on ${listOf(previousVersion)}: it must be configured with the same streams`];
+}
+
+/** Continues a sentence about a pending stream change: ` (add logs): node 2 has …`. */
+export function describePending({ changes, reason }: NonNullable<StreamsStatus['pending']>): string {
+  return `${changes.length === 0 ? '' : ` (${changes.join(', ')})`}: ${reason}`;
 }
 
 export function describeBackup({ last, failure }: BackupReport, nowMs: number): string {
@@ -136,7 +176,7 @@ function formatAge(ms: number): string {
   return hours < 48 ? `${hours} h` : `${Math.floor(hours / 24)} days`;
 }
 
-function listOf(nodes: readonly number[]): string {
+export function listOf(nodes: readonly number[]): string {
   if (nodes.length === 0) return 'no nodes';
   if (nodes.length === 1) return `node ${nodes[0]}`;
   return `nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;

@@ -6,15 +6,17 @@ import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runt
 import type { BackupReport } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
-import { healthProblems, NOT_STARTED } from './health-problems.js';
+import { healthProblems, NOT_STARTED, ownChecks } from './health-problems.js';
 import { AWAITING_READINESS } from './startup-step-names.js';
 import {
   describeBackup,
   describeBackupProblem,
   describeBrokers,
+  describeMetadata,
   describeProcesses,
   describeStreams,
   describeUnreachable,
+  type MetadataStatus,
   type ServingBrokers,
 } from './status-descriptions.js';
 import { type Row, rows } from './text-table.js';
@@ -40,7 +42,9 @@ export interface ServerStatus {
   readonly brokers?: ServingBrokers;
   /** The listener processes, if the server has any. */
   readonly processes?: readonly ProcessNumbers[];
-  /** Brokers that became unreachable without a graceful shutdown. */
+  /** The members of the metadata. Absent with etcd, and on a single node that also serves clients. */
+  readonly metadata?: MetadataStatus;
+  /** Nodes that became unreachable without a graceful shutdown. */
   readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
   /** Descriptions of how messages are stored and who may connect. */
   readonly messages?: string;
@@ -70,6 +74,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
     ['Data', messages === undefined ? dataPath : ''],
     ['MQTT', listeners.filter((one) => one !== undefined).join(', ')],
+    ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata)],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
@@ -93,7 +98,7 @@ function headline(status: ServerStatus, nowMs: number): string {
   const { activity, health, silentNodes = [] } = status;
   if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
   const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(ON_STANDBY);
-  const problems = isStarted ? healthProblems(health) : [];
+  const problems = isStarted ? healthProblems(silentNodes.length === 0 ? health : ownChecks(health)) : [];
   const [worst] = problems;
   const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
   const also = unreachable === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${unreachable.who}`;

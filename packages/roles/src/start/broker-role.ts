@@ -239,7 +239,7 @@ function healthOf(
 function exposeBroker({ facts, clock }: Node, broker: RunningBroker): void {
   facts.broker = broker;
   facts.brokerStartedMs = clock.wallTime();
-  facts.connections = () => broker.connectionCount;
+  facts.connections = () => broker.stats.sessionsOnline; // a socket is a client only after its CONNECT is accepted
   facts.sessions = () => broker.stats.sessions;
   facts.brokers = () => broker.cluster;
   facts.clients = (matching) => connectedClients(broker, matching);

@@ -17,6 +17,8 @@ export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;
   /** See Journal.handOver(). */
   handOver(removed: () => readonly number[]): Promise<void>;
+  /** See RunningJournal.underReplicatedSegments. */
+  underReplicatedSegments(): number;
   /** Whether all shards are local, so that no request goes to another node. */
   readonly isStandalone: boolean;
 }
@@ -77,6 +79,7 @@ export async function startJournalRole(
   return {
     storage,
     handOver: (removed) => journal.handOver(removed),
+    underReplicatedSegments: () => journal.underReplicatedSegments,
     isStandalone: alone,
     [Symbol.asyncDispose]: async () => {
       service.close();

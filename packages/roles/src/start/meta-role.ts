@@ -94,6 +94,15 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const others = new Map<GroupName, MetaClient>(
     otherGroups.map((group) => [group, writes.monitored(meta.group(group).client)]),
   );
+  node.facts.members = () => {
+    const { leader, membership } = meta.status();
+    const sorted = (nodes: readonly number[]) => nodes.toSorted((one, other) => one - other);
+    return {
+      leader: meta.isReady() ? (leader ?? null) : null,
+      voters: sorted(membership.voters),
+      learners: sorted(membership.learners),
+    };
+  };
   node.facts.removedMembers = () => [
     ...(meta.status().membership.retired ?? []),
     ...(isRemoved ? [config.node_id] : []),
@@ -155,7 +164,10 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
   const { config, clock, prng, log } = node;
   const deps = { clock, logger: log.child({ part: 'meta' }) };
   const onMembers = (members: KnownMembers) => void persistMembers(node, members);
-  const client = await metaClientFor(config, { ...deps, onMembers, prng: prng.fork('meta') });
+  const onMembership = (members: { readonly voters: readonly number[]; readonly learners: readonly number[] }) => {
+    node.facts.members = () => members;
+  };
+  const client = await metaClientFor(config, { ...deps, onMembers, onMembership, prng: prng.fork('meta') });
   const others = new Map<GroupName, MetaClient>();
   for (const group of config.meta.groups) {
     if (group === 'metadata') continue;

@@ -29,6 +29,7 @@ import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
+import { ClusterHealth } from '../node/cluster-health.js';
 import { type Node, runsRole } from '../node/node.js';
 import { describeClients, describeStorage } from '../node/status-descriptions.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
@@ -149,6 +150,9 @@ async function statusOf(node: Node): Promise<object> {
   const { app, config, roles, addresses, steps, directory, health, facts } = node;
   const isBroker = facts.connections !== undefined;
   const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
+  const metadata = facts.clusterHealth?.metadata;
+  const isSingleNode =
+    roles.has('meta') && roles.has('broker') && metadata?.voters.length === 1 && metadata.learners.length === 0;
   return {
     app: app.name,
     version: app.version,
@@ -166,6 +170,7 @@ async function statusOf(node: Node): Promise<object> {
     brokers: facts.brokers?.(),
     streams: facts.broker?.streams.status,
     processes: facts.processes?.(),
+    metadata: isSingleNode ? undefined : metadata,
     silentNodes,
     backup,
     dashboard: hasDashboard(node),
@@ -228,7 +233,18 @@ export async function startRegistration(
   node.facts.meta = meta;
   node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
   node.facts.fanOut = new ClusterFanOut(node, localHandlers(node), meta);
-  node.facts.silentNodes = new UnreachableNodes({ meta, clock, log, removed });
+  const cluster = new ClusterHealth({ clock, log, members: () => node.facts.members?.() });
+  health.bind('cluster', () => cluster.check());
+  node.facts.clusterHealth = cluster;
+  node.facts.silentNodes = new UnreachableNodes({
+    meta,
+    clock,
+    log,
+    removed,
+    underReplicated: () => journal?.underReplicatedSegments() ?? 0,
+    onPoll: (poll) => cluster.update(poll),
+  });
+  await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] });
   const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
   const address = new AddressConflicts(config, (text) => log.warn(text));
   void node.facts.fanOut.follow(untilStopped, (nodes) => address.check(nodes));
@@ -240,10 +256,7 @@ export async function startRegistration(
 /** Updates the registered addresses. Clients are served while this waits for the metadata. */
 async function registerAddresses(node: Node, registration: NodeRegistration): Promise<void> {
   const signal = AbortSignal.any([node.context.stopSignal, node.recoveryRequested]);
-  const open = async () => {
-    await registration.update({ addresses: advertised(node) });
-    if (runsRole(node, 'broker')) await node.facts.silentNodes?.expect({ ...node.config, roles: [...node.roles] });
-  };
+  const open = () => registration.update({ addresses: advertised(node) });
   await retryUntilReady(node, 'the metadata', { signal, open });
 }
 
@@ -290,7 +303,7 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
   releaseIdleMemory(node.clock, node.recoveryRequested);
   promoteLiveObjects();
   if (node.facts.connections !== undefined)
-    promoteNewClients(node.clock, () => node.facts.connections?.() ?? 0, node.recoveryRequested);
+    promoteNewClients(node.clock, () => node.facts.broker?.connectionCount ?? 0, node.recoveryRequested);
   adviseCores(node);
   await registerAddresses(node, registration);
   const missing = await awaitReadiness(node);
