@@ -6,8 +6,8 @@ import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { Access } from './access/auth-setup.js';
-import { authenticateInOrder } from './access/authenticator.js';
+import type { Access, AuthMethods } from './access/auth-setup.js';
+import { type AnonymousRule, authenticateInOrder } from './access/authenticator.js';
 import { type Authorizer, both, reservedTopicsAuthorizer } from './access/authorizer.js';
 import type { Bans } from './access/ban-enforcer.js';
 import { DenialCause } from './access/denial-cause.js';
@@ -82,13 +82,43 @@ export function hooksOf({ options, deps }: Pick<BrokerComponents, 'options' | 'd
   return { hooks, clock, logger, timeoutMs: options.permissionTimeoutMs };
 }
 
+/** Authenticates each client with the methods of its listener, followed by the application's own. */
+function authenticationOf({
+  options,
+  deps: { access, hooks = {} },
+}: Pick<BrokerComponents, 'options' | 'deps'>): Pick<ConnectionDeps, 'authenticate' | 'enhanced'> {
+  const chainOf = (methods: AuthMethods | undefined, rule: AnonymousRule) => {
+    const authenticators = [...(methods?.authenticators ?? []), ...(hooks.authenticators ?? [])];
+    const enhanced = [...(methods?.enhanced ?? []), ...(hooks.enhancedAuthenticators ?? [])];
+    return { authenticators, rule, enhanced: new Map(enhanced.map((one) => [one.method, one])) };
+  };
+  const standard = chainOf(access, options.auth);
+  const chains = new Map<string | undefined, typeof standard>();
+  for (const { name, auth } of options.listeners) {
+    if (name === undefined || auth === undefined) continue;
+    const { anonymous, advice } = options.auth;
+    const allowAnonymous = auth.anonymous
+      ? `set auth.anonymous of listener ${name} to everywhere`
+      : advice.allowAnonymous;
+    const addUser = auth.passwordFile ? `mosquitto_passwd ${auth.passwordFile} NAME` : advice.addUser;
+    const rule = { anonymous: auth.anonymous ?? anonymous, advice: { addUser, allowAnonymous } };
+    chains.set(name, chainOf(access?.byListener?.get(name) ?? access, rule));
+  }
+  return {
+    authenticate: (credentials, last) => {
+      const { authenticators, rule } = chains.get(credentials.peer.listener) ?? standard;
+      return authenticateInOrder(last ? [...authenticators, last] : authenticators, rule)(credentials);
+    },
+    enhanced: ({ listener }) => (chains.get(listener) ?? standard).enhanced,
+  };
+}
+
 /** Builds the dependencies that all connections of a broker share. */
 export function connectionDepsOf({ engine, options, deps }: BrokerComponents): ConnectionDeps {
   const { clock, logger = nullLogger } = deps;
   const reached = deps.reached ?? new LimitViolationReporter(clock, logger);
   const authorizer = authorizerOf(deps);
-  const authenticators = [...(deps.access?.authenticators ?? []), ...(deps.hooks?.authenticators ?? [])];
-  const authenticate = authenticateInOrder(authenticators, options.auth);
+  const { authenticate, enhanced } = authenticationOf({ options, deps });
   const memory = { waiting: deps.waiting, packetBytesMax: options.limits.largePacketsBytesMax };
   const shared = sharedByConnections(clock, memory);
   shared.turn.traces = reached.events.traces;
@@ -96,13 +126,10 @@ export function connectionDepsOf({ engine, options, deps }: BrokerComponents): C
   return {
     serves: 'clients',
     engine,
-    authenticate: (credentials, last) =>
-      (last ? authenticateInOrder([...authenticators, last], options.auth) : authenticate)(credentials),
+    authenticate,
     clientIds: new Map(Object.entries(options.auth.clientIds ?? {})),
     extension: { current: undefined },
-    enhanced: new Map(
-      [...(deps.access?.enhanced ?? []), ...(deps.hooks?.enhancedAuthenticators ?? [])].map((one) => [one.method, one]),
-    ),
+    enhanced,
     rights: deps.rights,
     permission: new Permission({ authorizer, clock, logger, timeoutMs: options.permissionTimeoutMs }),
     hooks: new HookRunner(hooksOf({ options, deps })),

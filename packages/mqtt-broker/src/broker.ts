@@ -32,7 +32,7 @@ import type { LimitName, LimitViolationReporter } from './limits/limit-violation
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
 import type { ProtocolChecks } from './limits/protocol-strictness.js';
 import { refusalLog } from './limits/refused-connection-log.js';
-import { registerBrokerMetrics } from './metrics.js';
+import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
 import { MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
@@ -73,6 +73,8 @@ export class Broker implements AsyncDisposable {
   readonly #bans: Bans | undefined;
   readonly #connections: ChurnSet<Connection>;
   readonly #listeners: Listener[] = [];
+  /** The connection count of each listener, which continues when serve() reopens the listener. */
+  readonly #loads: ListenerLoad[] = [];
   /** Detach functions returned by attachWebSocket(). */
   readonly #attached = new Set<() => void>();
   readonly #sockets: OpenSocketLimiter;
@@ -122,6 +124,7 @@ export class Broker implements AsyncDisposable {
       engine: () => engine.stats,
     };
     registerBrokerMetrics(metrics, numbers);
+    registerListenerMetrics(metrics, this.#loads);
     const { sysIntervalMs: intervalMs } = options;
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
   }
@@ -142,7 +145,8 @@ export class Broker implements AsyncDisposable {
     else if (hooks?.aedes) void broker.aedes;
     try {
       await deps.beforeListening?.(broker);
-      for (const listener of options.listeners) broker.#listeners.push(await broker.#listen(listener));
+      for (const [i, listener] of options.listeners.entries())
+        broker.#listeners.push(await broker.#listen(listener, i));
     } catch (error) {
       await broker.#closeAcceptors();
       throw error;
@@ -232,7 +236,7 @@ export class Broker implements AsyncDisposable {
 
   /** Serves a client on a custom transport. Intended for tests and for transports that are not built in. */
   accept(transport: ClientTransport): void {
-    this.#accept(transport, undefined, this.#forget);
+    this.#accept(transport, undefined, { onClosed: this.#forget });
   }
 
   /**
@@ -286,7 +290,7 @@ export class Broker implements AsyncDisposable {
   #accept(
     transport: ClientTransport,
     load: ListenerLoad | undefined,
-    onClosed: (connection: Connection) => void,
+    origin: { readonly onClosed: (connection: Connection) => void; readonly listener?: string | undefined },
   ): void {
     if (this.#state !== 'open') {
       transport.destroy();
@@ -303,7 +307,7 @@ export class Broker implements AsyncDisposable {
     }
     if (load !== undefined) load.open++;
     assert(load === undefined || load.open <= load.connectionsMax, 'a listener must stay within its connection limit');
-    this.#start(new Connection(transport, this.#connectionDeps, { onClosed }));
+    this.#start(new Connection(transport, this.#connectionDeps, origin));
   }
 
   #start(connection: Connection): void {
@@ -376,7 +380,7 @@ export class Broker implements AsyncDisposable {
       for (const [i, listener] of this.#options.listeners.entries()) {
         const before = this.#listeners[i];
         if (before !== undefined && before.kind !== 'quic')
-          opened.set(i, await this.#listen({ ...listener, port: before.port }));
+          opened.set(i, await this.#listen({ ...listener, port: before.port }, i));
       }
     } catch (error) {
       for (const listener of opened.values()) void listener.close();
@@ -546,21 +550,23 @@ export class Broker implements AsyncDisposable {
     this.#state = 'closed';
   }
 
-  #listen(listener: ResolvedListener): Promise<Listener> {
+  #listen(listener: ResolvedListener, index: number): Promise<Listener> {
     const { connectionsMax } = this.#options.connects;
-    const load: ListenerLoad = {
-      name: listener.kind,
+    const load = this.#loads[index] ?? {
+      name: listener.name ?? listener.kind,
       connectionsMax: listener.connectionsMax ?? connectionsMax,
       open: 0,
     };
+    this.#loads[index] = load;
     const onClosed = (connection: Connection): void => {
       load.open--;
       assert(load.open >= 0, 'the connection count must not be negative');
       this.#forget(connection);
     };
     const { clock, logger, refusals, limits, reached } = this.#connectionDeps;
+    const origin = { onClosed, listener: listener.auth && listener.name };
     return this.#openListener(listener, {
-      accept: (transport) => this.#accept(transport, load, onClosed),
+      accept: (transport) => this.#accept(transport, load, origin),
       clock,
       logger,
       refusals: refusalLog(refusals, reached),

@@ -4,6 +4,8 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { listenerPolicy } from './access/auth-setup.js';
+import { readPasswordFile } from './access/password-file.js';
 import { checkAuth } from './access/validate-auth-options.js';
 import { holdersOf, streamSetOf } from './log/open-message-shards.js';
 import { checkStreamChange, resolveStreamPolicies } from './log/stream-config-parser.js';
@@ -47,7 +49,12 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
       if (deps.runningStreams)
         checkStreamChange(resolveStreamPolicies(deps.runningStreams), resolveStreamPolicies(streams));
     });
-  for (const listener of options.listeners ?? []) await check(() => checkListener(listener, deps));
+  for (const listener of options.listeners ?? []) {
+    const { kind, name = kind, auth = {} } = listener;
+    await check(() => checkListener(listener, deps));
+    await check(() => listenerPolicy(options.auth ?? {}, { name, auth }));
+    await check(() => auth.passwordFile !== undefined && readPasswordFile(auth.passwordFile));
+  }
   problems.push(...(await checkAuth(options.auth ?? {}, deps)));
   return problems;
 }

@@ -15,7 +15,7 @@ import { InboundMemoryBudget } from './delivery/inbound-memory-budget.js';
 import { resolveFlapping } from './limits/flap-detector.js';
 import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { ProtocolChecks } from './limits/protocol-strictness.js';
-import { registerBrokerMetrics } from './metrics.js';
+import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
 
 describe('The metrics of the broker', () => {
@@ -45,6 +45,7 @@ describe('The metrics of the broker', () => {
         throw new RangeError('nothing is read before somebody scrapes');
       },
     });
+    registerListenerMetrics(registry, []);
     registerClusterMetrics(registry, () => undefined);
     registerProcessMetrics(registry, () => []);
     bans.close();

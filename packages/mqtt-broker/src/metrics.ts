@@ -1,6 +1,7 @@
 // Registers the broker's Prometheus metrics, which docs/reference/metrics.md describes.
 
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
+import type { ListenerLoad } from './limits/connect-limiter.js';
 import { LIMIT_NAMES } from './limits/limit-violation-reporter.js';
 import { PROTOCOL_CHECKS } from './limits/protocol-strictness.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
@@ -10,6 +11,14 @@ const SILENCE_GAUGES = [
   ['watched', 'mqtt_watched_topics', 'Topics with a learned or configured limit on silence.'],
   ['omitted', 'mqtt_watch_omitted_topics', 'Topics that are not watched because of the topic limit (estimate).'],
 ] as const;
+
+export function registerListenerMetrics(metrics: MetricsRegistry, loads: readonly ListenerLoad[]): void {
+  metrics.gauge({ name: 'mqtt_listener_connections', help: 'Open connections, by listener.' }, () => {
+    const counts = new Map<string, number>(); // unnamed listeners of one kind share a label
+    for (const { name, open } of loads) counts.set(name, (counts.get(name) ?? 0) + open);
+    return Array.from(counts, ([listener, value]) => ({ labels: { listener }, value }));
+  });
+}
 
 export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {
   registerConnectionMetrics(metrics, numbers);

@@ -10,6 +10,7 @@ import { ENGINE_OPTIONS } from './engine-api/engine-options.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, FLAPPING_OPTIONS } from './limits/option-tables.js';
 import type { ListenerOptions } from './options.js';
 import { MqttError } from './protocol/errors.js';
+import type { ListenerAuth } from './transport/listener-options.js';
 import type { TlsOptions } from './transport/tls-credentials.js';
 
 interface Kind {
@@ -164,6 +165,16 @@ const LISTENER: Readonly<Record<KeysOfAll<ListenerOptions>, Kind>> = {
   proxyCertificates: oneOf('ignored', 'trusted'),
   trustedProxies: TEXTS,
   connectionsMax: ANY,
+  name: TEXT,
+  auth: OBJECT,
+};
+
+const LISTENER_AUTH: KindsOf<ListenerAuth> = {
+  anonymous: AUTH.anonymous,
+  passwordFile: TEXT,
+  certificate: oneOf('none', 'common_name', 'alternative_name'),
+  psk: oneOf('none', 'identity'),
+  order: AUTH.order,
 };
 
 const TLS: KindsOf<TlsOptions> = {
@@ -171,12 +182,13 @@ const TLS: KindsOf<TlsOptions> = {
   ca: TEXT,
   crl: TEXT,
   pskFile: TEXT,
+  ciphers: TEXT,
   clientCertificate: oneOf('none', 'optional', 'required'),
   minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
 };
 
 /** Groups in which a misspelled name would disable a security check. */
-const SECURITY_GROUPS = /^(hooks|auth(\.acl)?|listeners\[\d+\]\.tls)$/;
+const SECURITY_GROUPS = /^(hooks|auth(\.acl)?|listeners\[\d+\]\.(tls|auth))$/;
 
 export interface OptionFindings {
   /** One warning per ignored name. */
@@ -205,6 +217,7 @@ export function checkOptions(options: unknown): OptionFindings {
   for (const [i, listener] of listeners.entries()) {
     const named = check(listener, `listeners[${i}]`, LISTENER);
     check(named['tls'], `listeners[${i}].tls`, TLS);
+    check(named['auth'], `listeners[${i}].auth`, LISTENER_AUTH);
   }
   return findings;
 }

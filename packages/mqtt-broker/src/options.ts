@@ -15,7 +15,7 @@ import { CHECK_OPTIONS, CONNECTION_OPTIONS, type OptionsOf, resolveOptions } fro
 import type { CheckOptions } from './limits/protocol-strictness.js';
 import { MqttError } from './protocol/errors.js';
 import { resolveFrameDecoderOptions } from './protocol/frame-decoder.js';
-import { type ListenerOptions, type ResolvedListener, resolveListener } from './transport/listener-options.js';
+import { type ListenerOptions, type ResolvedListener, resolveListeners } from './transport/listener-options.js';
 
 export type { ListenerOptions } from './transport/listener-options.js';
 
@@ -87,7 +87,7 @@ export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOption
   if (typeof sysIntervalMs !== 'number' || !(sysIntervalMs >= 0))
     throw new MqttError('INVALID_OPTION', `sysIntervalMs is ${sysIntervalMs}: expected 0 or more`);
   return {
-    listeners: (given.listeners ?? []).map((listener, i) => resolveListener(listener, `listeners[${i}]`)),
+    listeners: resolveListeners(given.listeners ?? []),
     auth: {
       ...given.auth,
       anonymous: given.auth?.anonymous ?? 'loopback',

@@ -114,9 +114,14 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   const ownership = others.ownershipCheck();
   const waiting = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
-  const { permissionTimeoutMs, limits } = options;
+  const { permissionTimeoutMs, limits, listeners } = options;
   const [access, bans] = await bothOpen(
-    openAccess(options.auth, { ...watching, permissionTimeoutMs, admissionTimeoutMs: limits.admissionTimeoutMs }),
+    openAccess(options.auth, {
+      ...watching,
+      listeners,
+      permissionTimeoutMs,
+      admissionTimeoutMs: limits.admissionTimeoutMs,
+    }),
     deps.bans ?? Bans.open(options.flapping, watching),
   );
   const rights = new PolicyPermissions(access.acl, hooks?.authorizer);

@@ -11,7 +11,7 @@ const KEY = '0123456789abcdef0123456789abcdef';
 const authority = await newAuthority('test authority');
 const pair = await toFiles(await authority.issue({ commonName: 'server', hosts: ['localhost'] }));
 
-async function start(certificates: readonly (typeof pair)[]) {
+async function start(certificates: readonly (typeof pair)[], ciphers?: string) {
   const { pskFile } = await toFiles({ pskFile: `pump:${KEY}\n` });
   let onLine = (_line: string): void => {};
   const info = (fields: object | string, text = '') => {
@@ -21,7 +21,7 @@ async function start(certificates: readonly (typeof pair)[]) {
   const broker = await createBroker({
     logger: { ...nullLogger, info },
     auth: { anonymous: 'nowhere', psk: 'identity' },
-    listeners: [{ kind: 'tls', port: 0, tls: { certificates, pskFile } }],
+    listeners: [{ kind: 'tls', port: 0, tls: { certificates, pskFile, ciphers } }],
   });
   /** Resolves to the log entry for the client. */
   const visit = async (identity: string, key: string, options: ConnectionOptions) => {
@@ -67,6 +67,16 @@ it('an identity is ignored if the handshake has not used its key', async () => {
   // The key cannot be used with this suite, so the handshake completes with the certificate.
   const ciphers = 'TLS_AES_256_GCM_SHA384';
   expect(await at.visit('pump', '00'.repeat(16), { minVersion: 'TLSv1.3', ciphers })).toMatch(/it is anonymous/);
+});
+
+it('`ciphers` enables a weak suite and disables the others, but not TLS 1.3', async () => {
+  const ciphers = 'PSK-AES128-CCM8:@SECLEVEL=0';
+  await using at = await start([pair], ciphers);
+  expect(await at.visit('pump', KEY, { maxVersion: 'TLSv1.2', ciphers })).toBe('user pump');
+  expect(await at.visit('pump', KEY, { minVersion: 'TLSv1.3' })).toBe('user pump');
+  const refusal = await at.visit('pump', KEY, { maxVersion: 'TLSv1.2', ciphers: 'PSK-AES128-GCM-SHA256' });
+  expect(refusal).toMatch(/no cipher suite in common .* Add its suite to ciphers/);
+  await expect(start([], 'PSK-AES')).rejects.toThrow(/ciphers "PSK-AES" selects no cipher suite/);
 });
 
 it('option validation reads the file', async () => {

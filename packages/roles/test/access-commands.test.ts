@@ -69,6 +69,7 @@ describe('users', () => {
     expect(await type(['users', 'list'])).toEqual([]);
     expect(remarks.at(-1)).toMatch(/^no users/);
     expect(await type(['users', 'add', 'ann'], 'secret\n')).toEqual(['user ann saved on all nodes']);
+    expect(remarks.at(-1)).toMatch(/^warning: this is the first user/);
     expect(await type(['users', 'list'])).toEqual(['ann']);
     const ann = { username: 'ann', password: 'secret' };
     expect(await connectUntil(ReasonCode.badUserNameOrPassword, { ...ann, password: 'x' })).toBe(0x86);

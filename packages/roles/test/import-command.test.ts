@@ -42,7 +42,7 @@ async function imported(conf: string, files?: Readonly<Record<string, string | B
 }
 
 const openListeners = ({ mqtt }: Config): string[] =>
-  Object.entries(mqtt.listeners).flatMap(([kind, { bind }]) =>
+  Object.entries(mqtt.listeners).flatMap(([kind, { bind = 'off' }]) =>
     bind === 'off' ? [] : `${kind} ${formatAddress(bind)}`,
   );
 

@@ -6,6 +6,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { MqttError } from '../protocol/errors.js';
+import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import { ruleWarnings } from './acl-rule-warnings.js';
@@ -37,11 +38,18 @@ export interface AccessDeps {
   readonly permissionTimeoutMs: number;
   /** Timeout from CONNECT to CONNACK, in milliseconds. */
   readonly admissionTimeoutMs: number;
+  readonly listeners?: readonly Pick<ListenerOptions, 'name' | 'auth'>[];
 }
 
-export interface Access {
+/** The built-in authenticators of a listener, in order. */
+export interface AuthMethods {
   readonly authenticators: readonly Authenticator[];
   readonly enhanced: readonly EnhancedAuthenticator[];
+}
+
+export interface Access extends AuthMethods {
+  /** The methods of the listeners that have their own `auth` options, by listener name. */
+  readonly byListener?: ReadonlyMap<string, AuthMethods>;
   readonly removedUsers?: RemovedUserTracker;
   readonly acl: Acl;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
@@ -135,14 +143,19 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
         rulesChanged();
       }),
     );
-    const authenticators: Authenticator[] = [];
-    const enhanced: EnhancedAuthenticator[] = [];
     const removedUsers = new RemovedUserTracker(deps.clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
-    const opening: Opening = { options, deps, closers, files, enhanced, removedUsers };
-    for (const method of orderOf(order, options)) authenticators.push(await open(method, opening));
+    const opening: Opening = { options, deps, closers, files, removedUsers, opened: new Map() };
+    const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
+    const byListener = new Map<string, AuthMethods>();
+    for (const { name, auth } of deps.listeners ?? []) {
+      if (name === undefined || auth === undefined) continue;
+      const policy = listenerPolicy(options, { name, auth });
+      byListener.set(name, await openMethods(policy.order, policy, opening));
+    }
     return {
       authenticators,
       enhanced,
+      byListener,
       removedUsers,
       acl,
       authorizer,
@@ -173,12 +186,7 @@ export function warnOfUncheckedUsers({ order, users = {}, passwordFile }: AuthOp
  * would never be used. Only `password` may be omitted.
  */
 export function orderOf(order: readonly AuthMethod[] = AUTH_METHODS, options: AuthOptions = {}): readonly AuthMethod[] {
-  const configured: Readonly<Record<AuthMethod, boolean>> = {
-    certificate: options.certificate !== undefined || options.psk !== undefined,
-    jwt: options.jwt !== undefined,
-    password: true, // users may be added to the metadata at any time
-    http: options.http !== undefined,
-  };
+  const configured = configuredMethods(options);
   const left = AUTH_METHODS.find((method) => configured[method] && !order.includes(method));
   if (left !== undefined && left !== 'password') {
     const [name, method] = left === 'certificate' && options.certificate === undefined ? ['psk', left] : [left, 'it'];
@@ -187,32 +195,107 @@ export function orderOf(order: readonly AuthMethod[] = AUTH_METHODS, options: Au
   return [...new Set(order)].filter((method) => configured[method]);
 }
 
+function configuredMethods({ certificate, psk, jwt, http }: AuthOptions): Readonly<Record<AuthMethod, boolean>> {
+  return {
+    certificate: certificate !== undefined || psk !== undefined,
+    jwt: jwt !== undefined,
+    password: true, // users may be added to the metadata at any time
+    http: http !== undefined,
+  };
+}
+
+interface Policy extends Pick<AuthOptions, 'certificate' | 'psk'> {
+  /** Replaces all other sources of users. */
+  readonly listenerFile?: string | undefined;
+}
+
+/** Applies a listener's overrides. Errors: INVALID_OPTION if its order omits a method that it configures itself. */
+export function listenerPolicy(
+  options: AuthOptions,
+  { name, auth }: { readonly name: string; readonly auth: ListenerAuth },
+): Policy & { readonly order: readonly AuthMethod[] } {
+  const { order = options.order ?? AUTH_METHODS, passwordFile } = auth;
+  const namesClients = [auth.certificate, auth.psk].some((one) => one !== undefined && one !== 'none');
+  const needed = { certificate: namesClients, jwt: false, password: passwordFile !== undefined, http: false };
+  const omitted = AUTH_METHODS.find((method) => needed[method] && !order.includes(method));
+  if (omitted !== undefined)
+    throw new MqttError(
+      'INVALID_OPTION',
+      `listener ${name} configures the ${omitted} method, but its auth.order does not include it`,
+    );
+  const certificate = auth.certificate === 'none' ? undefined : (auth.certificate ?? options.certificate);
+  const psk = auth.psk === 'none' ? undefined : (auth.psk ?? options.psk);
+  const configured = configuredMethods({ ...options, certificate, psk });
+  return { certificate, psk, listenerFile: passwordFile, order: [...new Set(order)].filter((one) => configured[one]) };
+}
+
+interface OpenedMethod {
+  readonly authenticator: Authenticator;
+  /** The MQTT 5 enhanced authenticator for the same users. */
+  readonly enhanced?: EnhancedAuthenticator;
+}
+
 interface Opening {
   readonly options: AuthOptions;
   readonly deps: AccessDeps;
   readonly closers: { close(): void }[];
   readonly files: PasswordFile[];
-  /** Collects the MQTT 5 enhanced authenticators, which are created together with the ordinary ones. */
-  readonly enhanced: EnhancedAuthenticator[];
   readonly removedUsers: RemovedUserTracker;
+  /** The methods that listeners share, with their caches and queues. */
+  readonly opened: Map<string, OpenedMethod>;
 }
 
-async function open(method: AuthMethod, opening: Opening): Promise<Authenticator> {
-  const { options, deps, closers, files, enhanced, removedUsers } = opening;
-  const { certificate, psk, jwt, http, users = {}, passwordFile } = options;
-  if (method === 'certificate') return new CertificateAuthenticator(certificate, psk);
-  if (method === 'jwt' && jwt !== undefined) return await JwtAuthenticator.open(jwt, deps.clock);
-  if (method === 'http' && http !== undefined) {
-    const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
-    return new HttpAuthenticator(withTimeout(http, { setting: 'auth.http', timeoutMsMax, logger }), clock);
+async function openMethods(order: readonly AuthMethod[], policy: Policy, opening: Opening): Promise<AuthMethods> {
+  const methods: OpenedMethod[] = [];
+  for (const method of order) {
+    const key = method === 'password' ? `${method} ${policy.listenerFile ?? ''}` : method;
+    const opened = opening.opened.get(key) ?? (await open(method, policy, opening));
+    if (method !== 'certificate') opening.opened.set(key, opened);
+    methods.push(opened);
   }
-  const sources: UserSource[] = [configuredUsers(users)];
-  if (passwordFile !== undefined) {
-    const file = await PasswordFile.open(passwordFile, deps);
-    closers.push(file);
-    files.push(file);
-    sources.push(file);
-  }
+  return {
+    authenticators: methods.map(({ authenticator }) => authenticator),
+    enhanced: methods.flatMap(({ enhanced }) => enhanced ?? []),
+  };
+}
+
+async function open(method: AuthMethod, policy: Policy, opening: Opening): Promise<OpenedMethod> {
+  const {
+    options: { jwt, http },
+    deps,
+    removedUsers,
+  } = opening;
+  const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
+  if (method === 'certificate') return { authenticator: new CertificateAuthenticator(policy.certificate, policy.psk) };
+  if (method === 'jwt' && jwt !== undefined) return { authenticator: await JwtAuthenticator.open(jwt, clock) };
+  if (method === 'http' && http !== undefined)
+    return {
+      authenticator: new HttpAuthenticator(withTimeout(http, { setting: 'auth.http', timeoutMsMax, logger }), clock),
+    };
+  if (policy.listenerFile === undefined) return await openUsers(opening);
+  const file = await openPasswordFile(policy.listenerFile, opening);
+  file.hasHadUsers = true; // unknown names are refused even while the file is empty
+  file.onRemoved = (usernames) => removedUsers.add(usernames);
+  return { authenticator: new PasswordAuthenticator([file]) };
+}
+
+async function openPasswordFile(path: string, { deps, closers, files }: Opening): Promise<PasswordFile> {
+  const file = await PasswordFile.open(path, deps);
+  closers.push(file);
+  files.push(file);
+  return file;
+}
+
+/** Opens the users of the options, the password file and the metadata. */
+async function openUsers(opening: Opening): Promise<OpenedMethod> {
+  const {
+    options: { users = {}, passwordFile },
+    deps,
+    closers,
+    removedUsers,
+  } = opening;
+  const files = passwordFile === undefined ? [] : [await openPasswordFile(passwordFile, opening)];
+  const sources: UserSource[] = [configuredUsers(users), ...files];
   const kept = await StoredUserAuthenticator.open(deps);
   closers.push(kept);
   // Users in the configuration or the password file take precedence over users in the metadata.
@@ -221,13 +304,11 @@ async function open(method: AuthMethod, opening: Opening): Promise<Authenticator
     source.onRemoved = (usernames) =>
       removedUsers.add(usernames.filter((name) => !isExternal(name) && kept.hashOf(name) === undefined));
   const scramOf = (username: string) => (isExternal(username) ? undefined : kept.scramOf(username));
-  enhanced.push(
-    new ScramAuthenticator({
-      get scramSize() {
-        return kept.scramSize;
-      },
-      scramOf,
-    }),
-  );
-  return new PasswordAuthenticator([...sources, kept]);
+  const enhanced = new ScramAuthenticator({
+    get scramSize() {
+      return kept.scramSize;
+    },
+    scramOf,
+  });
+  return { authenticator: new PasswordAuthenticator([...sources, kept]), enhanced };
 }

@@ -38,7 +38,7 @@ export type Authentication =
        */
       readonly decision?: 'final' | 'open' | 'fallback';
     }
-  /** The authenticator does not recognize the client, so the next one is tried. `why` is for the log. */
+  /** The authenticator does not recognize the client, so the next one is tried. `why` is logged if none does. */
   | { readonly kind: 'unknown'; readonly why?: string };
 
 /** Callers treat an exception, a rejection or a timeout as a refusal. */
@@ -93,11 +93,12 @@ export function authenticateInOrder(
     }
     if (open !== undefined) return open;
     if (fallback !== undefined) return fallback;
-    // The user name is ignored if no authenticator can check it. Otherwise an unknown name is refused.
+    // The user name is ignored if no authenticator can check it. Otherwise an unknown name is refused. An empty name,
+    // which firmware sends for a blank field, counts as none.
     const anonymous = acceptAnonymous(credentials, rule);
     const checksNames = ({ knowsNobody, hasHadUsers }: Authenticator) =>
       knowsNobody !== true || (hasHadUsers === true && anonymous.kind !== 'refused');
-    if (credentials.username !== undefined && authenticators.some(checksNames)) {
+    if (credentials.username && (hint !== '' || authenticators.some(checksNames))) {
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: `unknown user name${hint}` };
     }
     return anonymous;
@@ -108,8 +109,7 @@ function acceptAnonymous({ peer, username }: Credentials, { anonymous, advice }:
   if (anonymous === 'everywhere' || (anonymous === 'loopback' && peer.scope === 'loopback')) {
     return { kind: 'accepted', username: undefined };
   }
-  const name =
-    username === undefined ? 'it is anonymous' : `no users exist yet, so ${claimedInLog(username)} cannot be verified`;
+  const name = username ? `no users exist yet, so ${claimedInLog(username)} cannot be verified` : 'it is anonymous';
   const through = peer.through === undefined ? '' : `, and it connected through ${peer.through}`;
   const why =
     anonymous === 'nowhere'

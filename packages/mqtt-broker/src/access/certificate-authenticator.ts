@@ -10,6 +10,8 @@ export type CertificateName = 'common_name' | 'alternative_name';
  * names is ignored.
  */
 export class CertificateAuthenticator implements Authenticator {
+  /** Only the name of a client with a certificate or key can be checked, and the result then has a `why`. */
+  readonly knowsNobody = true;
   readonly #name: CertificateName | undefined;
   readonly #psk: 'identity' | undefined;
 
@@ -30,6 +32,6 @@ export class CertificateAuthenticator implements Authenticator {
 }
 
 function acceptAs(name: string, claimed: string | undefined, proof: string): Authentication {
-  if (claimed === undefined || claimed === name) return { kind: 'accepted', username: name };
+  if (!claimed || claimed === name) return { kind: 'accepted', username: name };
   return { kind: 'unknown', why: `its ${proof} is for ${quoted(name)}: it must send that user name or none` };
 }

@@ -109,7 +109,7 @@ export class JwtAuthenticator implements Authenticator {
     }
     const name = payload[usernameClaim];
     if (typeof name !== 'string' || name === '') return refused(`its token has no ${usernameClaim}`);
-    if (username !== undefined && username !== name) return refused('its token is for another user name');
+    if (username && username !== name) return refused('its token is for another user name');
     return { kind: 'accepted', username: name, expiresAtMs: (payload.exp ?? 0) * 1000 };
   }
 }

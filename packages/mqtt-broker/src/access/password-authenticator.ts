@@ -67,7 +67,7 @@ export class PasswordAuthenticator implements Authenticator {
   }
 
   authenticate({ username, password }: Credentials): Authentication | Promise<Authentication> {
-    return username === undefined || this.knowsNobody ? { kind: 'unknown' } : this.#check(username, password);
+    return !username || this.knowsNobody ? { kind: 'unknown' } : this.#check(username, password);
   }
 
   async #check(username: string, password: Buffer | undefined): Promise<Authentication> {

@@ -123,7 +123,7 @@ export function noMethod(): MqttError {
 }
 
 /** Returns the authenticator for a method. Errors: PROTOCOL_ERROR if the method is unknown or has no users. */
-export function offered(by: ConnectionDeps['enhanced'], method: string): EnhancedAuthenticator {
+export function offered(by: ReturnType<ConnectionDeps['enhanced']>, method: string): EnhancedAuthenticator {
   const authenticator = by.get(method);
   if (authenticator !== undefined && authenticator.knowsNobody !== true) return authenticator;
   throw new MqttError('PROTOCOL_ERROR', 'the authentication method is not supported', {

@@ -160,7 +160,7 @@ export class ConnectSteps {
       this.#onAuthenticated = resolve;
       this.#owner.beginEnhancedAuth(this.#connect, method);
     });
-    if (username === undefined || username === proved.username) {
+    if (!username || username === proved.username) {
       countUp(enhancedLogins, 'accepted');
       return proved;
     }

@@ -103,8 +103,8 @@ export interface ConnectionDeps {
   readonly permission: Permission;
   /** Undefined if permissions are never rechecked. */
   readonly rights: PolicyPermissions | undefined;
-  /** Enhanced authentication methods, by name. */
-  readonly enhanced: ReadonlyMap<string, EnhancedAuthenticator>;
+  /** Returns the enhanced authentication methods of the client's listener, by name. */
+  readonly enhanced: (peer: Credentials['peer']) => ReadonlyMap<string, EnhancedAuthenticator>;
   readonly hooks: HookRunner;
   readonly topics: EffectiveTopicResolver;
   readonly wheel: TimerWheel;

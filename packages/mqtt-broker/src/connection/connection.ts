@@ -73,6 +73,8 @@ export class Connection
   requestedSessionExpiry = 0;
   cleanStart = true;
   #usersGeneration = 0;
+  /** Set if the listener has its own authentication options. */
+  readonly #peer: PeerAddress | undefined;
   /** Set if the client uses enhanced authentication or its credentials expire. */
   #auth: ClientAuthState | undefined;
   /** Whether the transport has closed. The connection may outlive it to process buffered packets. */
@@ -90,12 +92,17 @@ export class Connection
   constructor(
     transport: ClientTransport,
     deps: ConnectionDeps,
-    liveness: { readonly onClosed: (connection: Connection) => void; readonly limitRefusal?: LimitRefusal },
+    liveness: {
+      readonly onClosed: (connection: Connection) => void;
+      readonly limitRefusal?: LimitRefusal;
+      readonly listener?: string | undefined;
+    },
   ) {
     super();
     this.#onClosed = liveness.onClosed;
     this.#limitRefusal = liveness.limitRefusal;
     this.#transport = transport;
+    this.#peer = liveness.listener === undefined ? undefined : { ...transport.peer, listener: liveness.listener };
     this.#deps = deps;
     this.maySend = deps.hooks.seesDeliver ? (message, how) => deps.hooks.maySend(this, message, how) : undefined;
     this.#packets = new PacketHandler(this, transport, deps);
@@ -127,7 +134,7 @@ export class Connection
   }
 
   get peer(): PeerAddress {
-    return this.#transport.peer;
+    return this.#peer ?? this.#transport.peer;
   }
 
   get receiveMaximumOfServer(): number {
@@ -383,7 +390,7 @@ export class Connection
 
   beginEnhancedAuth({ username, properties }: ConnectPacket, method: string): void {
     assert(this.#auth === undefined, 'authentication must start only once');
-    const authenticator = offered(this.#deps.enhanced, method);
+    const authenticator = offered(this.#deps.enhanced(this.peer), method);
     this.#auth = new ClientAuthState(this, this.#deps);
     this.#auth.begin(authenticator, { username, data: properties?.authenticationData });
   }

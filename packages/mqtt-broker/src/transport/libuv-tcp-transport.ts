@@ -64,6 +64,7 @@ let sharedIo: SharedIo | undefined;
 
 function openSharedIo(): SharedIo | undefined {
   if (process.platform !== 'linux' || Number.parseInt(process.versions.node, 10) > NODE_MAJOR_MAX) return undefined;
+  if ('deno' in process.versions) return undefined; // it has the binding, but accepts connections without a handle
   const getBinding: unknown = Reflect.get(process, 'binding');
   // With --pending-deprecation, Node wraps the function in one that prints a warning.
   if (typeof getBinding !== 'function' || getBinding.name === 'deprecated') return undefined;

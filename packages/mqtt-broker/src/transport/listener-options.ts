@@ -9,7 +9,24 @@ import type { TlsOptions } from './tls-credentials.js';
 // biome-ignore lint/suspicious/noExplicitAny: the only type that an optional member has without undefined
 type Host = any;
 
-interface AnyListener {
+/** Overrides the broker's `auth` options for one listener. */
+export interface ListenerAuth {
+  readonly anonymous?: 'loopback' | 'everywhere' | 'nowhere' | undefined;
+  /** Only the users in this file can log in with a password on this listener. Default: the broker's users. */
+  readonly passwordFile?: string | undefined;
+  readonly certificate?: 'none' | 'common_name' | 'alternative_name' | undefined;
+  readonly psk?: 'none' | 'identity' | undefined;
+  /** The built-in methods of this listener, which may omit configured ones. Authenticators in `hooks` still apply. */
+  readonly order?: readonly ('certificate' | 'jwt' | 'password' | 'http')[] | undefined;
+}
+
+interface NamedListener {
+  /** Identifies the listener in messages and metrics, and must be unique. Default: its kind. */
+  readonly name?: string | undefined;
+  readonly auth?: ListenerAuth | undefined;
+}
+
+interface AnyListener extends NamedListener {
   /**
    * Default `127.0.0.1`, which accepts only local connections, as does `localhost` (127.0.0.1 and ::1). Use `0.0.0.0`
    * or `::` for all interfaces.
@@ -54,7 +71,7 @@ export type ListenerOptions =
  * each small write takes a datagram and several event-loop iterations. Requires the package @matrixai/quic. Supports a
  * single certificate, and neither client certificates nor the PROXY protocol.
  */
-export interface QuicListener {
+export interface QuicListener extends NamedListener {
   readonly kind: 'quic';
   /** The host to bind, as for the other kinds. */
   readonly host?: Host;
@@ -110,4 +127,19 @@ export function resolveListener(listener: ListenerOptions, place: string): Resol
 function portOf(given: unknown): number {
   if (typeof given === 'string' && /^\d+$/.test(given)) return Number(given);
   return typeof given === 'number' ? given : Number.NaN;
+}
+
+/** Resolves all listeners. Each one with `auth` gets a name, by which its policy is found. Errors: INVALID_OPTION. */
+export function resolveListeners(given: readonly ListenerOptions[]): ResolvedListener[] {
+  const names = new Set<string>();
+  return given.map((options, index) => {
+    const place = `listeners[${index}]`;
+    const listener = resolveListener(options, place);
+    const { name = listener.auth && place } = listener;
+    if (name === undefined) return listener;
+    if (names.has(name))
+      throw new MqttError('INVALID_OPTION', `${place}.name is "${name}", as that of another listener`);
+    names.add(name);
+    return { ...listener, name };
+  });
 }

@@ -19,17 +19,18 @@ const KEY_BYTES_MAX = 256;
 
 export type PreSharedKeys = ReadonlyMap<string, Buffer>;
 
+/** In TLS 1.3, a pre-shared key needs a SHA-256 suite. */
+const TLS_13_SUITES = ['TLS_AES_128_GCM_SHA256', 'TLS_CHACHA20_POLY1305_SHA256'];
+
 /**
- * PSK cipher suites come first, otherwise a client that also supports certificates would get a certificate handshake.
- * In TLS 1.3 these are the SHA-256 suites. Node's default list excludes PSK.
+ * Returns the context options for the configured `ciphers`. By default PSK suites come first, otherwise a client that
+ * also supports certificates would get a certificate handshake. Node's default list excludes PSK.
  */
-export const PSK_CONTEXT: SecureContextOptions = {
-  ciphers: [
-    ...['TLS_AES_128_GCM_SHA256', 'TLS_CHACHA20_POLY1305_SHA256', 'kECDHEPSK+HIGH', 'kPSK+HIGH'],
-    ...DEFAULT_CIPHERS.split(':').filter((name) => name !== '!PSK'),
-  ].join(':'),
-  secureOptions: constants.SSL_OP_NO_TICKET,
-};
+export function pskContext(ciphers: string | undefined): SecureContextOptions {
+  const standard = ['kECDHEPSK+HIGH', 'kPSK+HIGH', ...DEFAULT_CIPHERS.split(':').filter((name) => name !== '!PSK')];
+  const first = ciphers?.includes('TLS_') ? [] : TLS_13_SUITES;
+  return { ciphers: [...first, ciphers ?? standard.join(':')].join(':'), secureOptions: constants.SSL_OP_NO_TICKET };
+}
 
 /** Parses a key file. Errors: INVALID_OPTION, which names the file and line but never a key. */
 export function parsePskFile(text: string, file: string): PreSharedKeys {
@@ -43,10 +44,10 @@ export function parsePskFile(text: string, file: string): PreSharedKeys {
     if (identity === '') throw refused('not identity:key');
     if (Buffer.byteLength(identity) > IDENTITY_BYTES_MAX || /\p{Cc}/u.test(identity))
       throw refused(`an identity has at most ${IDENTITY_BYTES_MAX} bytes, and no control characters`);
-    if (key.length > 2 * KEY_BYTES_MAX || !/^([0-9a-f]{2})+$/i.test(key))
-      throw refused(`a key is 1 to ${KEY_BYTES_MAX} pairs of hexadecimal digits, as from: openssl rand -hex 32`);
+    if (key.length > 2 * KEY_BYTES_MAX || !/^[0-9a-f]+$/i.test(key))
+      throw refused(`a key is 1 to ${2 * KEY_BYTES_MAX} hexadecimal digits, as from: openssl rand -hex 32`);
     if (keys.has(identity)) throw refused('an earlier line has the same identity: remove one of them');
-    keys.set(identity, Buffer.from(key, 'hex'));
+    keys.set(identity, Buffer.from(key.length % 2 === 0 ? key : `0${key}`, 'hex')); // as Mosquitto pads it
   }
   return keys;
 }

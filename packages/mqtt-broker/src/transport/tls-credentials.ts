@@ -19,7 +19,7 @@ import { mistakeInCertificates, mistakeInPair } from '@robustmq/stdx/pem-mistake
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
 import { readPemFile, readTextFile } from '@robustmq/stdx/text-file';
 import { MqttError } from '../protocol/errors.js';
-import { keyFor, type PreSharedKeys, PSK_CONTEXT, parsePskFile } from './pre-shared-keys.js';
+import { keyFor, type PreSharedKeys, parsePskFile, pskContext } from './pre-shared-keys.js';
 
 export interface TlsOptions {
   /**
@@ -37,6 +37,11 @@ export interface TlsOptions {
   readonly pskFile?: string | undefined;
   /** Default TLSv1.2, because older versions are insecure. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
+  /**
+   * An OpenSSL cipher list, which may also name TLS 1.3 suites. Default: the suites of Node.js, and strong PSK suites
+   * if `pskFile` is set.
+   */
+  readonly ciphers?: string | undefined;
 }
 
 export interface TlsCredentialsDeps {
@@ -150,7 +155,12 @@ export class TlsCredentials {
   /** Warns about expiring files and about CA or revocation list problems that would cause clients to be refused. */
   #report(): void {
     this.#logExpiry();
-    const { ca, crl, clientCertificate = 'none' } = this.#options;
+    const { ca, crl, ciphers = '', clientCertificate = 'none' } = this.#options;
+    if (/(?:^|:)\w[\w-]*CCM_?8/.test(ciphers) && !ciphers.includes('@SECLEVEL=0'))
+      this.#deps.logger.warn(
+        { ciphers },
+        'OpenSSL 3.2 and later refuse CCM-8 suites unless ciphers ends with :@SECLEVEL=0',
+      );
     if (ca === undefined || clientCertificate === 'none') return;
     const pem = this.#loaded.bytes[this.#loaded.files.indexOf(ca)] ?? Buffer.alloc(0);
     const mistake = mistakeInCertificates({ file: ca, pem });
@@ -213,12 +223,13 @@ async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
 }
 
 function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer | undefined): Loaded {
-  const { certificates, ca, crl, pskFile, minVersion = 'TLSv1.2' } = given;
+  const { certificates, ca, crl, pskFile, ciphers, minVersion = 'TLSv1.2' } = given;
   assert(bytes.length === filesOf(given).length, 'each configured file must have been read');
   let next = certificates.length * 2;
   const common: SecureContextOptions = {
     minVersion, // a new context resets omitted options
-    ...(pskFile === undefined ? {} : PSK_CONTEXT),
+    ...(ciphers === undefined ? {} : { ciphers: checkedCiphers(ciphers) }),
+    ...(pskFile === undefined ? {} : pskContext(ciphers)),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
     ...(ca === undefined ? {} : { ca: bytes[next++] }),
     ...(crl === undefined ? {} : { crl: listsIn(crl, bytes[next] ?? Buffer.alloc(0)) }),
@@ -239,6 +250,17 @@ function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer |
   });
   const keys = pskFile === undefined ? new Map() : parsePskFile(String(bytes.at(-1)), pskFile);
   return { files: filesOf(given), bytes, keys, standard: each[0]?.options ?? common, contexts: each };
+}
+
+/** Errors: INVALID_OPTION if OpenSSL rejects the list. */
+function checkedCiphers(ciphers: string): string {
+  try {
+    createSecureContext({ ciphers });
+    return ciphers;
+  } catch (cause) {
+    const why = `ciphers "${ciphers}" selects no cipher suite: use the names that \`openssl ciphers\` prints, separated by colons`;
+    throw new MqttError('INVALID_OPTION', why, { cause });
+  }
 }
 
 /**

@@ -78,6 +78,6 @@ const FAILURES: Readonly<Record<string, string>> = {
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: NO_CERTIFICATE,
   ERR_SSL_UNSUPPORTED_PROTOCOL: 'a client was refused: it supports only TLS versions older than min_version',
   ERR_SSL_NO_SHARED_CIPHER:
-    'a client was refused: it has no cipher in common with this server for the type of the server’s private key',
+    'a client was refused: it has no cipher suite in common with this listener. Add its suite to ciphers (a weak one, such as CCM-8, also needs :@SECLEVEL=0), or add the certificate type (RSA or ECDSA) or psk_file that the suite needs',
   ERR_TLS_HANDSHAKE_TIMEOUT: connectTimedOut('its TLS handshake'),
 };

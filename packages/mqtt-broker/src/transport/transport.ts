@@ -15,6 +15,8 @@ export interface PeerAddress {
   readonly certificate?: PeerCertificate | undefined;
   /** The PSK identity that the TLS handshake authenticated. */
   readonly pskIdentity?: string | undefined;
+  /** The name of the client's listener, if that listener has its own `auth` options. */
+  readonly listener?: string | undefined;
 }
 
 /** A verified client certificate. */

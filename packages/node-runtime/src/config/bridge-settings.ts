@@ -2,10 +2,7 @@
 
 import { DURATION } from '@robustmq/stdx/duration';
 import * as z from 'zod';
-import { setting } from './setting-declaration.js';
-
-/** A bridge name must be usable in an environment variable, where `__` separates levels. */
-const NAME = /^(?=.{1,32}$)[a-z0-9]+(_[a-z0-9]+)*$/;
+import { setting, TABLE_NAME } from './setting-declaration.js';
 
 /** A list of strings. A single string is accepted as a list of one. */
 const stringList = () =>
@@ -107,7 +104,7 @@ const bridge = z.strictObject({
 
 export const bridges = z
   .record(
-    z.string().regex(NAME, {
+    z.string().regex(TABLE_NAME, {
       message:
         'is not a valid bridge name: use up to 32 characters from a-z, 0-9 and single _, so that it works in environment variables',
     }),

@@ -29,7 +29,6 @@ interface DependentSettings {
   readonly mqtt: Parameters<typeof otherStorages>[0]['mqtt'] & {
     readonly limits: { readonly bytes_per_second: number };
     readonly cluster: { readonly brokers?: 'one' | 'many' | undefined; readonly bind?: Address | undefined };
-    readonly listeners: { readonly tls: TlsSettings; readonly wss: TlsSettings; readonly quic: QuicSettings };
     readonly auth: {
       readonly jwt: {
         readonly jwks_url?: string | undefined;
@@ -46,12 +45,6 @@ interface BucketSettings {
   readonly secret_access_key?: string | undefined;
 }
 
-interface QuicSettings {
-  readonly bind: Address | 'off';
-  readonly cert?: string | undefined;
-  readonly key?: string | undefined;
-}
-
 interface EtcdSettings {
   readonly endpoints: readonly string[];
   readonly username?: string | undefined;
@@ -65,15 +58,6 @@ interface RpcTlsSettings {
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
   readonly ca?: string | undefined;
-}
-
-interface TlsSettings {
-  readonly bind: Address | 'off';
-  readonly cert: readonly string[];
-  readonly key: readonly string[];
-  readonly ca?: string | undefined;
-  readonly client_certificate: string;
-  readonly psk_file?: string | undefined;
 }
 
 export interface Conflict {
@@ -136,9 +120,6 @@ export function* settingConflicts(config: DependentSettings): Iterable<Conflict>
       message: hasKeys ? 'must list the allowed signature algorithms, such as RS256' : 'needs a jwks_url or a key_file',
     };
   }
-  yield* tlsConflicts('tls', config.mqtt.listeners.tls);
-  yield* tlsConflicts('wss', config.mqtt.listeners.wss);
-  yield* quicConflicts(config.mqtt.listeners.quic);
   if (meta.backend === 'etcd') yield* etcdConflicts(config);
   else yield* embeddedConflicts(config);
 }
@@ -179,32 +160,6 @@ function* rpcTlsConflicts(tls: RpcTlsSettings): Iterable<Conflict> {
   for (const name of missing) {
     const message = 'is required because grpc.tls.cert, key and ca must be set together';
     yield { path: ['grpc', 'tls', name], message };
-  }
-}
-
-function* tlsConflicts(kind: 'tls' | 'wss', tls: TlsSettings): Iterable<Conflict> {
-  if (tls.bind === 'off') return;
-  const path = ['mqtt', 'listeners', kind];
-  if (tls.cert.length === 0 && tls.psk_file === undefined) {
-    yield { path: [...path, 'cert'], message: `is required because mqtt.listeners.${kind}.bind is not "off"` };
-  }
-  if (tls.cert.length !== tls.key.length) {
-    const counts = `${tls.key.length} for ${tls.cert.length}`;
-    yield { path: [...path, 'key'], message: `must list one key for each file in cert (${counts})` };
-  }
-  if (tls.client_certificate !== 'none' && tls.ca === undefined) {
-    yield { path: [...path, 'ca'], message: `is required because client_certificate is "${tls.client_certificate}"` };
-  }
-}
-
-function* quicConflicts(quic: QuicSettings): Iterable<Conflict> {
-  if (quic.bind === 'off') return;
-  for (const name of ['cert', 'key'] as const) {
-    if (quic[name] !== undefined) continue;
-    yield {
-      path: ['mqtt', 'listeners', 'quic', name],
-      message: 'is required because mqtt.listeners.quic.bind is not "off"',
-    };
   }
 }
 

@@ -126,11 +126,20 @@ function unknownKeys(assignments: readonly Omit<Assignment, 'value'>[]): readonl
     if (settingAt(path)) return [];
     const key = path.join('.');
     if (isTable(path)) return [`${origin}: ${key} is a table of settings and cannot have a value`];
-    const keys = allSettings().map(({ path: own }) => namedAs(own, path).join('.'));
-    const suggestions = suggestKeys(path, keys);
+    const suggestions = suggestKeys(path, candidatesFor(path));
     const hint =
       suggestions.length > 0 ? `did you mean ${suggestions.join(', or ')}?` : '`config print` lists all settings';
     return [`${origin}: unknown setting ${key}; ${hint}`];
+  });
+}
+
+/** Returns the settings that an unknown key may mean. Those of named listeners and overrides need `listeners` in it. */
+function candidatesFor(path: readonly string[]): string[] {
+  const isInListener = path[1] === 'listeners' && path.length > 3;
+  return allSettings().flatMap(({ path: own, reserved }) => {
+    const isSpecific = reserved !== undefined || (own[1] === 'listeners' && own[3] === 'auth');
+    if (isSpecific && (!isInListener || reserved?.includes(path[2] ?? ''))) return [];
+    return namedAs(own, path).join('.');
   });
 }
 

@@ -44,10 +44,15 @@ const http = z
   })
   .prefault({});
 
+const anonymous = z.enum(['loopback', 'everywhere', 'nowhere']);
+const certificateUsername = z.enum(['none', 'common_name', 'alternative_name']);
+const pskUsername = z.enum(['none', 'identity']);
+const order = z.array(z.enum(['certificate', 'jwt', 'password', 'http']));
+
 export const auth = z
   .strictObject({
     anonymous: setting(
-      z.enum(['loopback', 'everywhere', 'nowhere']).prefault('loopback'),
+      anonymous.prefault('loopback'),
       'From where clients may connect without a username. loopback allows only clients on this machine.',
     ),
     users: setting(users.prefault({}), {
@@ -63,19 +68,44 @@ export const auth = z
       'The only client id that a user may connect with, by username, such as { pump = "pump-7" }. Other users may use any id.',
     ),
     certificate_username: setting(
-      z.enum(['none', 'common_name', 'alternative_name']).prefault('none'),
+      certificateUsername.prefault('none'),
       'The field of a verified client certificate that is used as the username.',
     ),
     psk_username: setting(
-      z.enum(['none', 'identity']).prefault('none'),
+      pskUsername.prefault('none'),
       'Whether the TLS-PSK identity is used as the username. In order, this method counts as certificate.',
     ),
     order: setting(
-      z.array(z.enum(['certificate', 'jwt', 'password', 'http'])).prefault(['certificate', 'jwt', 'password', 'http']),
+      order.prefault(['certificate', 'jwt', 'password', 'http']),
       'The order in which authentication methods are tried. The first method that recognizes the client decides. Methods that are not configured are skipped.',
     ),
     jwt,
     http,
+  })
+  .prefault({});
+
+const override = (key: string, description: string) => ({ description, defaultText: `\`mqtt.auth.${key}\`` });
+
+/** The settings of `mqtt.auth` that a listener can override. */
+export const listenerAuth = z
+  .strictObject({
+    anonymous: setting(anonymous.optional(), override('anonymous', 'From where anonymous clients may connect.')),
+    password_file: setting(text, {
+      description: 'A password file. Only its users can log in with a password on this listener.',
+      defaultText: 'the users of the server',
+    }),
+    certificate_username: setting(
+      certificateUsername.optional(),
+      override('certificate_username', 'The certificate field that is used as the username.'),
+    ),
+    psk_username: setting(
+      pskUsername.optional(),
+      override('psk_username', 'Whether the TLS-PSK identity is used as the username.'),
+    ),
+    order: setting(
+      order.optional(),
+      override('order', 'The authentication methods of this listener. With [], every client is anonymous.'),
+    ),
   })
   .prefault({});
 

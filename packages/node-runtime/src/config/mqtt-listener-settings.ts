@@ -1,7 +1,15 @@
 // The `mqtt.listeners` settings: the addresses and transports on which clients connect.
 
+import { isDeepStrictEqual } from 'node:util';
+import { nearestKey } from '@robustmq/stdx/nearest-key';
 import * as z from 'zod';
-import { listenerAddress, setting } from './setting-declaration.js';
+import type { Address } from './address.js';
+import type { Conflict } from './cross-field-validation.js';
+import { listenerAuth as auth } from './mqtt-access-settings.js';
+import { listenerAddress, setting, TABLE_NAME } from './setting-declaration.js';
+
+const NAMED_LISTENERS_MAX = 64;
+const PROTOCOLS = ['tcp', 'tls', 'ws', 'wss'] as const;
 
 const networks = z
   .array(z.string().regex(/^[0-9A-Fa-f.:]+(\/\d{1,3})?$/, 'must be addresses or networks, such as 10.0.0.0/8'))
@@ -27,11 +35,12 @@ const maxConnections = setting(
   'The maximum number of connections on this listener. If unset, only mqtt.limits.max_connections applies.',
 );
 
+const DEFAULT_PATH = '/mqtt';
 const path = setting(
   z
     .string()
     .regex(/^\/[^\s?#]*$/, 'must start with / and contain no space, ? or #')
-    .prefault('/mqtt'),
+    .prefault(DEFAULT_PATH),
   'The path of the WebSocket endpoint. / is accepted too.',
 );
 
@@ -57,10 +66,30 @@ const tlsSettings = {
     "A TLS-PSK file in Mosquitto's format: one identity:key per line, with the key in hexadecimal. It is reloaded every 30 seconds. If it is set, cert and key are optional.",
   ),
   min_version: setting(z.enum(['1.2', '1.3']).prefault('1.2'), 'The minimum TLS version.'),
+  ciphers: setting(z.string().min(1, 'must not be empty').optional(), {
+    description:
+      'The cipher suites, as an OpenSSL cipher list that may also name TLS 1.3 suites. Weak suites need a lower security level, as in PSK-AES128-CCM8:@SECLEVEL=0.',
+    defaultText: 'the suites of Node.js, and strong PSK suites if psk_file is set',
+  }),
 };
 
+const named = z.strictObject({
+  protocol: setting(
+    z.enum(PROTOCOLS).optional(),
+    'Required. The listener accepts the settings of the built-in listener with this name.',
+  ),
+  bind: setting(listenerAddress.optional(), 'Required. The listen address, such as 192.0.2.10:1884, or "off".'),
+  path,
+  ...tlsSettings,
+  proxy_protocol: proxyProtocol,
+  proxy_certificates: proxyCertificates,
+  trusted_proxies: trustedProxies,
+  max_connections: maxConnections,
+  auth,
+});
+
 export const listeners = z
-  .strictObject({
+  .object({
     tcp: z
       .strictObject({
         bind: setting(
@@ -70,6 +99,7 @@ export const listeners = z
         proxy_protocol: proxyProtocol,
         proxy_certificates: proxyCertificates,
         max_connections: maxConnections,
+        auth,
       })
       .prefault({}),
     tls: z
@@ -82,6 +112,7 @@ export const listeners = z
         proxy_protocol: proxyProtocol,
         proxy_certificates: proxyCertificates,
         max_connections: maxConnections,
+        auth,
       })
       .prefault({}),
     ws: z
@@ -92,6 +123,7 @@ export const listeners = z
         proxy_certificates: proxyCertificates,
         trusted_proxies: trustedProxies,
         max_connections: maxConnections,
+        auth,
       })
       .prefault({}),
     wss: z
@@ -106,6 +138,7 @@ export const listeners = z
         proxy_certificates: proxyCertificates,
         trusted_proxies: trustedProxies,
         max_connections: maxConnections,
+        auth,
       })
       .prefault({}),
     quic: z
@@ -117,7 +150,84 @@ export const listeners = z
         cert: setting(z.string().min(1).optional(), 'A PEM file with the certificate chain.'),
         key: setting(z.string().min(1).optional(), 'A PEM file with the private key for cert.'),
         max_connections: maxConnections,
+        auth,
       })
       .prefault({}),
   })
+  .catchall(named)
   .prefault({});
+
+type Listeners = z.output<typeof listeners>;
+type BuiltIn = (typeof BUILT_IN)[number];
+const BUILT_IN = [...PROTOCOLS, 'quic'] as const;
+
+/** The settings of a built-in or named listener that is not off. */
+export type ListenerSettings = {
+  [Protocol in BuiltIn]: Omit<Listeners[Protocol], 'bind'> & {
+    /** The key in `mqtt.listeners`. For a built-in listener, it equals the protocol. */
+    readonly name: string;
+    readonly protocol: Protocol;
+    readonly bind: Address;
+  };
+}[BuiltIn];
+
+/** Returns the listeners that are not off, the built-in ones first. */
+export function enabledListeners(all: Listeners): ListenerSettings[] {
+  const builtIn = BUILT_IN.map((name) => ({ ...all[name], name, protocol: name }));
+  return [...builtIn, ...namedListeners(all)].filter(
+    ({ protocol, bind = 'off' }) => protocol !== undefined && bind !== 'off',
+  ) as ListenerSettings[]; // each has at least the settings of its protocol
+}
+
+function namedListeners(all: Listeners) {
+  return Object.entries<z.output<typeof named>>(all)
+    .filter(([name]) => !BUILT_IN.some((one) => one === name))
+    .map(([name, settings]) => ({ ...settings, name }));
+}
+
+/** Reports listener settings that are missing, that conflict, or that the listener would ignore. */
+export function* listenerConflicts(all: Listeners): Iterable<Conflict> {
+  const listeners = namedListeners(all);
+  if (listeners.length > NAMED_LISTENERS_MAX)
+    yield { path: ['mqtt', 'listeners'], message: `may have at most ${NAMED_LISTENERS_MAX} named listeners` };
+  for (const listener of listeners) yield* namedConflicts(listener);
+  for (const listener of enabledListeners(all)) yield* certificateConflicts(listener);
+}
+
+const conflict = (name: string, key: string, message: string): Conflict => ({
+  path: ['mqtt', 'listeners', name, key],
+  message,
+});
+
+function* namedConflicts(listener: ReturnType<typeof namedListeners>[number]): Iterable<Conflict> {
+  const { name, protocol, bind } = listener;
+  if (!TABLE_NAME.test(name))
+    yield conflict(name, 'bind', 'has an invalid listener name: use up to 32 characters from a-z, 0-9 and single _');
+  if (protocol === undefined) {
+    const nearest = nearestKey(name, BUILT_IN);
+    const hint = nearest === undefined ? '' : `; or did you mean mqtt.listeners.${nearest}?`;
+    yield conflict(name, 'protocol', `is required for a named listener: set one of ${PROTOCOLS.join(', ')}${hint}`);
+    return;
+  }
+  if (bind === undefined) yield conflict(name, 'bind', 'is required: set an address such as [::]:1884');
+  const defaults: Readonly<Record<string, unknown>> = named.parse({});
+  for (const [key, value] of Object.entries(listener)) {
+    const needed = key in tlsSettings ? ['tls', 'wss'] : ['path', 'trusted_proxies'].includes(key) && ['ws', 'wss'];
+    if (needed && !needed.includes(protocol) && !isDeepStrictEqual(value, defaults[key]))
+      yield conflict(name, key, `does not apply to protocol "${protocol}": remove it, or use ${needed.join(' or ')}`);
+  }
+}
+
+function* certificateConflicts(listener: ListenerSettings): Iterable<Conflict> {
+  const { name } = listener;
+  const required = `is required because mqtt.listeners.${name}.bind is not "off"`;
+  if (listener.protocol === 'quic')
+    for (const key of ['cert', 'key'] as const) if (listener[key] === undefined) yield conflict(name, key, required);
+  if (listener.protocol !== 'tls' && listener.protocol !== 'wss') return;
+  const { cert, key, ca, psk_file: pskFile, client_certificate: clientCertificate } = listener;
+  if (cert.length === 0 && pskFile === undefined) yield conflict(name, 'cert', required);
+  if (cert.length !== key.length)
+    yield conflict(name, 'key', `must list one key for each file in cert (${key.length} for ${cert.length})`);
+  if (clientCertificate !== 'none' && ca === undefined)
+    yield conflict(name, 'ca', `is required because client_certificate is "${clientCertificate}"`);
+}

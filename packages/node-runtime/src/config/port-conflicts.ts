@@ -1,19 +1,26 @@
 import { type Address, formatAddress, isWildcard } from './address.js';
 import type { Config } from './load-config.js';
+import { enabledListeners } from './mqtt-listener-settings.js';
+
+/** Returns the fixed TCP addresses of the MQTT listeners. QUIC is excluded because it uses UDP. */
+export function listenerBinds({ mqtt }: Pick<Config, 'mqtt'>): { readonly setting: string; readonly bind: Address }[] {
+  return enabledListeners(mqtt.listeners)
+    .filter(({ protocol, bind }) => protocol !== 'quic' && bind.port !== 0)
+    .map(({ name, bind }) => ({ setting: `mqtt.listeners.${name}.bind`, bind }));
+}
 
 /** Returns an error message for each pair of settings that bind the same port. */
 export function collidingListeners(
   config: Pick<Config, 'grpc' | 'http' | 'mqtt' | 'roles'>,
   platform: string,
 ): string[] {
-  const { quic: _ofUdp, ...listeners } = config.mqtt.listeners;
   const { brokers, bind: brokersPort } = config.mqtt.cluster;
-  const brokerListeners = config.roles.includes('broker') ? Object.entries(listeners) : [];
+  const brokerListeners = config.roles.includes('broker') ? listenerBinds(config) : [];
   const binds = [
     { setting: 'grpc.bind', bind: config.grpc.bind },
     { setting: 'http.bind', bind: config.http.bind },
     ...(brokers !== 'one' && brokersPort ? [{ setting: 'mqtt.cluster.bind', bind: brokersPort }] : []),
-    ...brokerListeners.map(([kind, { bind }]) => ({ setting: `mqtt.listeners.${kind}.bind`, bind })),
+    ...brokerListeners,
   ].flatMap(({ setting, bind }) => (bind === 'off' || bind.port === 0 ? [] : [{ setting, bind }]));
   return binds.flatMap(({ setting, bind }, index) =>
     binds
@@ -28,7 +35,7 @@ const BROKERS_PORT = 1229;
 /** Returns the bind address for broker-to-broker traffic. The port is 0 if another listener uses the default port. */
 export function brokersBind({ grpc, http, mqtt }: Pick<Config, 'grpc' | 'http' | 'mqtt'>): Address {
   if (mqtt.cluster.bind !== undefined) return mqtt.cluster.bind;
-  const others = [http.bind, ...Object.values(mqtt.listeners).map(({ bind }) => bind)];
+  const others = [http.bind, ...enabledListeners(mqtt.listeners).map(({ bind }) => bind)];
   const isTaken = others.some((bind) => bind !== 'off' && bind.port === BROKERS_PORT);
   return { host: grpc.bind.host, port: isTaken ? 0 : BROKERS_PORT };
 }
@@ -38,6 +45,10 @@ export function brokersBind({ grpc, http, mqtt }: Pick<Config, 'grpc' | 'http' |
  */
 function collide([one, other]: readonly [Address, Address], platform: string): boolean {
   if (one.port !== other.port) return false;
-  const [a, b] = [one, other].map(({ host }) => (isWildcard(host) ? '*' : host === 'localhost' ? '127.0.0.1' : host));
-  return a === b || (platform === 'linux' && (a === '*' || b === '*'));
+  const covers = ({ host }: Address, { host: specific }: Address): boolean => {
+    if (host === 'localhost') return ['localhost', '127.0.0.1', '::1'].includes(specific);
+    if (!isWildcard(host) || isWildcard(specific)) return host === specific || isWildcard(host);
+    return platform === 'linux' && (host.includes(':') || !specific.includes(':')); // 0.0.0.0 is IPv4 only
+  };
+  return covers(one, other) || covers(other, one);
 }

@@ -39,6 +39,8 @@ export interface Setting {
   readonly minimum: number | undefined;
   readonly maximum: number | undefined;
   readonly secret: boolean;
+  /** The built-in tables beside ANY_NAME, which have settings of their own. */
+  readonly reserved?: readonly string[];
 }
 
 /** The path placeholder for an operator-chosen name, as in `bridges.NAME.url`. */
@@ -55,21 +57,27 @@ let known: readonly Setting[] | undefined;
 
 /** Returns the setting at a path. For a key of a map, returns the map setting. */
 export function settingAt(path: readonly string[]): Setting | undefined {
-  return allSettings().find(({ path: own, kind }) => {
-    const covers = own.every((part, depth) => segmentMatches(part, path[depth]));
+  return allSettings().find(({ path: own, kind, reserved }) => {
+    const covers = own.every((part, depth) => segmentMatches(part, path[depth], reserved));
     return covers && (path.length === own.length || (kind === 'map' && path.length === own.length + 1));
   });
 }
 
 /** Whether the path names a table, such as `mqtt.listeners`. */
 export function isTable(path: readonly string[]): boolean {
-  return allSettings().some(
-    ({ path: own }) => own.length > path.length && path.every((part, depth) => segmentMatches(own[depth], part)),
-  );
+  return allSettings().some(({ path: own, reserved }) => {
+    // A key such as `mqtt.listeners.port` is more likely a misplaced setting than the name of a listener.
+    if (reserved !== undefined && own[path.length - 1] === ANY_NAME) return false;
+    return own.length > path.length && path.every((part, depth) => segmentMatches(own[depth], part, reserved));
+  });
 }
 
-function segmentMatches(own: string | undefined, written: string | undefined): boolean {
-  return own === written || (own === ANY_NAME && written !== undefined);
+function segmentMatches(
+  own: string | undefined,
+  written: string | undefined,
+  reserved: readonly string[] = [],
+): boolean {
+  return own === written || (own === ANY_NAME && written !== undefined && !reserved.includes(written));
 }
 
 /** Returns the path with each ANY_NAME replaced by the corresponding segment of `written`. */
@@ -89,6 +97,7 @@ export function settingsIn(...configurations: readonly object[]): readonly Setti
     if (known !== undefined) return []; // this table has already been expanded
     const below = allSettings().filter(({ path }) => path[depth] === ANY_NAME && isBelow(path, above));
     const names = new Set(configurations.flatMap((one) => Object.keys(valueAt(one, above) ?? {})));
+    for (const name of setting.reserved ?? []) names.delete(name);
     const all = [...names].flatMap((name) =>
       below.map((one) => ({ ...one, path: namedAs(one.path, [...above, name]) })),
     );
@@ -106,15 +115,14 @@ export function valueAt(configuration: object, path: readonly string[]): unknown
 }
 
 function* settingsBelow(schema: JsonSchema, path: readonly string[]): Iterable<Setting> {
-  if (schema.properties) {
-    for (const [key, child] of Object.entries(schema.properties)) yield* settingsBelow(child, [...path, key]);
-    return;
-  }
-  const { additionalProperties: named } = schema;
+  const { properties, additionalProperties: named } = schema;
+  for (const [key, child] of Object.entries(properties ?? {})) yield* settingsBelow(child, [...path, key]);
   if (named && 'properties' in named) {
-    yield* settingsBelow(named, [...path, ANY_NAME]);
+    const reserved = properties && { reserved: Object.keys(properties) };
+    for (const one of settingsBelow(named, [...path, ANY_NAME])) yield { ...one, ...reserved };
     return;
   }
+  if (properties) return;
   assert(schema.description, 'a setting is described', path);
   const [number, word] = schema.anyOf ?? [];
   if (number !== undefined) {

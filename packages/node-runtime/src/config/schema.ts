@@ -11,6 +11,7 @@ import { bridgeConflicts, bridges } from './bridge-settings.js';
 import { BROKER_OPTIONS } from './broker-options.js';
 import { settingConflicts } from './cross-field-validation.js';
 import { meta } from './meta-settings.js';
+import { listenerConflicts } from './mqtt-listener-settings.js';
 import { mqtt } from './mqtt-settings.js';
 import { address, DAY_MS, HOUR_MS, listenerAddress, objectStore, setting, settingsOf } from './setting-declaration.js';
 import { storage } from './storage-settings.js';
@@ -237,8 +238,12 @@ const settings = z.strictObject({
 
 /** The complete schema, including cross-field validation. */
 export const configSchema = settings.superRefine((config, context) => {
-  for (const { path, message } of [...settingConflicts(config), ...bridgeConflicts(config.bridges)])
-    context.addIssue({ code: 'custom', path: [...path], message });
+  const conflicts = [
+    ...settingConflicts(config),
+    ...listenerConflicts(config.mqtt.listeners),
+    ...bridgeConflicts(config.bridges),
+  ];
+  for (const { path, message } of conflicts) context.addIssue({ code: 'custom', path: [...path], message });
 });
 
 export type Settings = z.output<typeof settings>;

@@ -6,6 +6,9 @@ import { type Address, parseAddress } from './address.js';
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
+/** The name of a bridge or listener. It must be usable in an environment variable, where `__` separates levels. */
+export const TABLE_NAME = /^(?=.{1,32}$)[a-z0-9]+(_[a-z0-9]+)*$/;
+
 /** Metadata for the configuration reference and for `config print`. */
 interface SettingMetadata {
   readonly description: string;

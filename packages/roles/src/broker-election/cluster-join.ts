@@ -12,7 +12,15 @@ import { hostname } from 'node:os';
 import { type KeyValue, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { BrokerPort, type ClusterPlace } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
-import { brokersBind, type Config, formatAddress, limitedSignal, listenError, listNodes } from '@robustmq/node-runtime';
+import {
+  brokersBind,
+  type Config,
+  formatAddress,
+  limitedSignal,
+  listenError,
+  listenerBinds,
+  listNodes,
+} from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { RpcTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -287,18 +295,11 @@ async function openPort({ config, tls, log, clock }: JoiningNode): Promise<Broke
   return fallback;
 }
 
-function bindsOf({ mqtt: { listeners } }: Config) {
-  const { quic: _udp, ...others } = listeners;
-  return Object.entries(others).flatMap(([kind, { bind }]) =>
-    bind === 'off' || bind.port === 0 ? [] : [{ kind, bind }],
-  );
-}
-
-const portsOf = (config: Config): string[] => bindsOf(config).map(({ bind }) => formatAddress(bind));
+const portsOf = (config: Config): string[] => listenerBinds(config).map(({ bind }) => formatAddress(bind));
 
 /** Finds a listener address that cannot be bound, typically because a peer on the same machine uses it. */
 async function findUnavailablePort(config: Config): Promise<Blocker | undefined> {
-  for (const { kind, bind } of bindsOf(config)) {
+  for (const { setting, bind } of listenerBinds(config)) {
     const server = createServer();
     const code = await new Promise<string | undefined>((resolve) => {
       server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code));
@@ -308,7 +309,7 @@ async function findUnavailablePort(config: Config): Promise<Blocker | undefined>
     const state =
       code === 'EADDRINUSE' ? 'is in use by another process' : 'is currently not an address of this machine';
     return {
-      why: `${formatAddress(bind)} (mqtt.listeners.${kind}.bind) ${state}, and other nodes are serving clients`,
+      why: `${formatAddress(bind)} (${setting}) ${state}, and other nodes are serving clients`,
       misses: [],
     };
   }

@@ -7,7 +7,7 @@ import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
 import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/audit-messages.js';
-import { configuredUserWarning, nameWarning } from '../node/user-name-warnings.js';
+import { configuredUserWarning, firstUserWarning, nameWarning } from '../node/user-name-warnings.js';
 import { printList } from './print-list.js';
 import { changeMetadata, withMetadata } from './with-metadata-client.js';
 
@@ -45,14 +45,18 @@ export async function addUser(
 ): Promise<ExitCode> {
   const password = await readPassword(terminal.input);
   const options = { scram: withoutScram ? 'none' : 'kept', ...(role && { role }) } as const;
-  await changeAccess(
+  const firstUser = await changeAccess(
     config,
     () => passwordSet(name, role),
-    (store) => store.setUser(name, password, options),
+    async (store) => {
+      const warning = await firstUserWarning(config.mqtt, store);
+      await store.setUser(name, password, options);
+      return warning;
+    },
   );
   terminal.print(`user ${name} saved on all nodes`);
   const warning = (await configuredUserWarning(config.mqtt.auth, name)) ?? nameWarning(name);
-  if (warning !== undefined) terminal.remark(`warning: ${warning}`);
+  for (const one of [warning, firstUser]) if (one !== undefined) terminal.remark(`warning: ${one}`);
   return EXIT_CODES.ok;
 }
 

@@ -1,6 +1,6 @@
 // Describes the client listeners of this node for display.
 
-import type { Node } from './node.js';
+import { type Config, enabledListeners, type ListenerSettings } from '@robustmq/node-runtime';
 
 export interface ShownListener {
   readonly what: string;
@@ -10,17 +10,41 @@ export interface ShownListener {
   readonly path: string;
 }
 
-export function listenersOf({ config, addresses }: Pick<Node, 'config' | 'addresses'>): ShownListener[] {
-  const { ws, wss } = config.mqtt.listeners;
-  const kinds = [
-    ['mqtt', 'MQTT', 'mqtt', ''],
-    ['tls', 'MQTT over TLS', 'mqtts', ''],
-    ['ws', 'MQTT over WebSocket', 'ws', ws.path],
-    ['wss', 'MQTT over WebSocket and TLS', 'wss', wss.path],
-    ['quic', 'MQTT over QUIC', 'quic', ''],
-  ] as const;
-  return kinds.flatMap(([kind, what, scheme, path]) => {
-    const address = addresses.get(kind);
-    return address === undefined ? [] : [{ what, scheme, address, path }];
+const PROTOCOLS = {
+  tcp: { key: 'mqtt', what: 'MQTT', scheme: 'mqtt', label: undefined },
+  tls: { key: 'tls', what: 'MQTT over TLS', scheme: 'mqtts', label: 'TLS' },
+  ws: { key: 'ws', what: 'MQTT over WebSocket', scheme: 'ws', label: 'WebSocket' },
+  wss: { key: 'wss', what: 'MQTT over WebSocket and TLS', scheme: 'wss', label: 'WebSocket, TLS' },
+  quic: { key: 'quic', what: 'MQTT over QUIC', scheme: 'quic', label: undefined },
+} as const;
+
+/** Returns the listener's key among a node's addresses: `tls` if it is built in, `tls.devices` if it is named. */
+export function addressKeyOf({ name, protocol }: Pick<ListenerSettings, 'name' | 'protocol'>): string {
+  const { key } = PROTOCOLS[protocol];
+  return name === protocol ? key : `${key}.${name}`;
+}
+
+/** Selects the client listeners from a node's addresses, ordered by protocol. A label is such as `devices: TLS`. */
+export function listenerAddresses(addresses: Readonly<Record<string, string>>): { address: string; label: string }[] {
+  return Object.values(PROTOCOLS).flatMap(({ key, label }) =>
+    Object.entries(addresses).flatMap(([written, address]) => {
+      const [protocol, name] = written.split('.');
+      return protocol === key ? [{ address, label: [name, label].filter(Boolean).join(': ') }] : [];
+    }),
+  );
+}
+
+export function listenersOf(node: {
+  readonly config: Config;
+  readonly addresses: ReadonlyMap<string, string>;
+}): ShownListener[] {
+  return enabledListeners(node.config.mqtt.listeners).flatMap((listener) => {
+    const { name, protocol } = listener;
+    const { what, scheme } = PROTOCOLS[protocol];
+    const address = node.addresses.get(addressKeyOf(listener));
+    const path = listener.protocol === 'ws' || listener.protocol === 'wss' ? listener.path : '';
+    return address === undefined
+      ? []
+      : [{ what: name === protocol ? what : `${what} (${name})`, scheme, address, path }];
   });
 }

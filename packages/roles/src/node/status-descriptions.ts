@@ -3,7 +3,7 @@
 import { plannedCopies } from '@robustmq/journal-engine/client';
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
-import type { Config } from '@robustmq/node-runtime';
+import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import type { BackupReport } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
@@ -182,15 +182,23 @@ export function listOf(nodes: readonly number[]): string {
   return `nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
 }
 
-export function describeClients({ mqtt: { auth } }: Config): string {
-  switch (auth.anonymous) {
-    case 'loopback':
-      return 'anonymous from this machine; remote clients need a user';
-    case 'everywhere':
-      return 'anonymous from ANY address (mqtt.auth.anonymous)';
-    case 'nowhere':
-      return 'authentication required (mqtt.auth)';
-    default:
-      return unreachable(auth.anonymous);
-  }
+const ANONYMOUS = {
+  loopback: 'anonymous from this machine',
+  everywhere: 'anonymous from ANY address',
+  nowhere: 'authentication required',
+} as const;
+
+/** Describes who may connect, followed by the listeners that differ. */
+export function describeClients({ mqtt: { auth, listeners } }: Config): string {
+  const enabled = enabledListeners(listeners);
+  const differing = enabled.flatMap(({ name, auth: { anonymous = auth.anonymous } }) =>
+    anonymous === auth.anonymous ? [] : `listener ${name}: ${ANONYMOUS[anonymous]}`,
+  );
+  if (differing.length > 0 && differing.length === enabled.length) return differing.join('; ');
+  const more = {
+    loopback: '; remote clients need a user',
+    everywhere: ' (mqtt.auth.anonymous)',
+    nowhere: ' (mqtt.auth)',
+  };
+  return [`${ANONYMOUS[auth.anonymous]}${more[auth.anonymous]}`, ...differing].join('; ');
 }

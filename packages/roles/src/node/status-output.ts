@@ -6,6 +6,7 @@ import { type HealthReport, isWildcard, parseAddress } from '@robustmq/node-runt
 import type { BackupReport } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
+import { listenerAddresses } from './describe-listeners.js';
 import { healthProblems, NOT_STARTED, ownChecks } from './health-problems.js';
 import { AWAITING_READINESS } from './startup-step-names.js';
 import {
@@ -63,17 +64,16 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
   const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
     status;
   const { http } = addresses;
-  const { mqtt, tls, ws, wss, quic } = Object.fromEntries(
-    Object.entries(addresses).map(([kind, at]) => [kind, locationOf(at)]),
+  const listeners = listenerAddresses(addresses).map(
+    ({ address, label }) => `${locationOf(address)}${label && ` (${label})`}`,
   );
-  const listeners = [mqtt, tls && `${tls} (TLS)`, ws && `${ws} (WebSocket)`, wss && `${wss} (WebSocket, TLS)`, quic];
   const count = connections === undefined ? undefined : `${connections} connected`;
   const web = http === undefined ? undefined : `http://${localAddress(http)}`;
   const streams = status.streams === undefined ? [] : describeStreams(status.streams, nowMs);
   const shown: Row[] = [
     ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
     ['Data', messages === undefined ? dataPath : ''],
-    ['MQTT', listeners.filter((one) => one !== undefined).join(', ')],
+    ['MQTT', listeners.join(', ')],
     ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata)],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],

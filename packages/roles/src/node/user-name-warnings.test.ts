@@ -2,7 +2,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { configuredUserWarning, nameWarning } from './user-name-warnings.js';
+import { loadConfig } from '@robustmq/node-runtime';
+import { configuredUserWarning, firstUserWarning, nameWarning } from './user-name-warnings.js';
 
 it.each([
   ['\u201cpump-7\u201d', /a typographic quote/],
@@ -31,4 +32,15 @@ it('warns of a user that the configuration or the password file defines', async 
     expect.stringContaining(auth.password_file),
     undefined,
   ]);
+});
+
+it.each<[string[], number, RegExp]>([
+  [[], 0, /first user.* mqtt.listeners.tcp.auth.order or mqtt.listeners.ws.auth.order to \[\]/],
+  [['mqtt.auth.anonymous=nowhere', 'mqtt.listeners.ws.auth.anonymous=everywhere'], 0, /set mqtt.listeners.ws.auth/],
+  [['mqtt.auth.anonymous=nowhere'], 0, /^none$/],
+  [['mqtt.listeners.tcp.auth.order=[]', 'mqtt.listeners.ws.bind=off'], 0, /^none$/],
+  [[], 1, /^none$/],
+])('the first user has a warning if it ends the acceptance of any name: %j, %i users', async (set, count, warning) => {
+  const users = async () => Array.from({ length: count }, () => ({ name: 'ann', scram: 'kept' }) as const);
+  expect((await firstUserWarning(loadConfig({ set }).config.mqtt, { users })) ?? 'none').toMatch(warning);
 });

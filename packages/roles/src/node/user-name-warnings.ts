@@ -1,7 +1,7 @@
 // Warnings for a user or ban change that is accepted but may not have the intended effect.
 
-import { readPasswordFile } from '@robustmq/mqtt-broker/access';
-import type { Config } from '@robustmq/node-runtime';
+import { type AccessStore, readPasswordFile } from '@robustmq/mqtt-broker/access';
+import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { oddCharacterIn } from '@robustmq/stdx/lookalike-characters';
 
 const MISTAKES: readonly (readonly [pattern: RegExp, what: string])[] = [
@@ -29,4 +29,24 @@ export async function configuredUserWarning(
   const inFile = file === undefined ? undefined : await readPasswordFile(file).catch(() => undefined);
   const source = Object.hasOwn(users, name) ? 'mqtt.auth.users' : inFile?.has(name) ? file : undefined;
   return source && `${name} is defined in ${source}, so this change does not affect its MQTT clients: edit it there`;
+}
+
+/**
+ * Returns a warning if a user that is about to be added is the first one. Until then, a client that may be anonymous
+ * can send any user name, as many devices do by default.
+ */
+export async function firstUserWarning(
+  { auth, listeners }: Config['mqtt'],
+  store: Pick<AccessStore, 'users'>,
+): Promise<string | undefined> {
+  const affected = enabledListeners(listeners).filter(({ auth: own }) => {
+    const { anonymous = auth.anonymous, order = auth.order, password_file: ownUsers } = own;
+    return anonymous !== 'nowhere' && order.includes('password') && ownUsers === undefined;
+  });
+  const { users, password_file: file } = auth;
+  if (affected.length === 0 || Object.keys(users).length > 0) return undefined;
+  const inFile = file === undefined ? undefined : await readPasswordFile(file).catch(() => undefined);
+  if (inFile?.size || (await store.users()).length > 0) return undefined;
+  const settings = affected.map(({ name }) => `mqtt.listeners.${name}.auth.order`).join(' or ');
+  return `this is the first user, so MQTT clients that send an unknown user name are refused from now on, even where anonymous clients are allowed. To keep ignoring user names on a listener, set ${settings} to []`;
 }

@@ -2,8 +2,9 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
-import { type Address, isLoopback, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import { type Address, enabledListeners, isLoopback, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import { programOnPath } from '../cli-parser/format-shell-command.js';
+import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 
 /**
@@ -15,13 +16,15 @@ export async function exampleCommands(
   meta: MetaClient,
   hasMosquitto = programOnPath('mosquitto_sub') !== undefined,
 ): Promise<string[]> {
-  const { auth, acl } = node.config.mqtt;
-  const address = parseAddress(node.addresses.get('mqtt') ?? '');
+  const { auth, acl, listeners } = node.config.mqtt;
+  const listener = enabledListeners(listeners).find(({ protocol }) => protocol === 'tcp');
+  const { anonymous = auth.anonymous, order = auth.order } = listener?.auth ?? {};
+  const address = listener && parseAddress(node.addresses.get(addressKeyOf(listener)) ?? '');
   if (!address || acl.default === 'deny' || acl.rules.length > 0 || acl.http.url !== undefined) return [];
   if ((await new AccessStore(meta).rules()).length > 0) return [];
   const isHere = isWildcard(address.host) || isLoopback(address.host);
-  const needsUser = auth.anonymous === 'nowhere' || (auth.anonymous === 'loopback' && !isHere);
-  if (needsUser && !auth.order.includes('password')) return [];
+  const needsUser = anonymous === 'nowhere' || (anonymous === 'loopback' && !isHere);
+  if (needsUser && !order.includes('password')) return [];
   const flags = flagsOf(address, needsUser);
   const [subscribe, publish] = hasMosquitto ? ['mosquitto_sub', 'mosquitto_pub'] : ['npx mqtt sub', 'npx mqtt pub'];
   return [`${subscribe}${flags} -t 'hello/#' -v`, `${publish}${flags} -t hello/world -m 'it works'`];

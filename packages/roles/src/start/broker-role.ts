@@ -6,7 +6,6 @@ import {
   type BrokerOptions,
   CHANGEABLE_SETTINGS,
   checkBroker,
-  type ListenerOptions,
   MqttError,
   optionsFromSettings,
   type RunningBroker,
@@ -16,6 +15,7 @@ import {
   type CheckResult,
   type Config,
   checkFileDescriptors,
+  enabledListeners,
   formatAddress,
   listenError,
   type NodeRegistration,
@@ -35,6 +35,7 @@ import { suggestedCommand } from '../cli-parser/format-shell-command.js';
 import { checkClocks } from '../health/clock-health.js';
 import { IMPAIRING_CHECKS, impairmentOf } from '../health/degraded-broker-check.js';
 import { cachedReplicaCounter } from '../node/actual-replica-count.js';
+import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { exampleCommands } from './banner-example-commands.js';
@@ -44,6 +45,7 @@ import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
 import { connectedClients } from './list-connected-clients.js';
+import { listenerOptions } from './listener-options.js';
 import { startListenerProcesses } from './listener-processes.js';
 import type { MetaRole } from './meta-role.js';
 import type { StorageRole } from './open-storages.js';
@@ -148,8 +150,8 @@ export async function startBrokerRole(
     await broker.close();
     throw signal.reason;
   }
-  for (const { kind, ...address } of broker.addresses)
-    addresses.set(kind === 'tcp' ? 'mqtt' : kind, formatAddress(address));
+  for (const [index, listener] of enabledListeners(config.mqtt.listeners).entries())
+    addresses.set(addressKeyOf(listener), formatAddress(broker.addresses[index] ?? listener.bind));
   // Must not throw: the broker is already listening, and nothing would close it.
   node.exampleCommands.push(...(await exampleCommands(node, meta.client).catch(() => [])));
   exposeBroker(node, broker);
@@ -228,7 +230,8 @@ function healthOf(
   const missing = processes.filter(({ state }) => state === 'starts').map(({ name }) => name);
   if (missing.length > 0 && missing.length === processes.length)
     return { ok: false, reason: 'no listener process is accepting clients' };
-  if (broker.addresses.length === 0 && !allOff(config)) return { ok: false, reason: 'no listener is open' };
+  if (broker.addresses.length === 0 && enabledListeners(config.mqtt.listeners).length > 0)
+    return { ok: false, reason: 'no listener is open' };
   const losses = broker.stats.lossesUnconfirmed;
   if (losses === 0)
     return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
@@ -248,12 +251,12 @@ function exposeBroker({ facts, clock }: Node, broker: RunningBroker): void {
 /** Adds the name of the setting to an error about an address that cannot be bound. */
 function withSettingName(error: unknown, { mqtt }: Config): unknown {
   if (!(error instanceof MqttError) || error.code !== 'ADDRESS_IN_USE') return error;
-  for (const [kind, { bind }] of Object.entries(mqtt.listeners)) {
-    if (bind === 'off' || !error.message.includes(` ${formatAddress(bind)}:`)) continue;
+  for (const { name, bind } of enabledListeners(mqtt.listeners).toReversed()) {
+    if (!error.message.includes(` ${formatAddress(bind)}:`)) continue;
     return listenError(error.cause ?? error, {
       what: 'the MQTT broker',
       address: bind,
-      setting: `mqtt.listeners.${kind}.bind`,
+      setting: `mqtt.listeners.${name}.bind`,
     });
   }
   return new RuntimeError('PORT_IN_USE', error.message, { cause: error });
@@ -269,7 +272,7 @@ export function brokerOptions(node: ConfiguredNode, hasQueues = false): BrokerOp
   const { auth, topics } = mqtt;
   const { limits, engine, ...others } = optionsFromSettings(node.config);
   return {
-    listeners: listenersOf(node.config),
+    listeners: enabledListeners(mqtt.listeners).map(listenerOptions),
     auth: { ...authOf(auth), acl: aclOf(mqtt.acl), advice: adviceOf(node) },
     rewrite: topics.rewrite,
     autoSubscribe: topics.auto_subscribe,
@@ -359,57 +362,6 @@ function aclOf({
   const { url, timeout_ms: timeoutMs, cache_ms: cacheMs, max_at_once: atOnceMax } = http;
   return { ...acl, shareRules, http: url === undefined ? undefined : { url, timeoutMs, cacheMs, atOnceMax } };
 }
-
-function listenersOf({ mqtt }: Config): ListenerOptions[] {
-  const { tcp, tls, ws, wss, quic } = mqtt.listeners;
-  const listeners: ListenerOptions[] = [];
-  if (tcp.bind !== 'off') listeners.push({ kind: 'tcp', ...tcp.bind, ...commonOf(tcp) });
-  if (tls.bind !== 'off') listeners.push({ kind: 'tls', ...tls.bind, ...commonOf(tls), tls: tlsOf(tls) });
-  if (ws.bind !== 'off') listeners.push({ kind: 'ws', ...ws.bind, ...commonOf(ws), ...webOf(ws) });
-  if (wss.bind !== 'off') {
-    listeners.push({ kind: 'wss', ...wss.bind, ...commonOf(wss), ...webOf(wss), tls: tlsOf(wss) });
-  }
-  if (quic.bind !== 'off') {
-    const certificates = [{ cert: quic.cert ?? '', key: quic.key ?? '' }]; // cross-field-validation.ts requires both
-    const { max_connections: connectionsMax } = quic;
-    const bound = connectionsMax === undefined ? {} : { connectionsMax };
-    listeners.push({ kind: 'quic', ...quic.bind, ...bound, tls: { certificates } });
-  }
-  return listeners;
-}
-
-/** The options common to all listener types. */
-function commonOf({ max_connections, ...proxy }: Config['mqtt']['listeners']['tcp']) {
-  const { proxy_protocol: proxyProtocol, proxy_certificates: proxyCertificates } = proxy;
-  const connectionsMax = max_connections === undefined ? {} : { connectionsMax: max_connections };
-  return { proxyProtocol, proxyCertificates, ...connectionsMax };
-}
-
-const webOf = ({ path, trusted_proxies: trustedProxies }: Config['mqtt']['listeners']['ws']) => ({
-  path,
-  trustedProxies,
-});
-
-function tlsOf({
-  cert,
-  key,
-  ca,
-  crl,
-  psk_file,
-  client_certificate,
-  min_version,
-}: Config['mqtt']['listeners']['tls']): Extract<ListenerOptions, { kind: 'tls' }>['tls'] {
-  return {
-    certificates: cert.map((file, index) => ({ cert: file, key: key[index] ?? '' })), // as many keys: cross-field-validation.ts
-    ca,
-    crl,
-    pskFile: psk_file,
-    clientCertificate: client_certificate,
-    minVersion: `TLSv${min_version}`,
-  };
-}
-
-const allOff = (config: Config): boolean => listenersOf(config).length === 0;
 
 /**
  * Returns the connection limit. If the default exceeds the file descriptor limit, it is lowered and a message is

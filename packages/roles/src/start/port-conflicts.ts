@@ -3,7 +3,14 @@
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { type Address, bindFlag, type Config, formatAddress, RuntimeError } from '@robustmq/node-runtime';
+import {
+  type Address,
+  bindFlag,
+  type Config,
+  formatAddress,
+  listenerBinds,
+  RuntimeError,
+} from '@robustmq/node-runtime';
 
 const PORT_MAX = 65_535;
 /** The number of ports tried above a port that is in use. */
@@ -39,16 +46,11 @@ export async function withAllTakenPorts(error: unknown, config: Config, own: Ite
   return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${advice}`, { cause: error });
 }
 
-/** QUIC is excluded because it uses UDP. */
 function bindsOf({ grpc, http, mqtt, roles }: Config): { readonly setting: string; readonly bind: Address }[] {
-  const { quic: _ofUdp, ...listeners } = mqtt.listeners;
-  const ofBroker = roles.includes('broker') ? Object.entries(listeners) : [];
   return [
     { setting: 'grpc.bind', bind: grpc.bind },
     ...(http.bind === 'off' || http.bind.port === 0 ? [] : [{ setting: 'http.bind', bind: http.bind }]),
-    ...ofBroker.flatMap(([kind, { bind }]) =>
-      bind === 'off' || bind.port === 0 ? [] : [{ setting: `mqtt.listeners.${kind}.bind`, bind }],
-    ),
+    ...(roles.includes('broker') ? listenerBinds({ mqtt }) : []),
   ];
 }
 

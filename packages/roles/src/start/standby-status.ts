@@ -3,6 +3,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
 import type { StandbyReason } from '../broker-election/election-attempt.js';
+import { listenerAddresses } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { showBanner, standbyBanner } from './startup-banner.js';
 
@@ -58,9 +59,9 @@ export class StandbyStatus {
 
 /** Returns a node's client address. A wildcard host is replaced with the node's advertised host. */
 function activeBrokerAddress(record: NodeRecord | undefined): string | undefined {
-  const { mqtt, tls, ws, wss, grpc } = record?.addresses ?? {};
-  const bound = parseAddress(mqtt ?? tls ?? ws ?? wss ?? '');
-  const host = parseAddress(grpc ?? '')?.host;
+  const addresses = record?.addresses ?? {};
+  const bound = parseAddress(listenerAddresses(addresses)[0]?.address ?? '');
+  const host = parseAddress(addresses['grpc'] ?? '')?.host;
   if (!bound) return undefined;
   return formatAddress(isWildcard(bound.host) && host !== undefined ? { ...bound, host } : bound);
 }

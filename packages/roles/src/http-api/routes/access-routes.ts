@@ -29,7 +29,7 @@ import {
   rulesSet,
   userRemoved,
 } from '../../node/audit-messages.js';
-import { configuredUserWarning, nameWarning } from '../../node/user-name-warnings.js';
+import { configuredUserWarning, firstUserWarning, nameWarning } from '../../node/user-name-warnings.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
 import type { ClusterQueries } from '../peer-query-fan-out.js';
@@ -79,8 +79,9 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
         password === undefined && role !== undefined ? roleSet(name, role) : passwordSet(name, role),
       answer: async ({ name, password, role }) => {
         if (password !== undefined) {
+          const firstUser = await firstUserWarning(config().mqtt, store());
           await asInput('name', store().setUser(name, password, { ...(role && { role }) }));
-          const warnings = [await configuredUserWarning(config().mqtt.auth, name), nameWarning(name)];
+          const warnings = [await configuredUserWarning(config().mqtt.auth, name), nameWarning(name), firstUser];
           return warned({ say: `User ${name} saved on all nodes.` }, warnings);
         }
         if (role !== undefined && !(await store().setRole(name, role))) throw noUser(name);
