@@ -91,6 +91,22 @@ it('the clients of a dead node have ten minutes to return; other topics are repo
 });
 
 describe.each(['kill', 'stop'] as const)('after a %s of the watching broker', (end) => {
+  it('a forgotten topic stays unwatched until it is resumed, unless it has a configured limit', async () => {
+    const publishBoth = async () => {
+      for (const topic of ['press', 'freezer/1']) await publish(c, topic);
+      await seconds(12);
+    };
+    await publishBoth();
+    expect(await cluster.during(watchOf(a).forget('#'))).toBe(2);
+    await cluster[end](a);
+    await seconds(30);
+    await publishBoth();
+    expect(report(b)).toMatchObject({ watched: 1, learning: 0, dismissed: ['press'] });
+    expect(await cluster.during(watchOf(b).resume('+'))).toBe(1);
+    await publishBoth();
+    expect(report(b)).toMatchObject({ watched: 1, learning: 1, dismissed: [] });
+  });
+
   it('its successor keeps the alarms without repeating them, and watches the topics', async () => {
     await publish(a);
     await seconds(30);

@@ -144,6 +144,36 @@ describe(`an alarm ${ALONE}`, () => {
     expect(report(broker)).toMatchObject({ watched: 0, silent: 0 });
   });
 
+  it.each([
+    [
+      ['#', 'a/# silent=off'],
+      ['b/1', 'b/2'],
+    ],
+    [['a/# silent=off'], ['b/1', 'b/2']],
+    [
+      ['# silent=1h', '+/1 silent=off'],
+      ['a/2', 'b/2'],
+    ],
+    [['a/# silent=off', 'a/1 silent=1h'], ['a/1']],
+  ])('with %j is possible only for %j', async (watch, expected) => {
+    await using broker = await start(watch);
+    const topics = ['a/1', 'a/2', 'b/1', 'b/2'];
+    await publish(broker, 'gateway', ...topics);
+    const counts = await Promise.all(topics.map((topic) => broker.broker.insight.silence.forget(topic)));
+    expect(topics.filter((_, at) => counts[at] === 1)).toEqual(expected);
+  });
+
+  it('is not raised for the topics that a gateway publishes when it starts', async () => {
+    await using broker = await start(['#']);
+    for (let restarts = 0; restarts < 8; restarts++) {
+      await publish(broker, 'gateway', 'discovery/config');
+      await pass(broker, '4h');
+    }
+    expect(report(broker).watched).toBe(1);
+    await pass(broker, '5h');
+    expect(report(broker)).toMatchObject({ watched: 0, silent: 0 });
+  });
+
   it('ends after seven days', async () => {
     await using broker = await withAlarm();
     await pass(broker, '167h');
@@ -357,6 +387,7 @@ describe('the watch entries', () => {
     ['a/#', 'a/b silent=2m'],
     ['# silent=1h', 'a'],
     ['#', '#'],
+    ['a/# silent=off', 'a/#'],
   ])('%j and %j overlap', async (one, other) => {
     expect(await problemsOf([one, other])).toEqual([expect.stringContaining(`"${one}" and "${other}" overlap`)]);
   });

@@ -33,6 +33,16 @@ it('the topics of a gateway are one alarm, one problem and one event each, until
   expect((await api.ask('/changes')).body.items).toMatchObject([{ what: 'forgot the watched topics of cellar/+' }]);
 });
 
+it('a forgotten topic is listed until it is resumed', async () => {
+  await using api = await withSilentTopics('gateway', ['attic'], 2);
+  api.broker.broker.insight.silence.configure(['#']);
+  await api.ask('/silent/forget', { body: { filter: 'attic' } }, 2);
+  expect((await api.ask('/silent', {}, 2)).body.dismissed).toEqual(['attic']);
+  const resume = async () => (await api.ask('/silent/resume', { body: { filter: '#' } }, 2)).body;
+  expect([(await resume()).say, (await resume()).code]).toEqual([expect.stringMatching(/^Resumed 1 /), 'WRONG_INPUT']);
+  expect((await api.ask('/silent', {}, 2)).body.dismissed).toEqual([]);
+});
+
 it('names are unchanged in fields, escaped in sentences, and never part of a command', async () => {
   const [client, topic] = ["<b>'; reboot #", 'invoice\u202efdp/$(id)'];
   await using api = await withSilentTopics(client, [topic]);

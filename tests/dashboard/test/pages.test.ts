@@ -118,6 +118,17 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
+  test("shows the alarm, the last message and its publisher on a silent topic's page", async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/topics?name=garden%2Fnorth%2Fvalve`);
+    expect(await page.getByRole('region', { name: 'Alarm' }).textContent()).toMatch(
+      /silent for 5 h 12 min.*Last published .+ by \S/s,
+    );
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
   test('renders the names of silent topics as text, within the width of a phone', async () => {
     server.show('odd-names');
     const { page, faults } = await open(browser, server.url, { width: 360, theme: 'dark' });

@@ -9,11 +9,67 @@ import { link } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { plural } from '../format.js';
 
-const FORGET = { label: 'Forget…', verb: 'Forget', question: 'The alarm and the learned interval are deleted.' };
+const FORGET = {
+  label: 'Forget…',
+  verb: 'Forget',
+  question:
+    'The alarm is cleared, and the topic is not watched until you resume it. A topic with a configured limit is watched again from its next message.',
+};
+const RESUME = { label: 'Resume…', verb: 'Resume', question: 'Its limit is learned again from its next messages.' };
+
+function useSilentTopics() {
+  const { data, error, refetch } = usePolling<Answer>('/silent', 3_000);
+  const button = (action: 'forget' | 'resume', filter: string): JSX.Element | false => {
+    const act = async () => (await post<Done>(`/silent/${action}`, { filter }).finally(refetch)).say;
+    return hasRole('operate') && <Confirm {...(action === 'forget' ? FORGET : RESUME)} isPlain act={act} />;
+  };
+  return { data, error, button };
+}
+
+/** The alarm or dismissal of a topic, or the number of silent topics in a branch. */
+export function TopicSilence({ name }: { name: string }): JSX.Element {
+  const { data, button } = useSilentTopics();
+  const rows = data?.items.flatMap(({ clientId, topics }) => topics.map((row) => ({ ...row, clientId }))) ?? [];
+  const own = rows.find(({ topic }) => topic === name);
+  const below = rows.filter(({ topic }) => topic.startsWith(`${name}/`)).length;
+  return (
+    <div class="silence">
+      {own && (
+        <section aria-label="Alarm">
+          <div class="row">
+            <div>
+              <p class="st lost lost-t">This topic is {own.say}.</p>
+              <p>
+                Last published {new Date(own.lastPublishedAtMs).toLocaleString()} by{' '}
+                {own.clientId === ''
+                  ? 'the HTTP API or a plug-in'
+                  : nameLink(own.clientId, 'clients', { id: own.clientId })}
+                .
+              </p>
+            </div>
+            {button('forget', name)}
+          </div>
+        </section>
+      )}
+      {data?.dismissed?.includes(name) && (
+        <section>
+          <div class="row">
+            <div>This topic was forgotten, so it raises no alarm when it stops.</div>
+            {button('resume', name)}
+          </div>
+        </section>
+      )}
+      {below > 0 && (
+        <p class="st lost">
+          <a href={link('watch')}>{plural(below, 'silent topic')} in this branch</a>
+        </p>
+      )}
+    </div>
+  );
+}
 
 export function SilentTopics(): JSX.Element {
-  const { data, error, refetch } = usePolling<Answer>('/silent', 3_000);
-  const forget = async (filter: string) => (await post<Done>('/silent/forget', { filter }).finally(refetch)).say;
+  const { data, error, button } = useSilentTopics();
   const missing = (data?.missing ?? []).map(({ node, reason }) => `Node ${node} did not respond: ${reason}`);
   return (
     <div class="silence">
@@ -34,11 +90,25 @@ export function SilentTopics(): JSX.Element {
             <div key={topic} class="row">
               <b>{nameLink(topic, 'topics', { name: topic })}</b>
               <span>{say}</span>
-              {hasRole('operate') && <Confirm {...FORGET} isPlain act={() => forget(topic)} />}
+              {button('forget', topic)}
             </div>
           ))}
         </section>
       ))}
+      {data?.dismissed?.[0] !== undefined && (
+        <section>
+          <div class="title">
+            <h2>Forgotten topics</h2>
+            <span class="dim">not watched</span>
+          </div>
+          {data.dismissed.map((topic) => (
+            <div key={topic} class="row">
+              <b>{nameLink(topic, 'topics', { name: topic })}</b>
+              {button('resume', topic)}
+            </div>
+          ))}
+        </section>
+      )}
       {[...missing, ...(data?.notes ?? [])].map((note) => (
         <p key={note} class="after">
           {note}

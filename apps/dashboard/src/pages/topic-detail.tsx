@@ -20,6 +20,7 @@ import { diffParts, FIELDS_MAX, type Field, fieldsOf, isJson, PATH_SEPARATOR } f
 import { link, route, updateQuery } from '../data/router.js';
 import { varies } from '../data/topic-tree.js';
 import { ago, bytes, clockSeconds, formatCompact, plural, truncateMiddle } from '../format.js';
+import { TopicSilence } from './silent-topics.js';
 
 const SPAN_MS = 180_000;
 const MESSAGES_MAX = 2000;
@@ -87,6 +88,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
           text={last?.payload.isCut ? '' : (last?.payload.text ?? '')}
         />
       )}
+      <TopicSilence name={name} />
       {last ? (
         <Value topicName={name} message={last} isRetained={known?.retained !== undefined} readings={readings} />
       ) : (

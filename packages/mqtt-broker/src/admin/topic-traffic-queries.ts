@@ -194,7 +194,7 @@ export class EngineQueries {
   }
 
   /** Topics that have stopped. */
-  get silence(): Pick<SilenceWatch, 'report' | 'forget' | 'configure'> {
+  get silence(): Pick<SilenceWatch, 'report' | 'forget' | 'resume' | 'configure'> {
     return this.#deps.silence;
   }
 

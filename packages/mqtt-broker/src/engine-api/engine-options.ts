@@ -25,7 +25,8 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   readonly storageRules?: readonly (StorageRule | string)[];
   /**
    * Topics that raise an alarm below `$silent/` when they stop: `sensors/#` learns each topic's limit, and
-   * `freezer/# silent=10m` sets it. An empty list turns the feature off. Default: `['#']`.
+   * `freezer/# silent=10m` sets it. `silent=off` excludes a filter, and an empty list turns the feature off.
+   * Default: `['#']`.
    */
   readonly watch?: readonly string[];
 }

@@ -118,6 +118,10 @@ export async function createEngine(
     delayed,
     waiting: deps.waiting,
     seed: deps.seed ?? 'share',
+    connectMsOf: (clientId): number | undefined => {
+      const session = sessions.registry.get(clientId);
+      return session?.link === undefined ? undefined : session.connectMs;
+    },
   });
   const messageBytes = () => messages.logSize().bytes;
   const sessionLog = new Qos2SessionLog({ ...common, entriesMax: options.sessionLogEntriesMax, messageBytes }, opened);

@@ -58,6 +58,7 @@ export interface MessagePipelineDeps {
   readonly waiting: OutboundMemoryPool | undefined;
   readonly cluster: JoinedCluster;
   readonly rights: CurrentPermissions;
+  readonly connectMsOf: (clientId: string) => number | undefined;
   /** Seeds the random share strategies. */
   readonly seed: string;
 }

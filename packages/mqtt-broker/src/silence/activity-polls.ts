@@ -12,6 +12,9 @@ import type { WatchRule } from './watch-rules.js';
 
 export type Peer = Pick<PeerConnection, 'node' | 'epoch' | 'isHeard' | 'sendFleeting'>;
 
+/** A published topic. Earlier releases omit whether its client had just connected. */
+export type Activity = readonly [topic: string, client: string, isAtStart?: boolean];
+
 /** `at` is the time of the request on the watching broker. */
 export type Poll =
   | { readonly kind: 'request'; readonly at: number; readonly confirmed: number; readonly rules: readonly WatchRule[] }
@@ -23,16 +26,17 @@ export function sendPoll(peer: Peer, poll: Poll): void {
 
 /** The topics published on this broker that the watching broker has not confirmed yet. */
 export class ActivityBuffer {
-  readonly #topics = new Map<string, { readonly client: string; readonly round: number }>();
+  readonly #topics = new Map<string, { readonly activity: Activity; readonly round: number }>();
   /** Clients with topics that did not fit, and the round of the last one. */
   readonly #omitted = new Map<string, number>();
   #round = 1;
 
-  add(topic: string, client: string, limit: number): void {
+  add(activity: Activity, limit: number): void {
+    const [topic, client] = activity;
     // Room for this round and the unconfirmed one. Configured topics have more, so that others cannot displace them.
     const capacity = (limit === LEARNED ? 2 : 3) * TOPICS_MAX;
     const round = this.#round;
-    if (this.#topics.size < capacity || this.#topics.has(topic)) this.#topics.set(topic, { client, round });
+    if (this.#topics.size < capacity || this.#topics.has(topic)) this.#topics.set(topic, { activity, round });
     else if (this.#omitted.size < 5 * TOPICS_MAX) this.#omitted.set(client, round);
   }
 
@@ -40,7 +44,7 @@ export class ActivityBuffer {
   collect(confirmed: number) {
     for (const [topic, { round }] of this.#topics) if (round <= confirmed) this.#topics.delete(topic);
     for (const [client, round] of this.#omitted) if (round <= confirmed) this.#omitted.delete(client);
-    const topics = Array.from(this.#topics, ([topic, { client }]) => [topic, client] as const);
+    const topics = Array.from(this.#topics.values(), ({ activity }) => activity);
     return { round: this.#round++, topics, omitted: [...this.#omitted.keys()] };
   }
 }

@@ -4,7 +4,7 @@ import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { EventLog } from '../diagnostics/event-log.js';
-import { type Peer, type Poll, sendPoll } from './activity-polls.js';
+import { type Activity, type Peer, type Poll, sendPoll } from './activity-polls.js';
 import type { AlarmStore, AlarmStoreDeps } from './alarm-store.js';
 import type { SilenceReport } from './silence-report.js';
 import { DAY, GRACE, LEARNED } from './topic-history.js';
@@ -18,6 +18,8 @@ export interface SilenceMonitorDeps extends Pick<AlarmStoreDeps, 'clock' | 'logg
   readonly peers: () => readonly Peer[];
   /** Starts a new second, in which each published topic is recorded again. */
   readonly nextSecond: () => void;
+  /** Whether the client is connected to this broker. */
+  readonly isConnected?: (client: string) => boolean;
 }
 
 /** A longer process pause or system suspend disconnects clients, like a restart. */
@@ -57,13 +59,14 @@ export class SilenceMonitor {
     return Math.floor(this.#uptimeMs / 1000);
   }
 
-  record(topicName: string, client: string, node: number): void {
-    this.table.record(topicName, { client, node, now: this.#now, wall: Math.floor(this.#tickedAt.wallMs / 1000) });
+  record([topicName, client, isAtStart]: Activity, node: number): void {
+    const wall = Math.floor(this.#tickedAt.wallMs / 1000);
+    this.table.record(topicName, { client, node, now: this.#now, wall, isAtStart });
   }
 
   onResponse(peer: Peer, response: Poll & { readonly kind: 'response' }): void {
     if (!this.#polls.has(peer)) return;
-    for (const [topicName, client] of response.topics) this.record(topicName, client, peer.node);
+    for (const activity of response.topics) this.record(activity, peer.node);
     for (const client of response.omitted) this.table.interrupt(this.#now + 1, client);
     this.#polls.set(peer, { due: 0, knownUntil: response.at, round: response.round });
   }
@@ -74,9 +77,10 @@ export class SilenceMonitor {
     this.#due.sweep = 0;
   }
 
-  async forget(filter: string): Promise<number> {
+  /** Resolves when the change is stored. */
+  async change(action: 'forget' | 'resume', filter: string): Promise<number> {
     if (!this.isLoaded) await this.#save();
-    const count = this.table.forget(filter, this.#now);
+    const count = this.table[action](filter, this.#now);
     if (count > 0) await this.#save();
     return count;
   }
@@ -88,7 +92,8 @@ export class SilenceMonitor {
     const running = waitingFor.length > 0 ? 'paused' : 'watching';
     const state = this.#rules.length === 0 ? 'off' : this.isLoaded ? running : 'loading';
     const graceMs = Math.max(0, this.table.interruptedAt + GRACE - this.#now) * 1000;
-    return { state, waitingFor, graceMs, ...this.table.counts, alarms: this.table.alarms(this.#now) };
+    const dismissed = [...this.table.dismissed];
+    return { state, waitingFor, graceMs, ...this.table.counts, dismissed, alarms: this.table.alarms(this.#now) };
   }
 
   /** Stops without saving, because another broker has taken over. */
@@ -139,10 +144,10 @@ export class SilenceMonitor {
 
   #sweep(now: number): void {
     // A short configured limit is checked more often, unless the table is large.
-    const shortest = Math.min(...this.#rules.map(({ limit }) => (limit === LEARNED ? DAY : limit)));
+    const shortest = Math.min(...this.#rules.map(({ limit }) => (limit > LEARNED ? limit : DAY)));
     this.#due.sweep = this.#ticks + Math.min(Math.max(shortest / 10, this.table.size / 1000), TIMES.sweepMax);
     const knownUntil = Math.min(now, ...Array.from(this.#polls.values(), (poll) => poll.knownUntil));
-    for (const [topic, { client, limit = 0 }] of this.table.sweep(now, knownUntil)) {
+    for (const [topic, { client, limit = 0 }] of this.table.sweep(now, knownUntil, this.#deps.isConnected)) {
       const time = limit < 120 ? `${limit} s` : `${Math.floor(limit / 60)} min`;
       this.#deps.events.add('silent', { client, topic, reason: `no message for ${time}` });
     }

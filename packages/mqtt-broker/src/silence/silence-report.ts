@@ -27,7 +27,7 @@ export interface SilenceAlarm {
 export interface SilenceCounts {
   /** Topics that have a limit, including the silent ones. */
   readonly watched: number;
-  /** Topics without a limit: too new, irregular, or with a gap above a day. */
+  /** Topics without a limit: too new, irregular, or with long pauses. */
   readonly learning: number;
   readonly silent: number;
   /** Estimated number of topics that did not fit in the table. It is reset once a day. */
@@ -43,6 +43,8 @@ export interface SilenceReport extends SilenceCounts {
   readonly waitingFor: readonly { readonly node: number; readonly isTooOld: boolean }[];
   /** The remaining time that clients have to reconnect after a start. */
   readonly graceMs: number;
+  /** Forgotten topics, which are not watched until they are resumed or get a configured limit. */
+  readonly dismissed?: readonly string[];
   /** Newest first. */
   readonly alarms: readonly SilenceAlarm[];
 }

@@ -6,16 +6,19 @@ import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
 import { whyInvalid } from '../log/stream-config-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
-import { ActivityBuffer, type Peer, type Poll, sendPoll } from './activity-polls.js';
+import { type Activity, ActivityBuffer, type Peer, type Poll, sendPoll } from './activity-polls.js';
 import { AlarmStore, type AlarmStoreDeps } from './alarm-store.js';
 import { SilenceMonitor, type SilenceMonitorDeps } from './silence-monitor.js';
 import type { SilenceCounts, SilenceReport } from './silence-report.js';
+import { START } from './topic-history.js';
 import { NAME_LENGTH_MAX } from './topic-table.js';
 import { type LimitLookup, limitLookup, resolveWatchRules, type WatchRule } from './watch-rules.js';
 
 export interface SilenceWatchDeps extends AlarmStoreDeps, Pick<SilenceMonitorDeps, 'events'> {
   readonly live: LiveTopics;
   readonly others: ClusterFacade;
+  /** When a client of this broker connected, on the monotonic clock. Undefined if it is offline. */
+  readonly connectMsOf: (clientId: string) => number | undefined;
 }
 
 const NO_TOPICS: SilenceCounts = { watched: 0, learning: 0, silent: 0, omitted: 0, omittedPublishers: 0 };
@@ -51,9 +54,14 @@ export class SilenceWatch {
     this.#select(this.#rules);
     const peers = () =>
       others.listed.flatMap(({ epoch, state }) => (state !== 'joining' && others.peerOf(epoch)) || []);
-    const parts = { store: new AlarmStore(this.#deps), peers, nextSecond: () => live.nextSecond() };
-    this.#monitor = new SilenceMonitor({ ...this.#deps, ...parts }, this.#rules);
-    for (const [topic, client] of this.#buffer.collect(0).topics) this.#monitor.record(topic, client, others.node);
+    const { clock, logger, events, connectMsOf } = this.#deps;
+    const store = new AlarmStore(this.#deps);
+    const isConnected = (client: string) => connectMsOf(client) !== undefined;
+    this.#monitor = new SilenceMonitor(
+      { clock, logger, events, store, peers, isConnected, nextSecond: () => live.nextSecond() },
+      this.#rules,
+    );
+    for (const activity of this.#buffer.collect(0).topics) this.#monitor.record(activity, others.node);
     this.#buffer = new ActivityBuffer();
   }
 
@@ -66,12 +74,18 @@ export class SilenceWatch {
     const { live, others } = this.#deps;
     // Deleting the retained message of a retired device is no sign of life, but the next message may be one.
     if (retain && payload.length === 0) live.nextSecond();
-    else if (this.#monitor !== undefined) this.#monitor.record(topicName, truncate(publisherId), others.node);
+    else if (this.#monitor !== undefined) this.#monitor.record(this.#activity(topicName, publisherId), others.node);
     else {
       const limit = this.#limitOf(topicName);
-      if (limit !== undefined) this.#buffer.add(truncate(topicName), truncate(publisherId), limit);
+      if (limit !== undefined) this.#buffer.add(this.#activity(truncate(topicName), publisherId), limit);
     }
   };
+
+  #activity(topicName: string, publisherId: string): Activity {
+    const connectMs = this.#deps.connectMsOf(publisherId);
+    const isAtStart = connectMs !== undefined && this.#deps.clock.now() - connectMs < START * 1000;
+    return [topicName, truncate(publisherId), isAtStart];
+  }
 
   /** Handles a frame from a peer, which is authenticated. Errors: SyntaxError, TypeError. */
   onFrame(content: Buffer, from: Peer): void {
@@ -104,12 +118,22 @@ export class SilenceWatch {
 
   /**
    * Forgets the history of the matching topics and clears their alarms. Returns their number, which is 0 on a `standby`
-   * broker. A topic that is published again is watched again. Errors: TOPIC_FILTER_INVALID, StorageError.
+   * broker. They stay unwatched until resume(), except that a topic with a configured limit is watched again from its
+   * next message. Errors: TOPIC_FILTER_INVALID, INVALID_OPTION, StorageError.
    */
-  async forget(topicFilter: string): Promise<number> {
+  forget(topicFilter: string): Promise<number> {
+    return this.#change('forget', topicFilter);
+  }
+
+  /** Undoes forget() for the matching topics, and returns their number. Errors: TOPIC_FILTER_INVALID, StorageError. */
+  resume(topicFilter: string): Promise<number> {
+    return this.#change('resume', topicFilter);
+  }
+
+  async #change(action: 'forget' | 'resume', topicFilter: string): Promise<number> {
     const why = whyInvalid(topicFilter);
     if (why !== undefined) throw new MqttError('TOPIC_FILTER_INVALID', `${JSON.stringify(topicFilter)}: ${why}`);
-    return (await this.#monitor?.forget(topicFilter)) ?? 0;
+    return (await this.#monitor?.change(action, topicFilter)) ?? 0;
   }
 
   /** Saves the history. Waits at most two seconds for storage. */

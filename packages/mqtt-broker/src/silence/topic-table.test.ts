@@ -16,8 +16,17 @@ class Topic {
   publishAfter(...gaps: readonly number[]): void {
     for (const gap of gaps) {
       this.now += gap;
-      this.table.record('t', { client: 'c', node: 1, now: this.now, wall: 0 });
+      this.table.record('t', { client: 'c', node: 1, now: this.now, wall: this.now });
     }
+  }
+
+  /** Like publishAfter(), but sweeps before each message. Returns the number of alarms. */
+  alarmsIn(...gaps: readonly number[][]): number {
+    return gaps.flat().filter((gap) => {
+      const isSilent = this.isSilentAfter(gap);
+      this.publishAfter(gap);
+      return isSilent;
+    }).length;
   }
 
   /** In seconds, or 0 if the topic has none. */
@@ -58,6 +67,9 @@ describe('the learned limit', () => {
     ['too few gaps', repeat(4, 12 * HOUR)],
     ['a gap above a day in the last week', [...repeat(48, HOUR), DAY + 1, ...repeat(6 * 24, HOUR)]],
     ['no recurring interval', repeat(20, 100, 3000, 700, 9000, 20, 1500)],
+    ['a nightly pause', [...repeat(60, 600), 14 * HOUR, ...repeat(60, 600)]],
+    ['pauses on two days', [...repeat(2, 8 * HOUR, ...repeat(96, 600)), ...repeat(3 * 144, 600)]],
+    ['frequent bursts', repeat(200, 1200, ...repeat(10, 10))],
     ['short bursts', repeat(5, 20 * HOUR, ...repeat(300, 10))],
   ])('does not exist with %s', (_, gaps) => {
     const topic = new Topic(gaps);
@@ -77,6 +89,53 @@ describe('the learned limit', () => {
     topic.restart();
     topic.publishAfter(2 * DAY);
     expect(topic.limit).toBe(0);
+  });
+});
+
+describe('a reported outage', () => {
+  const days = (count: number) => repeat(count * 144, 600);
+
+  it.each([2 * HOUR, 29 * HOUR, 7 * DAY])('of %d s leaves the limit unchanged, also the second time', (outage) => {
+    const topic = new Topic(days(2));
+    expect([topic.alarmsIn([outage]), topic.limit]).toEqual([1, 1200]);
+    expect([topic.alarmsIn(days(2), [outage]), topic.limit]).toEqual([1, 1200]);
+  });
+
+  it('is learned if it is the new interval', () => {
+    const topic = new Topic(days(2));
+    expect([topic.alarmsIn(repeat(24, HOUR)), topic.limit]).toEqual([2, 2 * HOUR]);
+  });
+
+  it('is not reported again if it is the weekend', () => {
+    const topic = new Topic(days(5));
+    expect(topic.alarmsIn([2 * DAY], days(5))).toBe(1);
+    expect(TopicHistory.fromRow(topic.table.rows(topic.now)[0]?.[1] ?? ['', '0'], 0).limit).toBe(63 * HOUR);
+    expect(topic.alarmsIn(repeat(3, 2 * DAY, ...days(5)))).toBe(0);
+  });
+});
+
+describe('a topic that is published only at the start of a connection', () => {
+  function afterSixStarts(): TopicTable {
+    const table = new TopicTable(() => LEARNED);
+    for (let now = 0; now <= 6 * DAY; now += DAY)
+      table.record('config', { client: 'c', node: 1, now, wall: 0, isAtStart: true });
+    const restored = new TopicTable(() => LEARNED);
+    restored.restore(table.rows(6 * DAY), new Map(), 0);
+    return restored;
+  }
+
+  it('is reported if its client connects for each message', () => {
+    expect(afterSixStarts().sweep(3 * DAY)).toHaveLength(1);
+  });
+
+  it('is not reported if its client is still connected', () => {
+    expect(afterSixStarts().sweep(3 * DAY, 3 * DAY, () => true)).toEqual([]);
+  });
+
+  it('is not reported if its client went on to publish other topics', () => {
+    const table = afterSixStarts();
+    for (const now of [HOUR, 2 * HOUR]) table.record('reading', { client: 'c', node: 2, now, wall: 0 });
+    expect(table.sweep(3 * DAY)).toEqual([]);
   });
 });
 

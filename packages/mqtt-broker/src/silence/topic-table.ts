@@ -6,9 +6,10 @@
 // days does not hide the next one. When the head returns, the other topics have their limit to follow.
 
 import { DistinctCount } from '../diagnostics/distinct-count.js';
+import { MqttError } from '../protocol/errors.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { SilenceAlarm, SilenceCounts, SilentTopic } from './silence-report.js';
-import { DAY, GRACE, type HistoryRow, LEARNED, type Publication, TopicHistory } from './topic-history.js';
+import { DAY, GRACE, type HistoryRow, LEARNED, type Publication, START, TopicHistory } from './topic-history.js';
 import type { LimitLookup } from './watch-rules.js';
 
 /** Per node. */
@@ -17,6 +18,9 @@ export const TOPICS_MAX = 20_000;
 export const NAME_LENGTH_MAX = 512;
 /** How long an alarm lasts, and how long a topic without a limit is remembered. A single message counts for a day. */
 const RETENTION = 7 * DAY;
+const DISMISSED_MAX = 100_000;
+/** Below this limit, the connection of a dead client may not have timed out yet. */
+const CONNECTED_LIMIT_MIN = 2 * 3600;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 interface Alarm {
@@ -32,6 +36,8 @@ export class TopicTable {
   capacity = TOPICS_MAX;
   /** Set by a change that must not wait for the periodic save. The caller resets it. */
   isChanged = false;
+  /** The forgotten topics, which get no learned limit. Replaced on every change. */
+  dismissed: ReadonlySet<string> = new Set();
   readonly #topics = new Map<string, TopicHistory>();
   readonly #silent = new Map<string, Alarm>();
   #limitOf: LimitLookup;
@@ -54,12 +60,17 @@ export class TopicTable {
   record(name: string, publication: Publication): void {
     const topic = this.#topics.get(name);
     if (topic === undefined) this.#admit(name, publication);
-    else topic.record(publication, this.#interruptionOf(topic));
+    else topic.record(publication, this.#interruptionOf(topic), this.#silent.has(name) ? 'silent' : 'live');
     this.#endSilence(name, publication.now);
   }
 
-  #admit(name: string, publication: Publication): void {
+  #configuredLimit(name: string): number | undefined {
     const limit = this.#limitOf(name);
+    return limit === LEARNED && this.dismissed.has(name) ? undefined : limit;
+  }
+
+  #admit(name: string, publication: Publication): void {
+    const limit = this.#configuredLimit(name);
     if (limit === undefined) return;
     if (name.length <= NAME_LENGTH_MAX && (this.size < this.capacity || (limit !== LEARNED && this.#evictOne()))) {
       this.#topics.set(name, new TopicHistory(publication, limit));
@@ -98,8 +109,12 @@ export class TopicTable {
    * Raises alarms and drops old topics. All messages before `knownUntil` must have been recorded. Returns the topics
    * that became silent.
    */
-  sweep(now: number, knownUntil = now): readonly (readonly [string, TopicHistory])[] {
-    const due: [string, TopicHistory][] = [];
+  sweep(
+    now: number,
+    knownUntil = now,
+    isConnected: (client: string) => boolean = () => false,
+  ): readonly (readonly [string, TopicHistory])[] {
+    const overdue: [string, TopicHistory][] = [];
     this.#watched = 0;
     this.#evictable = undefined;
     this.#topics.forEach((topic, name) => {
@@ -112,13 +127,34 @@ export class TopicTable {
       const alarm = this.#silent.get(name);
       // Passing `since` leaves it unchanged, so the other topics of the alarm expire too.
       if (alarm !== undefined && now - alarm.since > RETENTION) this.#remove(name, alarm.since);
-      else if (!alarm || (!this.#isRaised(alarm) && knownUntil > alarm.since + limit)) due.push([name, topic]);
+      else if (!alarm || (!this.#isRaised(alarm) && knownUntil > alarm.since + limit)) overdue.push([name, topic]);
     });
+    const due = this.#dropAnnouncements(overdue, isConnected);
     if (due.length > 0) this.#raise(due, now);
     for (const [source, at] of this.#interrupted)
       if (now - at > (typeof source === 'string' ? GRACE : RETENTION)) this.#interrupted.delete(source);
     if (now - this.#omitted.since > DAY) this.#omitted = { topics: new DistinctCount(), since: now };
     return due;
+  }
+
+  /**
+   * A topic that is published only at the start of a connection, such as a discovery message, is not missing while the
+   * connection lasts. A sensor that connects for each reading has no lasting connection, so it is still reported.
+   */
+  #dropAnnouncements(overdue: [string, TopicHistory][], isConnected: (client: string) => boolean) {
+    const isStartOnly = ({ configured, startBalance }: TopicHistory) => configured === LEARNED && startBalance > 0;
+    if (!overdue.some(([, topic]) => isStartOnly(topic))) return overdue;
+    const lastActive = new Map<string, number>();
+    for (const { client, last, startBalance } of this.#topics.values())
+      if (startBalance < 0) lastActive.set(client, Math.max(last, lastActive.get(client) ?? NEVER));
+    return overdue.filter(([name, topic]) => {
+      const { client, last, limit = 0 } = topic;
+      const hasLasted =
+        (lastActive.get(client) ?? NEVER) > last + START || (limit >= CONNECTED_LIMIT_MIN && isConnected(client));
+      if (!isStartOnly(topic) || !hasLasted || this.#silent.has(name)) return true;
+      this.#topics.delete(name);
+      return false;
+    });
   }
 
   #isRaised(alarm: Alarm): boolean {
@@ -149,18 +185,37 @@ export class TopicTable {
     this.isChanged = true;
   }
 
-  /** Returns the number of forgotten topics. */
+  /** Removes topics, and dismisses those without a configured limit. Returns their number. Errors: INVALID_OPTION. */
   forget(filter: string, now: number): number {
     const names = [...this.#topics.keys()].filter((name) => topicMatches(filter, name));
+    const learned = names.filter((name) => this.#limitOf(name) === LEARNED);
+    if (this.dismissed.size + learned.length > DISMISSED_MAX)
+      throw new MqttError(
+        'INVALID_OPTION',
+        `at most ${DISMISSED_MAX} topics can be forgotten: exclude their filter with silent=off instead`,
+      );
+    if (learned.length > 0) this.dismissed = new Set([...this.dismissed, ...learned]);
     for (const name of names) this.#remove(name, now);
     return names.length;
   }
 
-  /** Applies new rules, and ends the silence of topics that are within their new limit. */
+  /** Undoes the dismissal of topics. Returns their number. */
+  resume(filter: string): number {
+    const others = [...this.dismissed].filter((name) => !topicMatches(filter, name));
+    const count = this.dismissed.size - others.length;
+    if (count === 0) return 0;
+    this.dismissed = new Set(others);
+    this.isChanged = true;
+    return count;
+  }
+
+  /** Applies new rules. A configured limit ends a dismissal, and the silence of a topic that is within it. */
   configure(limitOf: LimitLookup, now: number): void {
     this.#limitOf = limitOf;
+    const dismissed = [...this.dismissed].filter((name) => (limitOf(name) ?? LEARNED) === LEARNED);
+    if (dismissed.length < this.dismissed.size) this.dismissed = new Set(dismissed);
     for (const [name, topic] of this.#topics) {
-      const configured = limitOf(name);
+      const configured = this.#configuredLimit(name);
       topic.configured = configured ?? LEARNED;
       if (configured === undefined) this.#remove(name, now);
       else if (now - topic.last <= (topic.limit ?? Number.POSITIVE_INFINITY)) this.#endSilence(name, now);

@@ -20,7 +20,7 @@ export const topics = z
     ),
     watch: setting(
       z.array(z.string()).max(256).prefault(['#']),
-      'Topics that raise an alarm below $silent/ when they stop. "sensors/#" learns the limit of each topic, and "freezer/# silent=10m" sets it (1s to 30d). Filters must not overlap, except that a plain "#" stands for all other topics. An empty list turns the feature off.',
+      'Topics that raise an alarm below $silent/ when they stop. "sensors/#" learns the limit of each topic, and "freezer/# silent=10m" sets it (1s to 30d). "lab/# silent=off" excludes topics. Other filters must not overlap, except that a plain "#" stands for all other topics. An empty list turns the feature off.',
     ),
     ...settingsOf(BROKER_OPTIONS['mqtt.topics']),
   })

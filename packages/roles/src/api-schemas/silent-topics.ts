@@ -1,4 +1,4 @@
-// GET /silent, POST /silent/forget.
+// GET /silent, POST /silent/forget, POST /silent/resume.
 
 import * as z from 'zod';
 import { atMs, missing, topicFilter } from './common-fields.js';
@@ -23,6 +23,7 @@ export const SilentTopics = z.object({
   state: z.enum(['watching', 'paused', 'loading', 'standby', 'off']).describe('Only `watching` raises new alarms.'),
   silent: z.number().describe('The number of silent topics, including those that are not listed.'),
   items: z.array(SilentAlarm).describe('Newest first. Topics of one client that stopped together are one alarm.'),
+  dismissed: z.array(z.string()).optional().describe('The last 1,000 forgotten topics that are not watched.'),
   missing,
 });
 export type SilentTopics = z.infer<typeof SilentTopics>;

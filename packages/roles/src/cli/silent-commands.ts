@@ -10,7 +10,7 @@ import { callApi } from './api-client.js';
 import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
-export const SILENT_GROUP = { silent: 'list or forget topics that are no longer published' };
+export const SILENT_GROUP = { silent: 'list, forget or resume topics that are no longer published' };
 
 export const silentCommands = (
   load: (flags: ConfigFlags) => LoadedConfig,
@@ -31,7 +31,7 @@ export const silentCommands = (
   }),
   command({
     typed: 'silent forget <filter>',
-    about: 'clear the alarms and learned intervals of retired topics',
+    about: 'clear the alarms of topics, and stop watching those without a configured limit',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
     flags: CONFIG_FLAGS,
     examples: [{ typed: "silent forget 'cellar/freezer/#'", does: 'stop reporting a device that was removed' }],
@@ -40,13 +40,27 @@ export const silentCommands = (
       return EXIT_CODES.ok;
     },
   }),
+  command({
+    typed: 'silent resume <filter>',
+    about: 'watch forgotten topics again',
+    args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
+    flags: CONFIG_FLAGS,
+    examples: [{ typed: "silent resume 'cellar/freezer/#'", does: 'undo silent forget' }],
+    run: async ({ filter, ...flags }) => {
+      print((await callApi<Done>(load(flags), { method: 'POST', path: '/silent/resume', body: { filter } })).say);
+      return EXIT_CODES.ok;
+    },
+  }),
 ];
 
-export function formatSilentTopics({ say, items, notes }: Pick<SilentTopics, 'say' | 'items' | 'notes'>): string {
+export function formatSilentTopics(report: Pick<SilentTopics, 'say' | 'items' | 'notes' | 'dismissed'>): string {
+  const { say, items, notes, dismissed = [] } = report;
   const alarms = items.map(({ clientId, topicCount, topics }) => {
     const publisher = clientId === '' ? 'The HTTP API or a plug-in' : `Client ${shortText(clientId)}`;
     const lines = topics.map((row) => `\n  ${shortText(row.topic)}  ${row.say}`);
     return `${publisher}: ${plural(topicCount, 'silent topic')}${lines.join('')}`;
   });
-  return [`${say}.`, ...alarms, notes.join('\n')].join('\n\n').trimEnd();
+  const names = dismissed.map((topic) => `\n  ${shortText(topic)}`).join('');
+  const forgotten = names === '' ? [] : [`Forgotten, and not watched until \`silent resume\`:${names}`];
+  return [`${say}.`, ...alarms, ...forgotten, notes.join('\n')].join('\n\n').trimEnd();
 }

@@ -39,6 +39,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
     }),
     'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
     'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
+    'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).insight.silence.resume(filter) }),
     'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
     history: ({ span }) => node.history.of(span),
     numbers: (input) => node.history.topics.of(brokerOf(node), input),

@@ -176,6 +176,7 @@ export const QUERIES = {
     }),
   },
   'silent topics': { input: z.object({ limit: z.number() }), answer: silentTopics },
+  'resume topics': { input: z.object({ filter: z.string() }), answer: z.object({ resumed: z.number() }) },
   'forget topics': { input: z.object({ filter: z.string() }), answer: z.object({ forgotten: z.number() }) },
   /** Rows of the topic tree. */
   topics: {

@@ -17,6 +17,8 @@ const are = (count: number, noun: string): string => plural(count, `${noun} is`,
 /** Lists at most `limit` topics. The alarms share them evenly, so that a large gateway cannot hide another client. */
 export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX): NodeReport {
   const { state, alarms, waitingFor, graceMs, silent, watched, learning, omitted, omittedPublishers } = report;
+  const allDismissed = report.dismissed ?? [];
+  const dismissed = allDismissed.slice(Math.max(0, allDismissed.length - limit)).reverse();
   const share = Math.max(1, limit / alarms.length);
   const items = alarms.slice(0, limit).map(({ clientId, topics }) => {
     return { clientId, topicCount: topics.length, topics: topics.slice(0, share).map(describeTopic) };
@@ -24,6 +26,7 @@ export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX
   const unlisted = silent - items.reduce((listed, { topics }) => listed + topics.length, 0);
   const notes = [
     unlisted > 0 && `${are(unlisted, 'more silent topic')} not listed.`,
+    allDismissed.length > limit && `${are(allDismissed.length - limit, 'more forgotten topic')} not listed.`,
     ...waitingFor.map(({ node, isTooOld }) => `${PAUSED} node ${node} is ${isTooOld ? 'upgraded' : 'reachable'}.`),
     state === 'off' && 'To turn it on, set mqtt.topics.watch = ["#"] and reload the configuration.',
     state === 'standby' &&
@@ -34,7 +37,7 @@ export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX
     omitted > 0 && `About ${are(omitted, 'topic')} omitted: mqtt.topics.watch matches too many, or a name is too long.`,
     omittedPublishers > 0 && `${are(omittedPublishers, 'publisher')} omitted, because the message rate is too high.`,
   ].filter((note) => note !== false);
-  return { say: summaryOf(report), notes, state, silent, items };
+  return { say: summaryOf(report), notes, state, silent, items, dismissed };
 }
 
 function summaryOf({ state, silent, watched }: SilenceReport): string {
@@ -65,7 +68,7 @@ export function silenceProblems(report: NodeReport | undefined): Problem[] {
       : { say: `${int(report.silent)} topics are silent, including ${name}` };
   const todo = [
     { say: 'Check the devices that publish to the silent topics.', command: 'robust-server silent' },
-    { say: 'If a device is retired, forget its topics.', command: "robust-server silent forget 'FILTER'" },
+    { say: 'To stop watching a topic, forget it.', command: "robust-server silent forget 'FILTER'" },
   ];
   return [{ id: 'silent-topics', grave: false, ...summary, todo }];
 }

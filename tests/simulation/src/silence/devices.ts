@@ -7,10 +7,9 @@ export const DAY = 24 * HOUR;
 
 export interface DeviceKind {
   /**
-   * `regular` topics must be reported when they stop. `irregular` topics must never be reported. `weekdays` topics may
-   * be reported on their first weekend only.
+   * `regular` topics must be reported when they stop. `irregular` topics must never be reported.
    */
-  readonly expected: 'regular' | 'irregular' | 'weekdays';
+  readonly expected: 'regular' | 'irregular';
   /** Devices behind one gateway share its client id. */
   readonly perClient?: number;
   /** Returns a device: a function from the time of one message to the time of the next. */
@@ -38,7 +37,7 @@ export const DEVICE_KINDS: Readonly<Record<string, DeviceKind>> = {
   // Publishes on change, and after 15 minutes without one.
   thermostat: { expected: 'regular', create: (prng) => (last) => last + Math.min(900, exponential(prng, 2 * HOUR)) },
   'solar-inverter': {
-    expected: 'regular',
+    expected: 'irregular',
     create: (prng) => (last) => {
       const midnight = last - (last % DAY);
       if (last - midnight < 7 * HOUR) return midnight + 7 * HOUR + prng.between(0, HOUR);
@@ -47,7 +46,7 @@ export const DEVICE_KINDS: Readonly<Record<string, DeviceKind>> = {
     },
   },
   'office-machine': {
-    expected: 'weekdays',
+    expected: 'irregular',
     create: () => (last) => {
       const day = Math.floor(last / DAY);
       if (last % DAY < 18 * HOUR) return Math.max(last + 120, day * DAY + 8 * HOUR);
@@ -65,14 +64,14 @@ export const DEVICE_KINDS: Readonly<Record<string, DeviceKind>> = {
       };
     },
   },
-  'washing-machine': {
+  'well-pump': {
     expected: 'irregular',
     create: (prng) => {
       let left = 0;
       return (last) => {
         if (left-- > 0) return last + 10;
-        left = prng.between(100, 400);
-        return last + 8 * HOUR + exponential(prng, 16 * HOUR);
+        left = prng.between(5, 15);
+        return last + exponential(prng, 1200);
       };
     },
   },

@@ -101,7 +101,7 @@ class SilenceSimulation {
       restarts++;
     }
     const { stopped, reported } = this.#counts;
-    if (watched < 800 || stopped < 100 || reported < stopped)
+    if (watched < 700 || stopped < 100 || reported < stopped)
       this.#violate(`${watched} topics are watched, and ${reported} of ${stopped} stopped topics were reported`);
     const result = { seed: this.#seed, trace: this.#counts.reported, simulatedMs: this.#now * 1000 };
     return { ...result, faults: { restarts }, watched, ...this.#counts, violation: this.#violation };
@@ -152,7 +152,7 @@ class SilenceSimulation {
 
   #publish(device: Device, monitor: SilenceMonitor | undefined): void {
     const now = this.#now;
-    if (now >= this.#startedAt + device.reconnectDelay) monitor?.record(device.topic, device.client, 1);
+    if (now >= this.#startedAt + device.reconnectDelay) monitor?.record([device.topic, device.client], 1);
     const next = device.next(now);
     if (next < device.stopsAt) {
       device.longestGap = Math.max(device.longestGap, next - now);

@@ -1,4 +1,4 @@
-// GET /silent, POST /silent/forget.
+// GET /silent, POST /silent/forget, POST /silent/resume.
 
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
@@ -8,6 +8,12 @@ import { type ApiRoute, route } from '../api-server.js';
 import type { ClusterQueries } from '../peer-query-fan-out.js';
 import { LISTED_TOPICS_MAX, leadingReport } from '../silent-topics.js';
 import { plural } from '../status-descriptions.js';
+
+const FORGOTTEN =
+  'A topic with a configured limit is watched again from its next message, and any other once it is resumed.';
+
+const describeMissing = (missing: SilentTopics['missing']): string =>
+  missing.map(({ node, reason }) => ` Node ${node} did not respond: ${reason}.`).join('');
 
 export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
   route({
@@ -33,11 +39,28 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
     answer: async ({ filter }) => {
       const { answers, missing } = await cluster.query('forget topics', { filter });
       const count = answers.reduce((sum, { forgotten }) => sum + forgotten, 0);
-      const nodes = missing.map(({ node, reason }) => ` Node ${node} did not respond: ${reason}.`).join('');
-      if (count > 0)
-        return { say: `Forgot ${plural(count, 'topic')}. A topic is watched again from its next message.${nodes}` };
+      const nodes = describeMissing(missing);
+      if (count > 0) return { say: `Forgot ${plural(count, 'topic')}. ${FORGOTTEN}${nodes}` };
       if (nodes !== '') throw new ApiFailure('NOT_READY', `No topic was forgotten.${nodes}`);
       throw new ApiFailure('WRONG_INPUT', `No watched topic matches ${JSON.stringify(shortText(filter))}.`);
+    },
+  }),
+  route({
+    method: 'POST',
+    path: '/silent/resume',
+    role: 'operate',
+    about: 'Watches forgotten topics again',
+    input: ForgetTopics,
+    output: Done,
+    changes: ({ filter }) => `resumed watching the topics of ${filter}`,
+    answer: async ({ filter }) => {
+      const { answers, missing } = await cluster.query('resume topics', { filter });
+      const count = answers.reduce((sum, { resumed }) => sum + resumed, 0);
+      const nodes = describeMissing(missing);
+      if (count > 0)
+        return { say: `Resumed ${plural(count, 'topic')}. Learning starts with the next message.${nodes}` };
+      if (nodes !== '') throw new ApiFailure('NOT_READY', `No topic was resumed.${nodes}`);
+      throw new ApiFailure('WRONG_INPUT', `No forgotten topic matches ${JSON.stringify(shortText(filter))}.`);
     },
   }),
 ];
