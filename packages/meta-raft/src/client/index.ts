@@ -8,6 +8,7 @@ export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.j
 export { type AskedNode, clusterIdAt } from './fetch-cluster-id.js';
 export { fetchSnapshot } from './fetch-snapshot.js';
 export { channelCredentials } from './first-byte-timeout.js';
+export { type CampaignOptions, campaign, type Leadership } from './leader-election.js';
 export { LeaseRenewer } from './lease-renewer.js';
 export type { KnownMembers } from './member-discovery.js';
 export {

@@ -1,0 +1,103 @@
+// Leader election for applications: the leader is the process that has created a key with its lease.
+//
+// Invariants:
+//   - A leader's signal aborts before it releases the key, and no later than its lease can expire. A paused process
+//     notices late, so external resources must check the fencing token.
+//   - Every leader has a higher token than its predecessors.
+
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { MetaError } from '../errors.js';
+import { LeaseRenewer } from './lease-renewer.js';
+import { type CallOptions, type MetaClient, unchanged } from './meta-client-interface.js';
+
+const DEFAULT_TTL_MS = 10_000;
+const RETRY_MS = 250;
+
+export interface CampaignOptions extends CallOptions {
+  /** The key that all candidates compete for. */
+  readonly key: string;
+  /** The value of the key while this candidate leads, such as its name or address. */
+  readonly value: Uint8Array;
+  /** How long a crashed leader holds the key, in milliseconds. Default: 10,000. */
+  readonly ttlMs?: number;
+}
+
+export interface Leadership {
+  /** The fencing token: the revision that created the key. */
+  readonly token: number;
+  /** Aborts when this process must stop acting as the leader. */
+  readonly signal: AbortSignal;
+  /** Releases the key. If the service is unreachable, the key expires with its lease. */
+  resign(): Promise<void>;
+}
+
+/**
+ * Resolves when this candidate is the leader. It waits through outages of the service, until `signal` aborts. Rejects
+ * with the signal's reason, or with a MetaError that no retry can resolve.
+ */
+export async function campaign(
+  meta: MetaClient,
+  options: CampaignOptions,
+  { clock = systemClock }: { readonly clock?: Clock } = {},
+): Promise<Leadership> {
+  const { key, signal = new AbortController().signal } = options;
+  for (;;) {
+    signal.throwIfAborted();
+    try {
+      const { count, revision } = await meta.range({ key }, { signal });
+      if (count > 0) await changed(meta, { key, after: revision, signal });
+      else {
+        const leadership = await tryToLead(meta, options, clock);
+        if (leadership !== undefined) return leadership;
+      }
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      await pause(clock, RETRY_MS, signal);
+    }
+  }
+}
+
+/** Returns undefined if another candidate was faster. */
+async function tryToLead(meta: MetaClient, options: CampaignOptions, clock: Clock): Promise<Leadership | undefined> {
+  const { key, value, ttlMs = DEFAULT_TTL_MS, signal: canceled = new AbortController().signal } = options;
+  const ended = new AbortController();
+  const { signal } = ended;
+  const resign = async (): Promise<void> => {
+    ended.abort();
+    await renewer.revoke().catch(() => {}); // the lease then expires
+  };
+  const renewer = new LeaseRenewer({ ttlMs, renewEveryMs: ttlMs / 3 }, { meta, clock, onExpired: () => void resign() });
+  const leftMs = () => renewer.heldUntil.nowMs - clock.now();
+  const expired = async (): Promise<void> => {
+    while (!signal.aborted && leftMs() > 0) await pause(clock, leftMs(), signal);
+  };
+  try {
+    const lease = await renewer.acquire({ signal: canceled });
+    const create = { when: [unchanged(key, undefined)], then: [{ put: { key, value, lease } }] };
+    const { succeeded, revision: token } = await meta.transact(create, { signal: canceled });
+    if (succeeded && leftMs() > 0) {
+      void Promise.race([expired(), changed(meta, { key, after: token, signal })]).then(resign, resign);
+      return { token, signal, resign };
+    }
+  } catch (error) {
+    void resign(); // the key may have been created
+    throw error;
+  }
+  await resign();
+  return undefined;
+}
+
+/** Resolves at the first change of the key after a revision, or when the signal aborts. */
+async function changed(
+  meta: MetaClient,
+  { key, after, signal }: { readonly key: string; readonly after: number; readonly signal: AbortSignal },
+): Promise<void> {
+  for await (const { events } of meta.watch({ key }, { fromRevision: after + 1, signal }))
+    if (events.length > 0) return;
+}
+
+function isTransient(error: unknown): boolean {
+  if (!(error instanceof MetaError) || error.code === 'FAILED') return false;
+  return error.next !== 'never' || error.code === 'COMPACTED' || error.code === 'LEASE_NOT_FOUND';
+}
