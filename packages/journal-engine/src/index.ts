@@ -23,6 +23,12 @@ export {
 } from './service/journal-grpc-server.js';
 export { type JournalDeps, type RunningJournal, type StartJournalDeps, startJournal } from './start-journal.js';
 export {
+  JOURNAL_NODE_SERVICES,
+  type JournalNodeDeps,
+  type JournalNodeOptions,
+  startJournalNode,
+} from './start-journal-node.js';
+export {
   GrpcReplicaTransport,
   type GrpcReplicaTransportDeps,
   type GrpcReplicaTransportOptions,

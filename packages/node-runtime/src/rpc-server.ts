@@ -21,9 +21,10 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { type Address, formatAddress } from './config/address.js';
+import { type Address, formatAddress, parseAddress } from './config/address.js';
+import { RuntimeError } from './errors.js';
 import { HealthService } from './gen/grpc/health/v1/health.js';
-import type { Health } from './health.js';
+import { Health } from './health.js';
 import { listenError } from './listen-error.js';
 import { grpcHealth, type Newcomer } from './rpc-health.js';
 import { NODE_SERVICE, type NodeAnswers, nodeService } from './rpc-nodes.js';
@@ -58,8 +59,8 @@ export interface RpcServerOptions {
 export interface RpcServerDeps {
   readonly log?: Logger;
   readonly clock?: Clock;
-  /** The source for grpc.health.v1. */
-  readonly health: Health;
+  /** The source for grpc.health.v1. By default, it has no checks. */
+  readonly health?: Health;
   /** The handlers of the node service. If absent, the service is not offered. */
   readonly answers?: NodeAnswers;
   /** Describes the current activity, such as `starting meta`, for calls to a service that is not mounted yet. */
@@ -97,11 +98,17 @@ const DUPLICATE_NODE_ID =
 /** The rate-limit window for rejection warnings. A node with a wrong secret calls several times per second. */
 const REFUSALS_MS = 60_000;
 
-/** Resolves when the server is listening. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
-export async function startRpcServer(options: RpcServerOptions, deps: RpcServerDeps): Promise<RpcServer> {
+/** Resolves when the server is listening. `bind` can also be `host:port`. Throws PORT_IN_USE or ADDRESS_UNUSABLE. */
+export async function startRpcServer(
+  options: Omit<RpcServerOptions, 'bind'> & { readonly bind: Address | string },
+  deps: RpcServerDeps = {},
+): Promise<RpcServer> {
+  const bind = typeof options.bind === 'string' ? parseAddress(options.bind) : options.bind;
+  if (bind === undefined)
+    throw new RuntimeError('ADDRESS_UNUSABLE', `the gRPC server cannot listen on "${options.bind}": use host:port`);
   // Silence the console output of grpc-js. Its errors are thrown or logged here instead.
   setLogVerbosity(logVerbosity.NONE);
-  const server = new MountableServer(options, deps);
+  const server = new MountableServer({ ...options, bind }, deps);
   await server.listen();
   return server;
 }
@@ -120,7 +127,7 @@ class MountableServer implements RpcServer {
   #closing: Promise<void> | undefined;
 
   constructor(options: RpcServerOptions, deps: RpcServerDeps) {
-    const { log = nullLogger, clock = systemClock, health, answers, activity } = deps;
+    const { log = nullLogger, clock = systemClock, health = new Health({ checks: [] }), answers, activity } = deps;
     this.#options = options;
     this.#log = log;
     this.#clock = clock;

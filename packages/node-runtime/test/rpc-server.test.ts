@@ -320,3 +320,11 @@ function checkHealth(rpc: RpcServer, service = ''): Promise<ServingStatus> {
     healthClient(rpc).check({ service }, (error, response) => (error ? reject(error) : resolve(response.status)));
   });
 }
+
+it('listens on an address given as text, and rejects one without a port', async () => {
+  const rpc = await startRpcServer({ bind: '127.0.0.1:0', services: [] });
+  open.push(rpc);
+  expect(rpc.address.host).toBe('127.0.0.1');
+  expect(rpc.address.port).toBeGreaterThan(0);
+  await expect(startRpcServer({ bind: '127.0.0.1', services: [] })).rejects.toMatchObject({ code: 'ADDRESS_UNUSABLE' });
+});

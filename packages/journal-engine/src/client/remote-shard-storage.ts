@@ -180,6 +180,11 @@ export class RemoteShardStorage extends ShardStorage {
     return this.#queues.trouble;
   }
 
+  /** Returns the id of the shard's last known writer, or undefined if the shard does not exist. */
+  writerOf(shard: ShardId): Promise<number | undefined> {
+    return this.#writers.nodeOf(shard);
+  }
+
   /**
    * Probes all journal nodes once, even while the metadata service is unavailable. Throws StorageError UNAVAILABLE if
    * no node responds in time.
