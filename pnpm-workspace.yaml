@@ -4,7 +4,6 @@ packages:
   - tools/*
   - tests/*
   - benches
-  - examples/*
 
 catalog:
   "@aws-sdk/client-s3": 3.1175.0

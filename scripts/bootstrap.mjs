@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The entry point of `npm start`, `npm test`, `npm run test:all|package|release` and the launchers in bin/. It installs
-// the pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
+// The entry point of `npm start`, `npm test`, `npm run test:all|example|package|release` and the launchers in bin/. It
+// installs the pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -21,13 +21,15 @@ if (task === 'start') {
   runInForeground(launcherOf('robust-server'), ['start', ...rest]);
 } else if (task === 'build') {
   buildServer(rest[0] ?? 'robust-server');
+} else if (task === 'example') {
+  runExample(rest[0]);
 } else {
   installAll();
   if (task === 'test') test(['short'], rest);
   else if (task === 'test-all') test(['short', 'long'], rest);
   else if (task === 'package' || task === 'release')
     run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
-  else fail(64, `usage: bootstrap.mjs start|build|test|test-all|package|release, not "${task ?? ''}"`);
+  else fail(64, `usage: bootstrap.mjs start|build|example|test|test-all|package|release, not "${task ?? ''}"`);
 }
 
 function requireNode() {
@@ -72,6 +74,21 @@ function buildServer(app) {
   if (!isOlderThanSources(launcherOf(app))) return;
   console.error(`Building ${app} …`);
   run(process.execPath, [join(root, 'scripts/bundle.mjs')], join(root, 'apps', app));
+}
+
+function runExample(name) {
+  const examples = join(root, 'examples');
+  const names = readdirSync(examples).filter((one) => existsSync(join(examples, one, 'package.json')));
+  if (!names.includes(name)) fail(64, `usage: npm run example NAME, where NAME is one of ${names.join(', ')}`);
+  if (isOlderThanSources(join(root, 'dist/robustmq/package.json'))) {
+    installAll();
+    console.error('Building the robustmq package …');
+    run(process.execPath, [join(root, 'scripts/example-package.mjs')]);
+  }
+  // This only links the package, which has no dependencies.
+  const link = ['install', '--offline', '--no-package-lock', '--no-audit', '--no-fund', '--loglevel=error'];
+  run('npm', link, join(examples, name));
+  runInForeground('npm', ['start', '--silent'], join(examples, name));
 }
 
 function runInForeground(command, args, cwd) {

@@ -1,8 +1,13 @@
-// The libraries of the workspace as one set of files without dependencies: for each entry point of a package, such as
-// `mqtt-broker/testing`, lib/packages/mqtt-broker/testing.js and lib/types/mqtt-broker/testing.d.ts.
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+// The libraries of the workspace, as separate archives or as one set of files without dependencies. For each entry
+// point of a package, such as `mqtt-broker/testing`, that set has lib/packages/mqtt-broker/testing.js and
+// lib/types/mqtt-broker/testing.d.ts.
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, relative } from 'node:path';
+import { promisify } from 'node:util';
 import { build } from 'esbuild';
+import { create, extract } from 'tar';
 import { BUNDLED, nativeIn } from './bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
 
@@ -35,6 +40,43 @@ export async function writeLibraries(root, lib) {
   for (const name of PACKAGES) copyTypes(root, name, { types: join(lib, 'types'), foreign });
   for (const { entry, types } of entries) writeEntry(join(lib, 'types'), entry, types);
   return Object.keys(metafile.inputs);
+}
+
+/** Writes one archive per library. Needs the built packages. */
+export async function packLibraries(root, folder) {
+  mkdirSync(folder, { recursive: true });
+  // Archives of another version would conflict in `npm install *.tgz`.
+  for (const file of readdirSync(folder)) if (/^robustmq-.*\.tgz$/.test(file)) rmSync(join(folder, file));
+  await Promise.all(PACKAGES.map((name) => packLibrary(root, name, folder)));
+}
+
+async function packLibrary(root, name, folder) {
+  const stage = mkdtempSync(join(tmpdir(), 'robustmq-library-'));
+  try {
+    // pnpm replaces the workspace: and catalog: ranges, as it does when publishing.
+    const pack = ['pack', '--json', '--pack-destination', stage];
+    const cwd = join(root, 'packages', name);
+    const { stdout } = await promisify(execFile)(join(root, 'node_modules/.bin/pnpm'), pack, { cwd });
+    const { filename } = JSON.parse(stdout);
+    extract({ file: filename, cwd: stage, sync: true });
+    const manifest = join(stage, 'package/package.json');
+    writeFileSync(manifest, `${JSON.stringify(withPeers(JSON.parse(readFileSync(manifest, 'utf8'))), undefined, 2)}\n`);
+    await create({ file: join(folder, basename(filename)), cwd: stage, gzip: true, portable: true }, ['package']);
+  } finally {
+    rmSync(stage, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Makes the other libraries peer dependencies. pnpm looks for an ordinary dependency in the registry, even if the
+ * project installs it from an archive.
+ */
+function withPeers(manifest) {
+  const dependencies = {};
+  const peerDependencies = { ...manifest.peerDependencies };
+  for (const [name, range] of Object.entries(manifest.dependencies ?? {}))
+    (name.startsWith('@robustmq/') ? peerDependencies : dependencies)[name] = range;
+  return { ...manifest, dependencies, peerDependencies };
 }
 
 /** The entry points of a package. */

@@ -7,15 +7,13 @@
 //   libraries/*.tgz                         for programs that import @robustmq/…
 // `--deb` adds a Debian package for this machine's architecture and its SBOM; `--compression` is passed to dpkg-deb.
 // `--platform linux-arm64` builds the archive for another platform. `--built` uses the existing build output.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
 import { buildWorkspace, manifest, nativesOf, root, writeArtefact } from './artefact.mjs';
 import { writeDeb } from './debian.mjs';
-import { PACKAGES } from './libraries.mjs';
+import { packLibraries } from './libraries.mjs';
 
 const { values: options } = parseArgs({
   options: {
@@ -47,7 +45,7 @@ try {
 const chart = join(options.out, `robustmq-chart-${version}.tgz`);
 await create({ file: chart, cwd: join(root, 'packaging/helm'), gzip: true, portable: true }, ['robustmq']);
 if (options.deb) console.log(await writeDeb(options.out, options.compression));
-await Promise.all(PACKAGES.map(packLibrary));
+await packLibraries(root, join(options.out, 'libraries'));
 console.log(join(options.out, 'libraries'));
 
 async function pack(what, folder, name) {
@@ -55,13 +53,4 @@ async function pack(what, folder, name) {
   const file = join(options.out, name);
   await create({ file, cwd: stage, gzip: { level: 9 }, portable: true }, [folder]);
   console.log(`${file} (${(statSync(file).size / 1e6).toFixed(2)} MB)`);
-}
-
-/** pnpm replaces the workspace: and catalog: ranges, as it does when publishing. */
-async function packLibrary(name) {
-  const pnpm = join(root, 'node_modules/.bin/pnpm');
-  const args = ['pack', '--pack-destination', resolve(options.out, 'libraries')];
-  const child = spawn(pnpm, args, { cwd: join(root, 'packages', name), stdio: ['ignore', 'ignore', 'inherit'] });
-  const [code] = await once(child, 'exit');
-  if (code !== 0) throw new Error(`pnpm pack of packages/${name} ended with ${code}`);
 }

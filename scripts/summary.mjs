@@ -10,7 +10,7 @@ const PEERS = '.test-results.peers.json';
 const FILES = ['.test-results.json', ...(process.argv[2] === 'all' ? ['.test-results.long.json', PEERS] : [])];
 const total = { passed: 0, failed: 0, skipped: 0 };
 
-for (const folder of ['packages', 'apps', 'tools', 'tests', 'examples']) {
+for (const folder of ['packages', 'apps', 'tools', 'tests']) {
   if (!existsSync(join(root, folder))) continue;
   for (const name of readdirSync(join(root, folder)).sort()) {
     for (const file of FILES.map((part) => join(root, folder, name, part)).filter(existsSync)) add(file);

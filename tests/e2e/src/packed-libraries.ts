@@ -3,7 +3,7 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { repositoryRoot } from './server-process.js';
@@ -33,6 +33,18 @@ export async function installLibraries(folder: string, more: readonly string[]):
     await link(others, join(packages, name, 'node_modules'), modules);
   }
   await link(more, join(repositoryRoot, 'tests/e2e/node_modules'), modules);
+}
+
+/** Returns the directory in the repository of each third-party package that a library depends on. */
+export async function thirdPartyDirectories(): Promise<Map<string, string>> {
+  const packages = join(repositoryRoot, 'packages');
+  const found = new Map<string, string>();
+  for (const library of await readdir(packages)) {
+    const { dependencies = {} } = await manifestIn(join(packages, library));
+    for (const name of Object.keys(dependencies).filter((dependency) => !dependency.startsWith('@robustmq/')))
+      found.set(name, await realpath(join(packages, library, 'node_modules', name)));
+  }
+  return found;
 }
 
 async function manifestIn(folder: string): Promise<Manifest> {

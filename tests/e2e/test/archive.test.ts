@@ -1,12 +1,15 @@
-// The release archive is small and complete, and runs wherever it is unpacked with only Node installed.
+// The release archive is small and complete, and runs wherever it is unpacked with only Node installed. The npm
+// packages install, and run the examples. These tests share one file, because packing is slow.
 
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
+import { ExampleProject } from '../src/example-project.js';
+import { thirdPartyDirectories } from '../src/packed-libraries.js';
 import { repositoryRoot, runCommand, ServerProcess } from '../src/server-process.js';
 
 const run = promisify(execFile);
@@ -92,6 +95,36 @@ describe('the archive', () => {
     90_000,
   );
 
+  it.each(['npm install', 'pnpm add'])(
+    '%s installs the separate libraries with one command',
+    async (install) => {
+      const project = await mkdtemp(join(scratch, 'project-'));
+      // Third-party packages come from the repository, so that any request to a registry fails.
+      const linked = await thirdPartyDirectories();
+      const overrides = (protocol: string) =>
+        Object.fromEntries([...linked].map(([name, directory]) => [name, `${protocol}:${directory}`]));
+      const manifest = install.startsWith('npm')
+        ? { overrides: overrides('file') }
+        : { pnpm: { overrides: overrides('link') } };
+      await writeFile(join(project, 'package.json'), JSON.stringify(manifest));
+      const env = { PATH: `${join(repositoryRoot, 'node_modules/.bin')}:${process.env['PATH']}`, HOME: project };
+      await run('sh', ['-c', `${install} --offline --ignore-scripts ../libraries/*.tgz`], { cwd: project, env });
+      const program = `
+        import { startJournal } from '@robustmq/journal-engine';
+        import { startMeta } from '@robustmq/meta-raft';
+        import { createBroker } from '@robustmq/mqtt-broker';
+        import { ShardStorage } from '@robustmq/storage-adapter';
+        const meta = await startMeta({ nodeId: 1, clusterName: 'demo', dataDirectory: 'meta' });
+        const journal = await startJournal({ directory: 'journal' }, { meta: meta.client });
+        const broker = await createBroker({ storage: journal.storage, meta: meta.client });
+        console.log(journal.storage instanceof ShardStorage); // false with two copies of a library
+        for (const part of [broker, journal, meta]) await part.close();`;
+      const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], { cwd: project });
+      expect(stdout).toBe('true\n');
+    },
+    90_000,
+  );
+
   it('the standalone libraries have no workspace-only references', async () => {
     const libraries = join(scratch, 'libraries');
     const files = await readdir(libraries);
@@ -101,5 +134,78 @@ describe('the archive', () => {
       const { dependencies = {} } = JSON.parse(stdout) as { dependencies?: Readonly<Record<string, string>> };
       expect(Object.values(dependencies).filter((range) => /^(workspace|catalog):/.test(range))).toEqual([]);
     }
+  });
+
+  describe('runs the example', () => {
+    let project: ExampleProject;
+    beforeAll(async () => {
+      const [file = ''] = (await readdir(scratch)).filter((name) => /^robustmq-\d.*\.tgz$/.test(name));
+      project = await ExampleProject.install(await mkdtemp(join(scratch, 'examples-')), join(scratch, file));
+    }, 90_000);
+
+    const withoutNumbers = (text: string) => text.replace(/\d+/g, 'N');
+    const numbersIn = (text: string) => (text.match(/\d+/g) ?? []).map(Number);
+    const hasClients = ['mosquitto_pub', 'curl'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
+    const withClients = hasClients ? it : it.skip;
+
+    it('storage-drivers', async () => {
+      await using example = await project.start('storage-drivers');
+      expect([await example.ended, example.output]).toEqual([0, example.documented]);
+    }, 60_000);
+
+    it('leader-election', async () => {
+      await using example = await project.start('leader-election');
+      expect([await example.ended, withoutNumbers(example.output)]).toEqual([0, withoutNumbers(example.documented)]);
+      const [first, firstToken = 0, killed, second, secondToken] = numbersIn(example.output);
+      expect(killed).toBe(first);
+      expect(second).not.toBe(first);
+      expect(secondToken).toBeGreaterThan(firstToken);
+    }, 120_000);
+
+    it('replicated-log', async () => {
+      await using example = await project.start('replicated-log');
+      expect([await example.ended, withoutNumbers(example.output)]).toEqual([0, withoutNumbers(example.documented)]);
+      const [, , writer, , killed, successor, lastOffset] = numbersIn(example.output);
+      expect([killed, lastOffset]).toEqual([writer, 2]);
+      expect(successor).not.toBe(killed);
+    }, 120_000);
+
+    withClients(
+      'embedded-broker',
+      async () => {
+        await using example = await project.start('embedded-broker');
+        await example.prints('mqtt://');
+        expect(await example.transcript()).toBe(example.documented);
+        expect(await example.stop()).toBe(0);
+      },
+      60_000,
+    );
+
+    withClients(
+      'plugin',
+      async () => {
+        await using example = await project.start('plugin', {
+          ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `127.0.0.1:${await project.portFor('1883')}`,
+          ROBUSTMQ_MQTT__LISTENERS__WS__BIND: 'off',
+          ROBUSTMQ_HTTP__BIND: '127.0.0.1:0',
+          ROBUSTMQ_GRPC__BIND: '127.0.0.1:0',
+        });
+        await example.prints('listening: ');
+        expect(await example.transcript()).toBe(example.documented);
+      },
+      60_000,
+    );
+
+    withClients(
+      'split-roles',
+      async () => {
+        await using example = await project.start('split-roles');
+        await example.prints(`is ready at mqtt://127.0.0.1:${await project.portFor('1893')}`);
+        expect(await example.transcript()).toBe(example.documented);
+        expect(await example.stop()).toBe(0);
+        expect(example.output.match(/exited with 0/g)).toHaveLength(5);
+      },
+      180_000,
+    );
   });
 });

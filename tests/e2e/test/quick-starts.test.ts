@@ -1,7 +1,7 @@
 // Runs the example programs of the package READMEs and the embedding guide verbatim, outside the repository, with the
 // packaged libraries.
 
-import { execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs/promises';
 import os from 'node:os';
@@ -57,17 +57,24 @@ it('meta-raft', async () => {
   expect(await run(await programOf('meta-raft', 'createMemoryMeta'))).toBe('undefined\n');
 }, 60_000);
 
+const onPorts = (program: string, ports: readonly number[]) =>
+  program.replace(/127\.0\.0\.1:700(\d)/g, (_, node) => `127.0.0.1:${ports[Number(node) - 1]}`);
+
+/** Runs the program as nodes 1 to 3, and resolves when each has reported that it is ready. */
+async function startNodes(program: string): Promise<ChildProcess[]> {
+  const file = await write(program);
+  const nodes = ['1', '2', '3'].map((id) =>
+    spawn(process.execPath, [file, id], { cwd: directory, stdio: ['ignore', 'pipe', 'inherit'], timeout: 120_000 }),
+  );
+  await Promise.all(nodes.map(({ stdout }) => once(stdout, 'data')));
+  return nodes;
+}
+
 it('meta-raft on several nodes, and its clients', async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
-  const here = (program: string) =>
-    program.replace(/127\.0\.0\.1:700(\d)/g, (_, node) => `127.0.0.1:${ports[Number(node) - 1]}`);
-  const node = await write(here(await programOf('meta-raft', 'process.argv')));
-  const nodes = ports.map((_, at) =>
-    spawn(process.execPath, [node, String(at + 1)], { cwd: directory, stdio: ['ignore', 'pipe', 'inherit'] }),
-  );
+  const nodes = await startNodes(onPorts(await programOf('meta-raft', 'process.argv'), ports));
   try {
-    await Promise.all(nodes.map(({ stdout }) => once(stdout, 'data'))); // it reports that it is ready
-    expect(await run(here(await programOf('meta-raft', 'connectMeta')))).toBe('');
+    expect(await run(onPorts(await programOf('meta-raft', 'connectMeta'), ports))).toBe('');
     const etcd = (await programOf('meta-raft', 'connectEtcd')).replace('127.0.0.1:2379', `127.0.0.1:${ports[0]}`);
     expect(await run(etcd)).toContain("key: 'from'");
   } finally {
@@ -80,6 +87,17 @@ it('journal-engine', async () => {
   expect(await run(program)).toBe("durable up to 1\n[ '0: paid' ]\n");
   expect(await run(program)).toBe("durable up to 2\n[ '0: paid', '1: paid' ]\n");
 }, 60_000);
+
+it('journal-engine on three nodes, and its client', async () => {
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const nodes = await startNodes(onPorts(await programOf('journal-engine', 'process.argv'), ports));
+  try {
+    const client = onPorts(await programOf('journal-engine', 'RemoteShardStorage'), ports);
+    expect(await run(client)).toBe('replicated at offset 0\n');
+  } finally {
+    for (const node of nodes) node.kill('SIGKILL');
+  }
+}, 120_000);
 
 it('storage-adapter', async () => {
   const printed = await run(await programOf('storage-adapter'));

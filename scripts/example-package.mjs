@@ -1,0 +1,7 @@
+#!/usr/bin/env node
+// Builds the unpacked `robustmq` package in dist/robustmq, on which the examples depend.
+import { join } from 'node:path';
+import { buildWorkspace, root, writeArtefact } from './artefact.mjs';
+
+buildWorkspace();
+await writeArtefact(join(root, 'dist/robustmq'), { platform: `${process.platform}-${process.arch}` });
