@@ -1,13 +1,12 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
 
-import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { readPasswordFile } from '@robustmq/mqtt-broker/access';
-import { type Config, formatAddress } from '@robustmq/node-runtime';
+import { type Config, enabledListeners, formatAddress } from '@robustmq/node-runtime';
 import { type ImportFlags, usedDirectoryAdvice } from '../src/import/import-command.js';
-import { HASH, HASH_FIELDS, ImportFixture, passwordFile } from './import-fixture.js';
+import { HASH, HASH_FIELDS, ImportFixture, passwordFile, selfSignedCertificate } from './import-fixture.js';
 
 const FILES = {
   passwords: passwordFile('ann', 'bob'),
@@ -23,11 +22,7 @@ const MUTUAL = `${TLS}\ncafile DIR/cert.pem\nrequire_certificate true`;
 const USERS = 'password_file DIR/passwords';
 
 beforeAll(() => {
-  using fixture = new ImportFixture({});
-  const request =
-    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=x -keyout key.pem -out cert.pem';
-  execFileSync('openssl', request.split(' '), { cwd: fixture.directory, stdio: 'ignore' });
-  for (const name of ['cert.pem', 'key.pem'] as const) FILES[name] = readFileSync(fixture.path(name), 'utf8');
+  Object.assign(FILES, selfSignedCertificate('x'));
 });
 
 const fixtureOf = (conf: string, files: Readonly<Record<string, string | Buffer>> = {}): ImportFixture =>
@@ -42,9 +37,7 @@ async function imported(conf: string, files?: Readonly<Record<string, string | B
 }
 
 const openListeners = ({ mqtt }: Config): string[] =>
-  Object.entries(mqtt.listeners).flatMap(([kind, { bind = 'off' }]) =>
-    bind === 'off' ? [] : `${kind} ${formatAddress(bind)}`,
-  );
+  enabledListeners(mqtt.listeners).map(({ protocol, bind }) => `${protocol} ${formatAddress(bind)}`);
 
 describe('listeners', () => {
   it.each([
@@ -60,7 +53,19 @@ describe('listeners', () => {
       ['tls [::]:8883', 'wss [::]:8884'],
       'nowhere',
     ],
-    ['listener 1884 localhost\nlistener 1883', ['tcp [::]:1883'], 'nowhere'],
+    ['listener 1884 localhost\nlistener 1883', ['tcp [::]:1883', 'tcp localhost:1884'], 'nowhere'],
+    [
+      'listener 1883 127.0.0.1\nlistener 1883 ::1\nlistener 1883 127.0.0.2',
+      ['tcp 127.0.0.1:1883', 'tcp [::1]:1883', 'tcp 127.0.0.2:1883'],
+      'nowhere',
+    ],
+    ['listener 1883 ::\nlistener 1883\nsocket_domain ipv4', ['tcp [::]:1883'], 'nowhere'],
+    [`listener 1883 ::\nlistener 1883 0.0.0.0\n${MUTUAL}`, ['tls 0.0.0.0:1883'], 'nowhere'],
+    [
+      'per_listener_settings true\nlistener 1883\nlistener_allow_anonymous true\nallow_anonymous false',
+      ['tcp [::]:1883'],
+      'nowhere',
+    ],
     ['allow_anonymous true\nlistener 1883\nlistener_allow_anonymous false', ['tcp [::]:1883'], 'nowhere'],
   ])('opens only what Mosquitto opened: %j', async (conf, open, anonymous) => {
     expect(await imported(conf)).toMatchObject({ open, auth: { anonymous } });
@@ -89,6 +94,26 @@ describe('listeners', () => {
     'does not widen the address of %j',
     async (conf) => expect((await imported(conf)).open).toEqual([]),
   );
+
+  it('opens a listener without its restriction if the operator accepts that', async () => {
+    const conf = 'listener 1883\nmount_point tenant/';
+    expect((await imported(conf)).output).toContain('add --accept mount_point');
+    expect((await imported(conf, {}, { accept: ['mount_point'] })).open).toEqual(['tcp [::]:1883']);
+  });
+
+  it('without a listener, admits anonymous clients beside users only for Mosquitto 2', async () => {
+    expect((await imported(USERS)).output).toContain('anonymous clients are refused');
+    expect((await imported(USERS, {}, { mosquittoVersion: '2.0' })).auth.anonymous).toBe('loopback');
+    expect((await imported(USERS, {}, { mosquittoVersion: '1.6' })).auth.anonymous).toBe('nowhere');
+  });
+
+  it.each([
+    ['ciphers ECDHE+AESGCM:!AES128', 'ECDHE+AESGCM:!AES128'],
+    ['psk_hint x\npsk_file DIR/psk\nciphers PSK-AES128-CCM8', 'PSK-AES128-CCM8:!aNULL:!eNULL:@SECLEVEL=0'],
+    ['ciphers_tls1.3 TLS_AES_256_GCM_SHA384', 'DEFAULT:TLS_AES_256_GCM_SHA384'],
+  ])('keeps the cipher suites of %j', async (line, ciphers) => {
+    expect((await imported(`listener 8883\n${TLS}\n${line}`)).listeners.tls.ciphers).toBe(ciphers);
+  });
 
   it('moves the dashboard if a listener has its port', async () => {
     expect((await imported('listener 8080\nprotocol websockets')).config.http.bind).toMatchObject({ port: 8081 });
@@ -131,25 +156,50 @@ describe('per_listener_settings', () => {
   const twoListeners = (first: string, second: string) =>
     imported(`per_listener_settings true\nlistener 1883\n${first}\nlistener 9001\nprotocol websockets\n${second}`);
 
-  it('applies the stricter policy to an open listener', async () => {
-    const { open, auth, acl, users, output } = await twoListeners('allow_anonymous true', `${USERS}\nacl_file DIR/acl`);
-    expect([open.length, auth.anonymous, acl.default, users]).toEqual([2, 'nowhere', 'deny', ['ann', 'bob']]);
-    expect(output).toContain('mosquitto.conf:2: listener 1883 refuses anonymous clients');
+  it('serves an open listener beside one with users and rules', async () => {
+    const { listeners, auth, acl, users } = await twoListeners('allow_anonymous true', `${USERS}\nacl_file DIR/acl`);
+    expect([auth.anonymous, users]).toEqual(['nowhere', ['ann', 'bob']]);
+    expect([listeners.tcp.auth, listeners.ws.auth]).toEqual([{ anonymous: 'everywhere', order: [] }, {}]);
+    expect(acl.rules).toEqual([
+      'allow all user="" $SYS/#',
+      'allow all user="" #',
+      'allow subscribe user=ann a/#',
+      'deny publish $SYS/#',
+    ]);
+  });
+
+  it('gives the users of each listener the rules of that listener', async () => {
+    const { listeners, acl } = await imported(
+      `per_listener_settings true\nlistener 1883\n${USERS}\nacl_file DIR/acl\nlistener 1884\npassword_file DIR/others\nacl_file DIR/other.acl`,
+      { acl: 'pattern read a', 'other.acl': 'pattern read b\nuser ann\ntopic c' },
+    );
+    expect(listeners['tcp_1884']?.auth.password_file).toMatch(/passwords-1884$/);
+    expect(acl.rules).toEqual([
+      'allow subscribe user=eve b',
+      'deny all user=eve $SYS/#',
+      'deny all user=eve #',
+      'allow subscribe a',
+      'deny publish $SYS/#',
+    ]);
   });
 
   it.each([
-    [USERS, 'password_file DIR/others'],
-    [USERS, 'allow_anonymous false'],
     [`${USERS}\nacl_file DIR/acl`, `${USERS}\nacl_file DIR/other.acl`],
-    ['allow_anonymous true\nacl_file DIR/acl', USERS],
+    [`${USERS}\nacl_file DIR/acl`, `${MUTUAL}\nuse_identity_as_username true\nacl_file DIR/other.acl`],
     [USERS, `${USERS}\nplugin /usr/lib/go-auth.so`],
   ])('with %j, keeps a listener with %j closed', async (first, second) => {
-    expect((await twoListeners(first, second)).open).toEqual(['tcp [::]:1883']);
+    const { open, output } = await twoListeners(first, second);
+    expect(open).toEqual(['tcp [::]:1883']);
+    expect(output).toContain('listener 9001 stays closed');
   });
 
   it('does not let a certificate replace the password on another listener', async () => {
-    const { open, auth } = await twoListeners(`${MUTUAL}\n${USERS}`, `${MUTUAL}\nuse_identity_as_username true`);
-    expect([open, auth.certificate_username]).toEqual([['tls [::]:1883'], 'none']);
+    const { listeners, auth } = await twoListeners(`${MUTUAL}\n${USERS}`, `${MUTUAL}\nuse_identity_as_username true`);
+    expect([auth.certificate_username, listeners.tls.auth, listeners.wss.auth]).toEqual([
+      'common_name',
+      { certificate_username: 'none' },
+      { order: ['certificate'] },
+    ]);
   });
 });
 
@@ -160,6 +210,17 @@ describe('users and rules', () => {
     expect([auth.anonymous, acl.default, acl.rules, users]).toEqual(['nowhere', 'deny', [], []]);
     expect(output).toMatch(/mosquitto.conf:3: this plugin cannot be loaded.*mqtt.acl.default = "allow"/);
     expect(output).not.toContain('hunter2');
+  });
+
+  it('refuses user names beside anonymous clients if the password file has no users', async () => {
+    const { listeners } = await imported(`listener 1883\nallow_anonymous true\n${USERS}`, { passwords: '' });
+    expect(listeners.tcp.auth.password_file).toMatch(/passwords-1883$/);
+  });
+
+  it('names the shared subscriptions that an ACL file allowed', async () => {
+    expect((await imported(`${USERS}\nacl_file DIR/acl`)).output).toContain(
+      'conf:2: a shared subscription is rejected',
+    );
   });
 
   it('reads the file plugins of Mosquitto 2.1', async () => {
@@ -186,7 +247,7 @@ describe('users and rules', () => {
 
   it('orders the lines of an ACL file as Mosquitto evaluates them', async () => {
     const acl = 'topic read public\nuser ann\npattern %u/#\ntopic a/#\ntopic deny a/secret\npattern deny +/locked\n';
-    expect((await imported('allow_anonymous true\nacl_file DIR/acl', { acl })).acl.rules).toEqual([
+    expect((await imported(`allow_anonymous true\n${USERS}\nacl_file DIR/acl`, { acl })).acl.rules).toEqual([
       'allow subscribe user="" public',
       'deny all user=ann a/secret',
       'allow all user=ann a/#',
@@ -198,7 +259,7 @@ describe('users and rules', () => {
 
   it('widens a denial and drops a permission that no rule can express', async () => {
     const acl = 'user ann\ntopic deny a/${username}\ntopic b/${clientid}\ntopic read\tc\n';
-    const result = await imported('acl_file DIR/acl', { acl });
+    const result = await imported(`${USERS}\nacl_file DIR/acl`, { acl });
     expect(result.acl.rules).toEqual(['deny all user=ann a/+', 'deny publish $SYS/#']);
     for (const number of [2, 3, 4]) expect(result.output).toContain(`acl:${number}: `);
   });
@@ -304,12 +365,14 @@ describe('decisions', () => {
     ['retain_available', 'retain_available false'],
     ['allow_zero_length_clientid', 'allow_zero_length_clientid false'],
     ['accept_protocol_versions', 'accept_protocol_versions 4,5'],
+    ['acl_file', 'acl_file DIR/acl'],
     ['acl_flie', 'acl_flie DIR/acl'],
     ['bridge_require_ocsp', 'connection a\naddress example.com\ntopic a out\nbridge_require_ocsp true'],
   ])('stops at %s until the operator accepts that it is not enforced', async (option, lines) => {
     const conf = `listener 1883\nallow_anonymous true\n${lines}`;
-    await expect(imported(conf, {}, { accept: ['other'] })).rejects.toThrow(`add --accept ${option}`);
-    expect((await imported(conf, {}, { accept: [option] })).output).toMatch(new RegExp(`conf:\\d: ${option}: `));
+    const files = { acl: 'topic read public' };
+    await expect(imported(conf, files, { accept: ['other'] })).rejects.toThrow(`add --accept ${option}`);
+    expect((await imported(conf, files, { accept: [option] })).output).toMatch(new RegExp(`conf:\\d: ${option}: `));
   });
 
   it('applies the options after "port" as the version does, and asks if the version is unknown', async () => {

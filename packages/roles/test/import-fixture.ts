@@ -1,7 +1,8 @@
 // Runs `import` on files in a temporary directory.
 
+import { execFileSync } from 'node:child_process';
 import { pbkdf2Sync } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type LoadedConfig, loadConfig, readEnvironment } from '@robustmq/node-runtime';
@@ -67,4 +68,12 @@ export class ImportFixture implements Disposable {
   [Symbol.dispose](): void {
     rmSync(this.directory, { recursive: true, force: true });
   }
+}
+
+export function selfSignedCertificate(commonName: string): Record<'cert.pem' | 'key.pem', string> {
+  using fixture = new ImportFixture({});
+  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${commonName} -keyout key -out cert`;
+  execFileSync('openssl', request.split(' '), { cwd: fixture.directory, stdio: 'ignore' });
+  const read = (name: string): string => readFileSync(fixture.path(name), 'utf8');
+  return { 'cert.pem': read('cert'), 'key.pem': read('key') };
 }

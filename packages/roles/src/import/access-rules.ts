@@ -22,7 +22,7 @@ export interface Permission {
  * If no rule matches, RobustMQ lets each client publish its bridge state under $SYS. Mosquitto requires a permission
  * for that, so the import appends this rule.
  */
-const DENY_STATE: Permission = {
+export const DENY_STATE: Permission = {
   permission: 'deny',
   action: 'publish',
   username: undefined,
@@ -30,17 +30,14 @@ const DENY_STATE: Permission = {
   source: undefined,
 };
 
-/** `permissions` must be in evaluation order. */
-export function accessRules(permissions: readonly Permission[], report: Report): string[] {
-  // In Mosquitto, a topic that starts with $ is matched only by a filter that starts with $. In RobustMQ, `deny #`
-  // matches such a topic too. So the rules for $ topics come first.
-  const ordered = [
-    ...permissions.filter(({ topic }) => topic.startsWith('$')),
-    ...permissions.filter(({ topic }) => !topic.startsWith('$')),
-    DENY_STATE,
-  ];
-  return ruleLines(ordered, report);
-}
+/**
+ * In Mosquitto, a topic that starts with $ is matched only by a filter that starts with $. In RobustMQ, `deny #` matches
+ * such a topic too. So the rules for $ topics come first.
+ */
+export const dollarTopicsFirst = (permissions: readonly Permission[]): Permission[] => [
+  ...permissions.filter(({ topic }) => topic.startsWith('$')),
+  ...permissions.filter(({ topic }) => !topic.startsWith('$')),
+];
 
 /** Returns the text of each rule that can apply, in the given order. */
 export function ruleLines(permissions: readonly Permission[], report: Report): string[] {
@@ -55,6 +52,12 @@ export function isTopicFilter(topic: string): boolean {
 }
 
 function ruleFor(given: Permission, report: Report): AclRule | undefined {
+  if (given.topic.includes(CLIENT_ID) || given.topic.includes(USERNAME))
+    report.add(
+      'differs',
+      'for a name with /, + or #, or with a leading $, %c and %u allow nothing and deny every value',
+      given.source,
+    );
   const exact = build(given);
   if (exact !== undefined) return exact;
   const cause = 'an access rule cannot express this name or topic';

@@ -49,6 +49,10 @@ export function translateAclFile(text: string, context: AclContext): Permission[
       report.add('errors', 'a line must be "user NAME", "topic [ACCESS] TOPIC" or "pattern [ACCESS] TOPIC"', source);
     }
   }
+  // This grants nothing new, because a client chooses its id.
+  for (const { permission, topic, source } of patterns)
+    if (permission === 'allow' && !topic.includes(CLIENT_ID))
+      report.add('differs', 'this pattern also applies to a client whose id contains + or #', source);
   const names = new Set([...context.usernames, ...users.keys()]);
   return [
     ...[...users.values()].flatMap(denyFirst),

@@ -4,6 +4,7 @@
 export const LISTENER_OPTIONS: ReadonlySet<string> = new Set([
   ...['protocol', 'socket_domain', 'bind_interface', 'max_connections', 'mount_point', 'use_username_as_clientid'],
   ...['certfile', 'keyfile', 'cafile', 'capath', 'crlfile', 'tls_version', 'tls_keyform', 'psk_hint'],
+  ...['ciphers', 'ciphers_tls1.3'],
   ...['require_certificate', 'use_identity_as_username', 'use_subject_as_username'],
   ...['enable_proxy_protocol', 'websockets_origin', 'accept_protocol_versions'],
 ]);
@@ -71,7 +72,7 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['sys_interval'], 'the interval of the $SYS topics is fixed'],
   [['set_tcp_nodelay'], 'TCP_NODELAY is always set', TRUE],
   [['packet_buffer_size', 'websockets_headers_size'], 'buffers need no tuning'],
-  [['ciphers', 'ciphers_tls1.3', 'dhparamfile'], 'TLS uses the cipher suites of Node.js'],
+  [['dhparamfile'], 'clients must support ECDHE, because DHE cipher suites are not offered'],
   [['tls_engine', 'tls_engine_kpass_sha1'], 'private keys are read from PEM files'],
   [['disable_client_cert_date_checks'], 'expired client certificates are rejected', FALSE],
   [['proxy_protocol_v2_require_tls'], 'see docs/load-balancers.md', FALSE],

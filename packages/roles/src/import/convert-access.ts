@@ -1,116 +1,133 @@
-// Writes the authentication settings, the users and the access rules of the selected listeners.
+// Writes the authentication settings and the users. `mqtt.auth` gets what the listeners share, and each listener
+// overrides the rest.
 
-import { accessRules, type Permission, ruleLines } from './access-rules.js';
 import { translateAclFile } from './acl-file.js';
 import type { Conversion } from './conversion.js';
+import { convertRules, type ListenerAccess, type RuleSet } from './convert-rules.js';
 import { translateDynamicSecurity } from './dynamic-security.js';
 import { parseDynamicSecurity } from './dynamic-security-file.js';
-import type { Candidate, Selection } from './listener-policy.js';
+import { type Candidate, PLUGIN_ADVICE, type Selection } from './listener-policy.js';
 import { counted } from './report.js';
+import type { Value } from './settings.js';
 import { readText } from './source-files.js';
 import { passwordLines, readPasswordFile, type User } from './users.js';
 
-export function convertAccess(selection: Selection, conversion: Conversion): void {
-  const { files, settings, report, version } = conversion;
-  const { aclFile, dynamicSecurity, foreignPlugin } = selection.primary.policy;
+export interface ServedListener {
+  readonly listener: Candidate;
+  /** The settings of `mqtt.auth` that the listener overrides. */
+  readonly auth: Readonly<Record<string, Value | undefined>>;
+}
+
+/** Returns the listeners that can be opened with these users and rules. */
+export function convertAccess({ primary, listeners }: Selection, conversion: Conversion): ServedListener[] {
+  const { settings, report } = conversion;
+  const { foreignPlugin } = primary.policy;
   if (foreignPlugin !== undefined) {
-    const advice =
-      'set mqtt.auth.http, and either add access rules, or set mqtt.acl.http and mqtt.acl.default = "allow" (docs/logins.md)';
-    report.add('skipped', `this plugin cannot be loaded, so every client is refused: ${advice}`, foreignPlugin);
+    report.add('skipped', `this plugin cannot be loaded, so every client is refused: ${PLUGIN_ADVICE}`, foreignPlugin);
     settings.set('mqtt.auth.anonymous', 'nowhere');
     settings.set('mqtt.acl.default', 'deny');
-    return;
+    return listeners.map((listener) => ({ listener, auth: {} }));
   }
-  const listeners = selection.listeners.length > 0 ? selection.listeners : [selection.primary];
-  const logins = listeners.find(({ usesIdentity }) => !usesIdentity)?.policy;
-  const anonymous = convertLogins(listeners, conversion);
-  const passwordFile = logins?.passwordFile;
-  const listed =
-    (passwordFile && files.use(passwordFile, (path) => readPasswordFile(readText(path), path, report))) ?? [];
-  const dynamic = dynamicSecurity && files.use(dynamicSecurity, (path) => parseDynamicSecurity(readText(path), path));
-  const canApply = ({ username }: Permission): boolean => username !== '' || anonymous !== 'nowhere';
-  const writeRules = (permissions: readonly Permission[]): void =>
-    convertRules(permissions.filter(canApply), conversion);
+  const all = readAccess(listeners.length > 0 ? listeners : [primary], conversion);
+  const served = convertLogins(convertRules(all, conversion), conversion);
+  return listeners.length > 0 ? served : [];
+}
 
-  if (dynamic !== undefined) {
+/** Reads each file once, so that listeners with the same file share one rule set. */
+function readAccess(listeners: readonly Candidate[], conversion: Conversion): ListenerAccess[] {
+  const { files, report, version } = conversion;
+  const once = <Result>(read: (path: string) => Result) => {
+    const results = new Map<string, Result | undefined>();
+    return (line: Candidate['line']): Result | undefined => {
+      if (line !== undefined && !results.has(line.value)) results.set(line.value, files.use(line, read));
+      return line && results.get(line.value);
+    };
+  };
+  const passwordsIn = once((path) => readPasswordFile(readText(path), path, report));
+  const dynamicIn = once((path) => {
+    const file = parseDynamicSecurity(readText(path), path);
+    const dynamic = translateDynamicSecurity(file, conversion);
+    return { permissions: dynamic.permissions, dynamic, names: new Set(file.clients.map(({ username }) => username)) };
+  });
+  const usersOf = ({ usesIdentity, policy }: Candidate): readonly User[] | undefined => {
+    if (usesIdentity) return undefined;
+    const [listed, plugin] = [passwordsIn(policy.passwordFile), dynamicIn(policy.dynamicSecurity)];
+    if (plugin === undefined) return listed;
     // Mosquitto consults the dynamic security plugin first. So a client of the plugin, even a disabled one, overrides a
     // user of the same name in the password file.
-    const { users, clientIds, permissions, shares, subscriptions } = translateDynamicSecurity(dynamic, conversion);
-    const known = new Set(dynamic.clients.map(({ username }) => username));
-    const others = listed.filter(({ username }) => !known.has(username));
-    convertUsers([...(logins?.dynamicSecurity ? users : []), ...others], conversion);
-    writeRules(permissions);
-    settings.set('mqtt.acl.subscriptions', subscriptions);
-    settings.set('mqtt.acl.share_rules', ruleLines(shares.filter(canApply), report));
-    for (const [username, clientId] of clientIds) settings.table('mqtt.auth.client_ids').values.set(username, clientId);
-    report.add('differs', 'roles and groups become rules per user', dynamicSecurity);
-    report.add(
-      'differs',
-      'a shared subscription needs access to its plain filter, and a rule in mqtt.acl.share_rules; only $share/ entries and the subscribe default become such rules, # does not',
-      dynamicSecurity,
-    );
-    if (aclFile !== undefined) report.add('skipped', 'acl_file: only the rules of dynamic security apply', aclFile);
-    return;
-  }
-  convertUsers(listed, conversion);
-  if (aclFile === undefined) return;
-  const context = { report, version, usernames: listed.map(({ username }) => username) };
-  const permissions = files.use(aclFile, (file) => translateAclFile(readText(file), { ...context, file })) ?? [];
-  writeRules(permissions);
-  report.add('differs', 'a subscription that matches no readable topic is rejected; Mosquitto accepts it', aclFile);
-  report.add(
-    'differs',
-    'a shared subscription is rejected unless all its topics are readable; Mosquitto delivers the readable ones',
-    aclFile,
+    return [...plugin.dynamic.users, ...(listed ?? []).filter(({ username }) => !plugin.names.has(username))];
+  };
+  const usernames = listeners.flatMap((listener) => usersOf(listener) ?? []).map(({ username }) => username);
+  const aclIn = once(
+    (file): RuleSet => ({ permissions: translateAclFile(readText(file), { file, report, version, usernames }) }),
   );
-  if (logins !== undefined && passwordFile === undefined && permissions.some(({ username }) => username))
-    report.add(
-      'differs',
-      'without a password file, user names are unverified and rules for users do not apply',
-      aclFile,
-    );
+  return listeners.map((listener) => {
+    const { aclFile, dynamicSecurity } = listener.policy;
+    if (aclFile !== undefined && dynamicSecurity !== undefined)
+      report.add('skipped', 'acl_file: only the rules of dynamic security apply', aclFile);
+    return { listener, users: usersOf(listener), rules: dynamicSecurity ? dynamicIn(dynamicSecurity) : aclIn(aclFile) };
+  });
 }
 
-/** Writes who may connect without a password, and returns the anonymous policy. */
-function convertLogins(listeners: readonly Candidate[], { settings, report }: Conversion): string {
-  const identified = listeners.filter(({ usesIdentity }) => usesIdentity);
-  const others = listeners.filter(({ usesIdentity }) => !usesIdentity);
-  const open = others.filter(({ policy }) => policy.allowsAnonymous);
-  const needsLoopback = open.every(({ line, isLocal }) => line === undefined || (isLocal && identified.length > 0));
-  const scope = needsLoopback ? 'loopback' : 'everywhere';
-  const anonymous = open.length > 0 && open.length === others.length ? scope : 'nowhere';
+function anonymousOf({ usesIdentity, policy, line }: Candidate): string {
+  if (usesIdentity || !policy.allowsAnonymous) return 'nowhere';
+  return line === undefined ? 'loopback' : 'everywhere';
+}
+
+function convertLogins(all: readonly ListenerAccess[], conversion: Conversion): ServedListener[] {
+  const { settings, report } = conversion;
+  const [only = 'nowhere', other] = new Set(all.map(({ listener }) => anonymousOf(listener)));
+  const anonymous = other === undefined ? only : 'nowhere';
   settings.set('mqtt.auth.anonymous', anonymous);
-  for (const { line, port, isLocal } of anonymous === 'nowhere' ? open : []) {
-    const advice = isLocal ? '; mqtt.auth.anonymous = "loopback" admits local clients on all listeners' : '';
-    report.add('differs', `listener ${port} refuses anonymous clients, because another listener does${advice}`, line);
+  const identities = new Set(all.map(({ listener }) => listener.usesIdentity && listener.proof));
+  if (identities.has('certificate')) settings.set('mqtt.auth.certificate_username', 'common_name');
+  if (identities.has('psk')) settings.set('mqtt.auth.psk_username', 'identity');
+
+  const passwords = all.map(({ users }) => users && passwordLines(users, report));
+  const shared = passwords.find((lines) => lines !== undefined && lines.length > 0);
+  if (shared !== undefined) {
+    settings.set('mqtt.auth.password_file', settings.addFile('passwords', Buffer.from(shared.join(''))));
+    report.add('imported', counted(shared.length, 'user'));
   }
-  if (anonymous !== 'nowhere') report.add('imported', `anonymous access from ${anonymous}`);
-  if (identified.some(({ proof }) => proof === 'certificate'))
-    settings.set('mqtt.auth.certificate_username', 'common_name');
-  if (identified.some(({ proof }) => proof === 'psk')) settings.set('mqtt.auth.psk_username', 'identity');
-  if (
-    anonymous === 'nowhere' &&
-    identified.length === 0 &&
-    !others.some(({ policy }) => policy.passwordFile ?? policy.dynamicSecurity)
-  )
+  return all.map(({ listener }, index) => {
+    const { proof, usesIdentity } = listener;
+    const [own, lines] = [anonymousOf(listener), passwords[index]];
+    reportAnonymous(listener, Boolean(lines?.length), conversion);
+    // While `mqtt.auth` has no users, it ignores user names. A listener's own file refuses them, even if it is empty.
+    const hasOwnFile = lines !== undefined && (shared ? lines.join('') !== shared.join('') : own !== 'nowhere');
+    const skipsPasswords = lines === undefined && (shared !== undefined || own !== 'nowhere');
+    if (skipsPasswords && !usesIdentity)
+      report.add('imported', `listener ${listener.port} checks no passwords until you remove its auth.order`);
+    const ignoresIdentity = proof !== undefined && !usesIdentity && identities.has(proof);
+    const auth = {
+      anonymous: own === anonymous ? undefined : own,
+      password_file: hasOwnFile ? ownPasswordFile(listener, lines, conversion) : undefined,
+      order: skipsPasswords ? (usesIdentity ? ['certificate'] : []) : undefined,
+      [`${proof}_username`]: ignoresIdentity ? 'none' : undefined,
+    };
+    return { listener, auth };
+  });
+}
+
+function ownPasswordFile({ port, line }: Candidate, lines: readonly string[], { settings, report }: Conversion): Value {
+  const file = settings.addFile(`passwords-${port}`, Buffer.from(lines.join('')));
+  const users = counted(lines.length, 'user');
+  report.add('differs', `listener ${port} has the ${users} of ${file.name}; "users add" does not apply to it`, line);
+  return file;
+}
+
+function reportAnonymous(listener: Candidate, hasUsers: boolean, { report }: Conversion): void {
+  const { port, line, usesIdentity } = listener;
+  if (anonymousOf(listener) !== 'nowhere') report.add('imported', `anonymous access on listener ${port}`);
+  else if (line === undefined)
     report.add(
       'differs',
-      'there are no users and allow_anonymous is not true, so every client is refused, as since Mosquitto 2.0',
+      'anonymous clients are refused. Without a listener, Mosquitto 2 may have admitted them: to do so, set mqtt.auth.anonymous = "loopback"',
     );
-  return anonymous;
-}
-
-function convertUsers(users: readonly User[], { settings, report }: Conversion): void {
-  const lines = passwordLines(users, report);
-  if (lines.length === 0) return;
-  settings.set('mqtt.auth.password_file', settings.addFile('passwords', Buffer.from(lines.join(''))));
-  report.add('imported', counted(lines.length, 'user'));
-}
-
-function convertRules(permissions: readonly Permission[], { settings, report }: Conversion): void {
-  const rules = accessRules(permissions, report);
-  settings.set('mqtt.acl.default', 'deny');
-  settings.set('mqtt.acl.rules', rules);
-  report.add('imported', counted(rules.length, 'access rule'));
-  report.add('differs', 'a client that may not publish to its will topic is refused; Mosquitto only drops the will');
+  else if (!usesIdentity && !hasUsers)
+    report.add(
+      'differs',
+      `listener ${port} has no users and allow_anonymous is not true, so every client is refused, as since Mosquitto 2.0`,
+      line,
+    );
 }

@@ -2,7 +2,8 @@
 
 import { formatAddress } from '@robustmq/node-runtime';
 import type { Conversion } from './conversion.js';
-import { type Candidate, LISTENER_KINDS, type Selection } from './listener-policy.js';
+import type { ServedListener } from './convert-access.js';
+import type { Candidate } from './listener-policy.js';
 import { isTrue, numberOf, wordOf } from './mosquitto-conf.js';
 import type { Value } from './settings.js';
 import { authorities, tlsFile, tlsFiles } from './tls-files.js';
@@ -10,19 +11,23 @@ import { authorities, tlsFile, tlsFiles } from './tls-files.js';
 const CONNECTIONS_MAX = 10_000_000;
 const HTTP_PORT = 8080;
 
-export function convertListeners({ primary, listeners }: Selection, conversion: Conversion): void {
+/** The first listener of each kind uses the built-in table of that kind. */
+export function convertListeners(served: readonly ServedListener[], conversion: Conversion): void {
   const { settings, report } = conversion;
-  for (const kind of LISTENER_KINDS) {
-    const listener = listeners.find((one) => one.kind === kind);
-    if (listener !== undefined) convertListener(listener, conversion);
-    else if (kind === 'tcp' || kind === 'ws') settings.set(`mqtt.listeners.${kind}.bind`, 'off'); // open by default
+  const listeners = served.map(({ listener }) => listener);
+  for (const kind of ['tcp', 'ws'])
+    if (!listeners.some((one) => one.kind === kind)) settings.set(`mqtt.listeners.${kind}.bind`, 'off'); // open by default
+  const names = new Set<string>();
+  for (const { listener, auth } of served) {
+    const { kind, port } = listener;
+    const name = [kind, `${kind}_${port}`].find((one) => !names.has(one)) ?? `${kind}_${port}_${names.size + 1}`;
+    names.add(name);
+    if (name !== kind) settings.set(`mqtt.listeners.${name}.protocol`, kind);
+    convertListener(name, listener, conversion);
+    for (const [key, value] of Object.entries(auth)) settings.set(`mqtt.listeners.${name}.auth.${key}`, value);
   }
-  if (listeners.length === 0)
-    report.add(
-      'differs',
-      'no listener is open: to do without a restriction, remove its line from a copy of the file and import that',
-    );
-  else if (primary.line === undefined)
+  if (listeners.length === 0) report.add('differs', 'no listener is open');
+  else if (listeners[0]?.line === undefined)
     report.add('differs', 'no listener is configured, so only this machine can connect, as since Mosquitto 2.0');
   let httpPort = HTTP_PORT;
   while (listeners.some(({ port }) => Number(port) === httpPort)) httpPort++;
@@ -31,7 +36,7 @@ export function convertListeners({ primary, listeners }: Selection, conversion: 
   report.add('differs', `the dashboard uses port ${httpPort}, because a listener has ${HTTP_PORT}`);
 }
 
-function convertListener(listener: Candidate, conversion: Conversion): void {
+function convertListener(name: string, listener: Candidate, conversion: Conversion): void {
   const { settings, report } = conversion;
   const { kind, host = '::', port, options, line } = listener;
   const bind = formatAddress({ host, port: Number(port) });
@@ -41,7 +46,7 @@ function convertListener(listener: Candidate, conversion: Conversion): void {
     max_connections: connections > 0 ? Math.min(connections, CONNECTIONS_MAX) : undefined,
     ...((kind === 'tls' || kind === 'wss') && tlsSettings(listener, conversion)),
   };
-  for (const [key, value] of Object.entries(values)) settings.set(`mqtt.listeners.${kind}.${key}`, value);
+  for (const [key, value] of Object.entries(values)) settings.set(`mqtt.listeners.${name}.${key}`, value);
   report.add('imported', `${kind} listener on ${bind}`);
   const remarks = {
     bind_interface: `the listener is bound to ${host}, the current address of the interface`,
@@ -69,7 +74,11 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
       'a user name in CONNECT must match the TLS identity',
       options.get('use_identity_as_username'),
     );
-  const common = { psk_file: tlsFile(pskFile, conversion), min_version: version === 'tlsv1.3' ? '1.3' : undefined };
+  const common = {
+    psk_file: tlsFile(pskFile, conversion),
+    ciphers: ciphersOf(listener, conversion),
+    min_version: version === 'tlsv1.3' ? '1.3' : undefined,
+  };
   // Omit the server certificate. If the listener had one, it would also accept clients without a pre-shared key.
   if (proof === 'psk' && (usesIdentity || isTrue(options.get('require_certificate')))) {
     if (options.has('certfile'))
@@ -86,8 +95,23 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
     report.add('differs', "crlfile must have a list from every CA in a client's chain", options.get('crlfile'));
   return {
     ...server,
-
     crl: tlsFile(options.get('crlfile'), conversion),
     client_certificate: 'required',
   };
+}
+
+/** Mosquitto has one list for TLS 1.3 and one for earlier versions. Each ignores the suites of the other. */
+function ciphersOf({ options, proof }: Candidate, { report }: Conversion): string | undefined {
+  const [earlier, latest] = [options.get('ciphers'), options.get('ciphers_tls1.3')];
+  if (earlier === undefined && latest === undefined) return undefined;
+  const suitesOf = (list: string): string[] => list.split(/[:, ]+/);
+  const list = [
+    ...suitesOf(earlier?.value ?? 'DEFAULT').filter((suite) => !suite.startsWith('TLS_')),
+    ...suitesOf(latest?.value ?? '').filter((suite) => suite.startsWith('TLS_')),
+  ].join(':');
+  if (!/CCM_?8/.test(list) || list.includes('@SECLEVEL')) return list;
+  // Since OpenSSL 3.2, CCM-8 needs security level 0. That level would also admit weak client certificates.
+  if (proof === 'psk') return `${list}:!aNULL:!eNULL:@SECLEVEL=0`;
+  report.add('differs', 'CCM-8 cipher suites may need :@SECLEVEL=0 at the end of "ciphers"', earlier ?? latest);
+  return list;
 }

@@ -37,9 +37,11 @@ export async function convert(given: Conversion): Promise<Converted> {
   const conf = parseConf(others, conversion);
   if (conf.unknown > lines.length / 2)
     throw new RuntimeError('USAGE', `${files[0]?.name} is not a mosquitto.conf: most of its lines are not options`);
-  const selection = selectListeners(conf, conversion);
-  convertListeners(selection, conversion);
-  convertAccess(selection, conversion);
+  convertListeners(convertAccess(selectListeners(conf, conversion), conversion), conversion);
+  conversion.report.add(
+    'differs',
+    'a client can publish only its own state under $SYS, and $queue, $delayed and some other prefixes are reserved (docs/topics.md)',
+  );
   convertLimits(conf, conversion);
   convertExpiry(conf.options.get('persistent_client_expiration'), conversion);
   return {

@@ -25,7 +25,7 @@ interface Checks {
   readonly allowsWildcards: boolean;
 }
 
-interface DynamicAccess {
+export interface DynamicAccess {
   readonly users: readonly User[];
   /** The client id that a user is restricted to, by user name. */
   readonly clientIds: ReadonlyMap<string, string>;
@@ -205,12 +205,17 @@ function entryOf({ acltype, allow, topic }: Role['acls'][number], role: string, 
     const everything = ['$SYS/#', '#', ...(isSubscription ? ['$share/#'] : [])];
     return allow ? [] : everything.map((all) => ({ permission: 'deny', topic: all, source }));
   }
-  if (isSubscription && !allow && hasWildcard(topic))
+  if (isSubscription && !allow)
     note('differs', `the denied subscription ${topic} denies its topics under every filter`);
   const filled =
     acltype === 'subscribeliteral'
       ? topic
       : topic.replace(/(?<=^|\/)%([cu])(?=\/|$)/g, (_, key) => (key === 'c' ? CLIENT_ID : USERNAME));
+  if (filled !== topic && version === '2.1' && acltype !== 'publishclientsend')
+    note(
+      'differs',
+      `${topic} is readable only if subscribe and receive entries both have a wildcard or the same placeholder at that level`,
+    );
   if (filled !== topic && version === undefined)
     report.askForVersion(`role ${role}: Mosquitto 2.1 substitutes %c and %u, and 2.0 takes them literally`, source);
   return [{ permission: allow ? 'allow' : 'deny', topic: version === '2.1' ? filled : topic, source }];

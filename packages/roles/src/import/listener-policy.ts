@@ -1,14 +1,12 @@
-// Decides which listeners are imported. Mosquitto can have a security policy per listener, but RobustMQ has one policy
-// and one listener of each kind. The strictest listener supplies the policy. Another listener is imported only if that
-// policy grants no more than its own.
+// Determines the address and the security policy of each listener. A listener stays closed if it has a restriction that
+// RobustMQ cannot enforce.
 
 import { isIP } from 'node:net';
 import type { MosquittoLine } from '@robustmq/bridges';
 import { assert } from '@robustmq/stdx/assert';
 import type { Conversion, Host } from './conversion.js';
 import { isTrue, type Listener, type MosquittoConf, type Plugin, wordOf } from './mosquitto-conf.js';
-
-export const LISTENER_KINDS = ['tcp', 'tls', 'ws', 'wss'] as const;
+import type { Report } from './report.js';
 
 interface Policy {
   readonly allowsAnonymous: boolean;
@@ -21,7 +19,7 @@ interface Policy {
 }
 
 export interface Candidate extends Listener {
-  readonly kind: (typeof LISTENER_KINDS)[number];
+  readonly kind: 'tcp' | 'tls' | 'ws' | 'wss';
   readonly policy: Policy;
   readonly pskFile: MosquittoLine | undefined;
   /** What the TLS handshake proves about a client. */
@@ -36,67 +34,71 @@ export interface Candidate extends Listener {
 type Obstacle = readonly [line: MosquittoLine | undefined, reason: string];
 
 export interface Selection {
-  /** The listener that supplies the policy. If it has an obstacle, no listener is imported. */
+  /** The most important listener. It supplies the users and rules if no listener can be opened. */
   readonly primary: Candidate;
+  /** Public before local ones, then the strictest first. */
   readonly listeners: readonly Candidate[];
 }
 
-export function selectListeners(conf: MosquittoConf, { host, report }: Conversion): Selection {
-  const candidates = conf.listeners.map((listener) => candidateOf(listener, conf, host));
+export const PLUGIN_ADVICE =
+  'set mqtt.auth.http, and either add access rules, or set mqtt.acl.http and mqtt.acl.default = "allow" (docs/logins.md)';
+
+export function selectListeners(conf: MosquittoConf, conversion: Conversion): Selection {
+  const candidates = withDualStack(conf.listeners).map((listener) => candidateOf(listener, conf, conversion));
   const ranked = candidates.toSorted((a, b) => rankOf(b) - rankOf(a));
   const [primary] = ranked;
   assert(primary !== undefined, 'a configuration has at least one listener');
-  const listeners: Candidate[] = [];
-  for (const candidate of ranked) {
-    const [line, reason] = candidate.obstacle ?? [candidate.line, conflictOf(candidate, primary, listeners)];
-    if (reason === undefined) listeners.push(candidate);
-    else report.add('skipped', `listener ${candidate.port} stays closed: ${reason}`, line ?? candidate.line);
-  }
-  for (const { line, port, policy, usesIdentity } of listeners) {
-    const hasOtherUsers = !usesIdentity && !isSame(policy, primary.policy, USER_SOURCES);
-    if (hasOtherUsers || !isSame(policy, primary.policy, RULE_SOURCES))
-      report.add('differs', `listener ${port} now has the users and access rules of listener ${primary.port}`, line);
-  }
+  const listeners = ranked.filter(({ obstacle, policy: { foreignPlugin }, line, port }) => {
+    const isOdd = foreignPlugin !== undefined && primary.policy.foreignPlugin === undefined;
+    const [source, reason] =
+      obstacle ?? (isOdd ? [foreignPlugin, `its plugin cannot be loaded: ${PLUGIN_ADVICE}`] : []);
+    if (reason !== undefined)
+      conversion.report.add('skipped', `listener ${port} stays closed: ${reason}`, source ?? line);
+    return reason === undefined;
+  });
   return { primary, listeners };
 }
 
 function rankOf({ obstacle, isLocal, usesIdentity, policy }: Candidate): number {
-  const hasUsers = !usesIdentity && has(policy, USER_SOURCES);
   const criteria = [
     !obstacle,
     !policy.foreignPlugin,
     !isLocal,
-    has(policy, RULE_SOURCES),
-    hasUsers,
+    Boolean(policy.dynamicSecurity ?? policy.aclFile),
+    !usesIdentity && Boolean(policy.dynamicSecurity ?? policy.passwordFile),
     !policy.allowsAnonymous,
   ];
   return criteria.reduce((rank, isMet) => 2 * rank + Number(isMet), 0);
 }
 
-const USER_SOURCES = ['passwordFile', 'dynamicSecurity', 'foreignPlugin'] as const;
-const RULE_SOURCES = ['aclFile', 'dynamicSecurity', 'foreignPlugin'] as const;
-type Sources = typeof USER_SOURCES | typeof RULE_SOURCES;
-
-const has = (policy: Policy, sources: Sources): boolean => sources.some((key) => policy[key] !== undefined);
-const isSame = (a: Policy, b: Policy, sources: Sources): boolean =>
-  sources.every((key) => a[key]?.value === b[key]?.value);
-
-function conflictOf(candidate: Candidate, primary: Candidate, selected: readonly Candidate[]): string | undefined {
-  const { kind, policy, proof, usesIdentity } = candidate;
-  const sameKind = selected.find((other) => other.kind === kind);
-  if (sameKind !== undefined)
-    return `there is one ${kind} listener, and it is ${[sameKind.host, sameKind.port].filter(Boolean).join(' port ')}`;
-  if (has(policy, RULE_SOURCES) && !isSame(policy, primary.policy, RULE_SOURCES))
-    return `all listeners share their access rules, and those of listener ${primary.port} differ`;
-  const withPasswords = selected.find((other) => !other.usesIdentity);
-  const acceptsAnyName = policy.allowsAnonymous && !has(policy, USER_SOURCES);
-  if (withPasswords && !usesIdentity && !acceptsAnyName && !isSame(policy, withPasswords.policy, USER_SOURCES))
-    return `all listeners share their users, and those of listener ${withPasswords.port} differ`;
-  const rival = selected.find((other) => proof && other.proof === proof && other.usesIdentity !== usesIdentity);
-  return rival && `use_identity_as_username applies to all listeners, and listener ${rival.port} differs in it`;
+/** Returns the IP version of a listener that is bound to all addresses of only that version. */
+function wildcardFamily({ host, options }: Listener): string | undefined {
+  if (host === undefined) return wordOf(options.get('socket_domain'));
+  return host === '0.0.0.0' ? 'ipv4' : /^[0:]*::[0:]*$/.test(host) ? 'ipv6' : undefined;
 }
 
-function candidateOf(listener: Listener, conf: MosquittoConf, host: Host): Candidate {
+/** Replaces two listeners that differ only in their IP version with one, because [::] serves both versions. */
+function withDualStack(listeners: readonly Listener[]): Listener[] {
+  const sharedOptions = ({ options }: Listener) => [...options].filter(([name]) => name !== 'socket_domain');
+  const valuesOf = (options: Iterable<readonly [string, MosquittoLine]>): string[] =>
+    Array.from(options, ([name, { value }]) => `${name} ${value}`).sort();
+  const keyOf = (listener: Listener): string =>
+    JSON.stringify([
+      listener.port,
+      valuesOf(sharedOptions(listener)),
+      listener.plugins.map(({ line, options }) => [line.value, valuesOf(options)]),
+    ]);
+  const hasTwin = (listener: Listener, family: string): boolean =>
+    listeners.some((other) => wildcardFamily(other) === family && keyOf(other) === keyOf(listener));
+  return listeners.flatMap((listener) => {
+    const family = wildcardFamily(listener);
+    if (family === 'ipv6' && hasTwin(listener, 'ipv4')) return [];
+    if (family !== 'ipv4' || !hasTwin(listener, 'ipv6')) return listener;
+    return { ...listener, host: undefined, options: new Map(sharedOptions(listener)) };
+  });
+}
+
+function candidateOf(listener: Listener, conf: MosquittoConf, { host, report, version }: Conversion): Candidate {
   const { options } = listener;
   const pskFile = options.has('psk_hint') ? (options.get('psk_file') ?? conf.options.get('psk_file')) : undefined;
   const isTls = options.has('certfile') || options.has('keyfile') || options.has('psk_hint');
@@ -108,13 +110,13 @@ function candidateOf(listener: Listener, conf: MosquittoConf, host: Host): Candi
     ...listener,
     host: address,
     kind: isTls ? secure : plain,
-    policy: policyOf(listener, conf),
+    policy: policyOf(listener, conf, version),
     pskFile,
     proof: options.has('psk_hint') ? 'psk' : certificate,
     usesIdentity: isTls && isTrue(options.get('use_identity_as_username')),
     isLocal: /^(?:localhost|127\.[\d.]+|::1)$/.test(address ?? ''),
   } as const;
-  return { ...candidate, obstacle: transportObstacle(candidate) ?? accessObstacle(candidate, conf) };
+  return { ...candidate, obstacle: transportObstacle(candidate) ?? accessObstacle(candidate, conf, report) };
 }
 
 /** Returns the address to bind, or undefined for all addresses. */
@@ -126,40 +128,43 @@ function addressOf({ host, options }: Listener, machine: Host): string | undefin
   return addresses.find((one) => isIP(one) === (domain === 'ipv6' ? 6 : 4));
 }
 
-function transportObstacle({ line, port, host, options }: Omit<Candidate, 'obstacle'>): Obstacle | undefined {
+function transportObstacle(candidate: Omit<Candidate, 'obstacle'>): Obstacle | undefined {
+  const { line, port, host, options } = candidate;
   if (!/^\d+$/.test(port)) return [line, 'its port is invalid'];
   if (Number(port) === 0) return [line, 'Unix sockets are not supported'];
   if (!['mqtt', 'websockets'].includes(wordOf(options.get('protocol')) ?? 'mqtt'))
     return [options.get('protocol'), 'its protocol is not supported'];
   if (options.has('bind_interface') && host === undefined)
     return [options.get('bind_interface'), 'this machine has no address on that interface; set one in "bind"'];
-  if (/^[0:]*::[0:]*$/.test(host ?? '') || (host === undefined && wordOf(options.get('socket_domain')) === 'ipv6'))
-    return [line, 'it is for IPv6 only, and [::] accepts IPv4 too'];
+  if (wildcardFamily(candidate) === 'ipv6') return [line, 'it is for IPv6 only, and [::] accepts IPv4 too'];
   if (Number(wordOf(options.get('max_connections'))) === 0 && options.has('max_connections'))
     return [options.get('max_connections'), 'max_connections is 0'];
   return undefined;
 }
 
-/** Options that restrict a listener in a way that RobustMQ cannot. */
+/** Options that restrict a listener in a way that RobustMQ cannot, with the effect of their absence. */
 const RESTRICTIONS = {
-  mount_point: 'without mount_point, its clients would reach all topics',
-  clientid_prefixes: 'without clientid_prefixes, every client id would be accepted',
-  websockets_origin: 'without websockets_origin, every web page could connect',
-  enable_proxy_protocol: 'list the load balancers in its proxy_protocol setting (docs/load-balancers.md)',
+  mount_point: 'its clients reach all topics',
+  clientid_prefixes: 'every client id is accepted',
+  websockets_origin: 'every web page can connect',
+  enable_proxy_protocol: 'clients connect directly until you set proxy_protocol (docs/load-balancers.md)',
+  use_username_as_clientid: "a client can take over another user's session and %c topics",
 } as const;
 
-function accessObstacle(candidate: Omit<Candidate, 'obstacle'>, conf: MosquittoConf): Obstacle | undefined {
+function accessObstacle(
+  candidate: Omit<Candidate, 'obstacle'>,
+  conf: MosquittoConf,
+  report: Report,
+): Obstacle | undefined {
   const { options, kind, proof, pskFile, usesIdentity } = candidate;
-  for (const [option, reason] of Object.entries(RESTRICTIONS)) {
+  for (const [option, effect] of Object.entries(RESTRICTIONS)) {
     const line = options.get(option) ?? conf.options.get(option);
-    if (line !== undefined) return [line, reason];
+    if (line === undefined || (option === 'use_username_as_clientid' && !isTrue(line))) continue;
+    if (!report.isAccepted(option))
+      return [line, `without ${option}, ${effect}. To open it anyway, add --accept ${option}`];
+    report.add('differs', `${option}: not enforced; ${effect}`, line);
   }
   const at = (option: string, reason: string): Obstacle => [options.get(option), reason];
-  if (isTrue(options.get('use_username_as_clientid')))
-    return at(
-      'use_username_as_clientid',
-      "without use_username_as_clientid, a client could take over another user's session and %c topics",
-    );
   if (isTrue(options.get('use_subject_as_username')) && !usesIdentity)
     return at('use_subject_as_username', 'a certificate supplies its common name, not its subject (docs/logins.md)');
   if (wordOf(options.get('tls_keyform')) === 'engine') return at('tls_keyform', 'its key must be a PEM file');
@@ -176,7 +181,7 @@ const PLUGIN_NAMES = /mosquitto_(dynamic_security|password_file|acl_file|persist
 /** Returns the name of one of Mosquitto's own plugins. */
 export const pluginName = ({ line }: Plugin): string | undefined => PLUGIN_NAMES.exec(line.value)?.[1];
 
-function policyOf(listener: Listener, conf: MosquittoConf): Policy {
+function policyOf(listener: Listener, conf: MosquittoConf, version: Conversion['version']): Policy {
   const option = (name: string): MosquittoLine | undefined => listener.options.get(name) ?? conf.options.get(name);
   const sources = new Map([
     ['password_file', option('password_file')],
@@ -197,7 +202,11 @@ function policyOf(listener: Listener, conf: MosquittoConf): Policy {
     else sources.set(name, file);
   }
   const anonymous = option('allow_anonymous');
-  const isOpenByDefault = listener.line === undefined && plugins.length === 0 && !sources.get('password_file');
+  // Without a listener, Mosquitto 2 admits anonymous clients even if it has users. Version 1.6 does not, and neither
+  // does 2.1 if the file has an option of a listener.
+  const ignoresUsers = version?.startsWith('2.') === true && listener.options.size + listener.plugins.length === 0;
+  const hasUsers = plugins.length > 0 || sources.get('password_file') !== undefined;
+  const isOpenByDefault = listener.line === undefined && (ignoresUsers || !hasUsers);
   return {
     allowsAnonymous: anonymous === undefined ? isOpenByDefault : isTrue(anonymous),
     passwordFile: sources.get('password_file'),
