@@ -5,7 +5,7 @@
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { AddedMember } from '@robustmq/stdx/optional-member-type';
-import { type Environment, readEnvironment } from './config/environment.js';
+import { applyTimeZone, type Environment, readEnvironment } from './config/environment.js';
 import { RuntimeError } from './errors.js';
 import { EXIT_CODES, type ExitCode } from './exit-codes.js';
 import { type ErrorReport, reportError } from './fatal-error-report.js';
@@ -73,7 +73,9 @@ class Run {
     this.#program = program;
     this.#host = host;
     this.#clock = clock;
-    this.#environment = readEnvironment(host.variables);
+    const { zoneProblem } = applyTimeZone(clock.wallTime(), host.variables);
+    this.#environment = { ...readEnvironment(host.variables), ...(zoneProblem && { zoneProblem }) };
+    if (zoneProblem) host.writeError(`${program}: ${zoneProblem}. Times are shown in UTC\n`);
     this.#stop = new ShutdownRequest(host, clock);
   }
 

@@ -22,6 +22,8 @@ export interface TimeContext {
   readonly nowMs: number;
   /** An IANA name such as `Europe/Berlin`. Default: the time zone of this process or browser. */
   readonly timeZone?: string | undefined;
+  /** Why the time zone is unknown. Local times are then refused. */
+  readonly zoneProblem?: string | undefined;
 }
 
 /** Read as milliseconds, this is March 1973. Read as seconds, it is the year 5138. */
@@ -48,7 +50,7 @@ export function parseTime(input: string, context: TimeContext): ParsedTime {
 
 /** Formats a time as `2026-11-24T19:00:00+01:00`, which parseTime() accepts in every time zone. */
 export function formatTime(timestampMs: number, timeZone?: string): string {
-  const offsetMs = utcOffsetAt(timestampMs, timeZone);
+  const offsetMs = utcOffsets(timeZone)(timestampMs);
   const local = new Date(timestampMs + offsetMs).toISOString().replace(/(\.000)?Z$/, '');
   if (offsetMs === 0) return `${local}Z`;
   return `${local}${offsetMs < 0 ? '-' : '+'}${new Date(Math.abs(offsetMs)).toISOString().slice(11, 16)}`;
@@ -67,11 +69,12 @@ function relativeTime(text: string, { nowMs }: TimeContext): number | undefined 
   return Number.isNaN(agoMs) ? undefined : Math.floor(nowMs - agoMs);
 }
 
-function calendarTime(text: string, { nowMs, timeZone }: TimeContext): number | string {
+function calendarTime(text: string, { nowMs, timeZone, zoneProblem }: TimeContext): number | string {
   const [, date, hours, minutes = 0, seconds = 0, zone] = DATE_AND_TIME.exec(text) ?? [];
   const isRange = /\d/.test(zone ?? '') && !/\d/.test(date ?? ''); // 09:00-12:00 does not mean UTC-12
   if (isRange || (date === undefined && hours === undefined)) return `is not a time: ${EXAMPLES}`;
-  const offsetAt = (ms: number) => (zone === undefined ? utcOffsetAt(ms, timeZone) : parseUtcOffset(zone));
+  if (zone === undefined && zoneProblem !== undefined) return `is a local time, but ${zoneProblem}`;
+  const offsetAt = zone === undefined ? utcOffsets(timeZone) : () => parseUtcOffset(zone);
   const timeOfDayMs = (Number(hours ?? 0) * 60 + Number(minutes)) * 60_000 + Math.round(Number(seconds) * 1000);
   // A "local" time is the reading of the local clock, encoded as if it were UTC.
   const localNowMs = nowMs + offsetAt(nowMs);
@@ -101,9 +104,11 @@ function instantsOf(localMs: number, offsetAt: (ms: number) => number): number[]
   return [...offsets].flatMap((offsetMs) => (offsetAt(localMs - offsetMs) === offsetMs ? [localMs - offsetMs] : []));
 }
 
-function utcOffsetAt(timestampMs: number, timeZone: string | undefined): number {
-  if (timeZone === 'UTC') return 0; // a broker need not load the time zone data
-  return parseUtcOffset(new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' }).format(timestampMs));
+/** Returns a function that gives the zone's offset from UTC at a time, in milliseconds. */
+export function utcOffsets(timeZone: string | undefined): (timestampMs: number) => number {
+  if (timeZone === 'UTC') return () => 0; // a broker need not load the time zone data
+  const format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
+  return (timestampMs) => parseUtcOffset(format.format(timestampMs));
 }
 
 /** Returns the milliseconds of the `+01:00` or `-0330` in the text, or 0 if there is none. */

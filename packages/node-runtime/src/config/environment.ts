@@ -1,6 +1,8 @@
 // The only reader of the process environment in the repository. All other code takes arguments, so that tests, embedded
 // brokers and several servers on one machine have no hidden settings.
 
+import { timeZoneOf } from '../time-zone.js';
+
 export interface Environment {
   /** The ROBUSTMQ_ variables, except those in NOT_SETTINGS. */
   readonly settings: Readonly<Record<string, string>>;
@@ -15,6 +17,8 @@ export interface Environment {
   readonly debug: boolean;
   /** The value of PATH. */
   readonly path?: string;
+  /** Why TZ cannot be used, and what to do. */
+  readonly zoneProblem?: string;
 }
 
 export const ENVIRONMENT_PREFIX = 'ROBUSTMQ_';
@@ -42,6 +46,21 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
     noColor: (variables['NO_COLOR'] ?? '') !== '' || variables['TERM'] === 'dumb',
     debug: debug !== '' && debug !== '0',
     path: variables['PATH'] ?? '',
+  };
+}
+
+/** Replaces TZ with a name that Node.js reads correctly, so that all code parses and prints local times alike. */
+export function applyTimeZone(
+  nowMs: number,
+  variables: NodeJS.ProcessEnv = process.env,
+): Pick<Environment, 'zoneProblem'> {
+  const given = variables['TZ'];
+  if (given === undefined) return {};
+  const zone = timeZoneOf(given, nowMs);
+  if (zone !== given) variables['TZ'] = zone ?? 'UTC';
+  if (zone !== undefined) return {};
+  return {
+    zoneProblem: `TZ=${JSON.stringify(given)} is not a known time zone: set TZ to a name such as Europe/Berlin`,
   };
 }
 

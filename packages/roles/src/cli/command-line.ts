@@ -89,7 +89,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
         kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
       }),
       ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      rewindCommand(load, terminal),
+      rewindCommand(load, terminal, context.environment.zoneProblem),
       ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),

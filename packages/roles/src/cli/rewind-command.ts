@@ -9,7 +9,11 @@ import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 
-export const rewindCommand = (load: (flags: ConfigFlags) => LoadedConfig, { print, remark }: AccessTerminal) =>
+export const rewindCommand = (
+  load: (flags: ConfigFlags) => LoadedConfig,
+  { print, remark }: AccessTerminal,
+  zoneProblem: string | undefined,
+) =>
   command({
     typed: 'clients rewind <client>',
     about: 'deliver past messages of streams to a client again',
@@ -33,7 +37,7 @@ export const rewindCommand = (load: (flags: ConfigFlags) => LoadedConfig, { prin
       const { client: id, stream, dryRun, json } = flags;
       const loaded = load(flags);
       // Resolve the time here, because the server may be in another time zone.
-      const start = parseTime(flags.from, { nowMs: systemClock.wallTime() });
+      const start = parseTime(flags.from, { nowMs: systemClock.wallTime(), zoneProblem });
       if (start.kind === 'invalid') throw new RuntimeError('USAGE', `--from ${start.why}`);
       const from = start.kind === 'time' ? formatTime(start.timestampMs) : flags.from.trim();
       (json ? remark : print)(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(id)} from ${from}`);
