@@ -55,6 +55,7 @@ const LONG_TESTS = {
     'test/index-checkpoints',
     'test/rewind-failures',
     'test/stream-change-duplicates',
+    'test/clock-steps',
     'src/session/stale-record-cleanup',
     'test/mass-connect',
     'test/import',

@@ -24,7 +24,7 @@ async function restored(config: ShardConfig, offsets: readonly number[]) {
   async function* pages() {
     for (let at = 0; at < records.length; at += 4) yield records.slice(at, at + 4);
   }
-  clock.setWallTime(fromMs + 8 * DAY_MS);
+  clock.suspend(8 * DAY_MS);
   const end = (offsets.at(-1) ?? 0) + 1;
   const backup = {
     pause: { fromMs, toMs: clock.wallTime() },
@@ -60,10 +60,21 @@ it('compacts a restored shard', async () => {
 
 it('does not count the time in the backup toward retention', async () => {
   const { clock, journal, shard, expected } = await restored({ cleanup: 'delete', retentionMs: 7 * DAY_MS }, run(0, 9));
-  clock.setWallTime(clock.wallTime() + 6 * DAY_MS);
+  clock.suspend(6 * DAY_MS);
   await journal.houseKeep();
   expect(await readAll(journal, shard)).toEqual(expected);
-  clock.setWallTime(clock.wallTime() + DAY_MS);
+  clock.suspend(DAY_MS);
+  await journal.houseKeep();
+  expect(await readAll(journal, shard)).toEqual([]);
+});
+
+it('counts neither the time in the backup nor a later clock step toward retention', async () => {
+  const { clock, journal, shard, expected } = await restored({ cleanup: 'delete', retentionMs: 7 * DAY_MS }, run(0, 9));
+  clock.setWallTime(clock.wallTime() + 10 * DAY_MS);
+  clock.suspend(6 * DAY_MS);
+  await journal.houseKeep();
+  expect(await readAll(journal, shard)).toEqual(expected);
+  clock.suspend(DAY_MS);
   await journal.houseKeep();
   expect(await readAll(journal, shard)).toEqual([]);
 });

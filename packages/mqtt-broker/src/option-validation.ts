@@ -100,6 +100,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   soleUntilWallMs: internal(FUNCTION),
   cluster: internal(having('onLost')),
   datedBy: internal(oneOf('this machine', 'several machines')),
+  keepsClockSteps: internal({ isLegal: (value) => typeof value === 'boolean', legal: 'true or false' }),
 };
 
 const AUTH: KindsOf<AuthOptions> = {

@@ -1,4 +1,4 @@
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
@@ -53,6 +53,8 @@ export interface StartBrokerDeps extends BrokerDeps<Broker> {
    * timestamps is treated as not set. Default: `several machines` with `cluster`, otherwise `this machine`.
    */
   readonly datedBy?: 'this machine' | 'several machines';
+  /** Whether the caller logs and stores the steps of `clock`, with keepClockSteps(). Default: the broker does. */
+  readonly keepsClockSteps?: boolean;
   /** Called with a startup progress message after each page of stored data is read. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /**
@@ -84,14 +86,19 @@ export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps)
     tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
   });
+  let clockSteps: { close(): Promise<void> } | undefined;
   try {
+    const { meta, clock, cluster, logger = nullLogger } = deps;
+    if (!deps.keepsClockSteps) clockSteps = await keepClockSteps({ meta, clock, node: cluster?.node ?? 1 }, logger);
     const onClosed = async () => {
       held.release();
+      await clockSteps?.close();
       await deps.onClosed?.();
     };
     return await openAll(resolved, { ...deps, onClosed });
   } catch (error) {
     held.release();
+    await clockSteps?.close();
     throw error;
   }
 }

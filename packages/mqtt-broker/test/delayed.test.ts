@@ -330,7 +330,7 @@ describe('A delayed message and kill -9', () => {
     expect(back.payloads).toEqual(['later']);
   });
 
-  it('is published within a minute when the wall clock is set forward', async () => {
+  it('is published within a minute when the machine resumes after the due time', async () => {
     const dayMs = 86_400_000;
     const reader = await fixture.connect({ clientId: 'r' });
     reader.subscribe('a');
@@ -338,8 +338,7 @@ describe('A delayed message and kill -9', () => {
     device.publish('a', 'tomorrow', { terms: { delaySeconds: dayMs / 1000 } });
     await settle();
     const { clock } = fixture;
-    const wallTime = clock.wallTime.bind(clock);
-    clock.wallTime = () => wallTime() + dayMs;
+    clock.suspend(dayMs);
     await clock.advanceAndSettle(60_000);
     await settle();
     expect(reader.payloads).toEqual(['tomorrow']);

@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryShardStorage, MemoryShards, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import type { EngineOptions } from '../src/engine-api/engine-options.js';
 import { BRIDGE_QUEUES_PREFIX } from '../src/protocol/bridge-session-interface.js';
+import type { ConsumeOptions } from '../src/streams/in-process-consumers.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 
@@ -126,6 +127,98 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
       received.push(...back.payloads);
     }
     expect(received).toEqual([...'01234']);
+  });
+
+  describe.each([
+    ['a rename', [['more logs/#']]],
+    ['a rename and back', [['more logs/#'], LOGS]],
+    ['two renames and back', [['more logs/#'], LOGS, ['more logs/#'], LOGS]],
+    ['a removal and a new stream', [[], ['more logs/#']]],
+  ])('after %s', (_, changes) => {
+    /** Publishes two messages to each stream. `sinceMs` is between the first two. */
+    async function history(prepare = async (_: Life) => {}) {
+      const [a, b] = await start(nodes, { streams: LOGS });
+      await prepare(a);
+      const sent = ['0'];
+      await publish(b, 'logs/1', '0');
+      await cluster.pass(1_000);
+      const sinceMs = cluster.clock.wallTime();
+      for (const streams of [undefined, ...changes]) {
+        if (streams !== undefined) await reload(streams);
+        for (let n = streams === undefined ? 1 : 0; n < 2 && streams?.length !== 0; n++)
+          await publish(b, 'logs/1', String(sent.push(String(sent.length)) - 1));
+      }
+      return { a, b, sent, sinceMs };
+    }
+
+    it('a new replay starts in the former streams', async () => {
+      const { a, b, sent, sinceMs } = await history();
+      const readers = [];
+      for (const from of ['earliest', 'offset-0', sinceMs, 'latest']) {
+        readers.push(await cluster.connect(a, durable(`reader ${from}`)));
+        readers.at(-1)?.subscribe(`$replay/${from}/logs/#`, { qos: 1 });
+      }
+      await cluster.pass(1_000);
+      await publish(b, 'logs/1', 'live');
+      await cluster.pass(1_000);
+      const all = [...sent, 'live'];
+      expect(readers.map(({ payloads }) => payloads)).toEqual([all, all, all.slice(1), ['live']]);
+    });
+
+    it('consume() starts in the former streams, and skips nothing when it resumes', async () => {
+      const { a, sent, sinceMs } = await history();
+      const read = async (from: NonNullable<ConsumeOptions['from']>) => {
+        const found = [];
+        for await (const { payload, position } of a.engine.consume('logs/#', { from, until: 'now' }))
+          found.push({ text: `${payload}`, position });
+        return found;
+      };
+      expect((await read(new Date(sinceMs))).map(({ text }) => text)).toEqual(sent.slice(1));
+      const all = await read('earliest');
+      expect(all.map(({ text }) => text)).toEqual(sent);
+      for (const [i, { position }] of all.entries()) {
+        const resumed = (await read({ position: position + 1 })).map(({ text }) => text);
+        expect(resumed.slice(resumed.length - (sent.length - i - 1))).toEqual(sent.slice(i + 1));
+      }
+    });
+
+    it('a rewind includes the former streams', async () => {
+      let reader: Awaited<ReturnType<Cluster['connect']>> | undefined;
+      const { a, sent, sinceMs } = await history(async (life) => {
+        reader = await cluster.connect(life, durable('reader'));
+        reader.subscribe('logs/#', { qos: 1 });
+        await cluster.pass(100);
+      });
+      await cluster.during(reader?.disconnect() ?? Promise.resolve());
+      await cluster.pass(2_000);
+      const result = await cluster.during(a.engine.insight.rewindClient('reader', { from: String(sinceMs) }));
+      expect(result).toMatchObject({ outcome: 'rewound', messages: sent.length - 1 });
+      const back = await cluster.connect(a, durable('reader'));
+      await cluster.pass(1_000);
+      expect(back.payloads.toSorted()).toEqual(sent.slice(1));
+    });
+  });
+
+  it('refuses a replay from an offset that only the stream before a rename has', async () => {
+    const [a, b] = await start(nodes, { streams: LOGS });
+    for (const payload of '0123456789') await publish(b, 'logs/1', payload);
+    await reload(['more logs/#']);
+    const reader = await cluster.connect(a, durable('reader'));
+    reader.subscribe('$replay/offset-9/logs/#', { qos: 1 });
+    await cluster.pass(100);
+    expect(reader.received).toContainEqual(expect.objectContaining({ type: 'suback', reasonCodes: [0x8f] }));
+  });
+
+  it('a slow consume() fails rather than skip a stream that came and went', async () => {
+    const [a, b] = await start(nodes, { streams: LOGS });
+    await publish(b, 'logs/1', 'first');
+    const loop = a.engine.consume('logs/#', { from: 'earliest' });
+    await loop.next();
+    for (const streams of [['more logs/#'], LOGS]) {
+      await reload(streams);
+      await publish(b, 'logs/1', 'later');
+    }
+    await expect(loop.next()).rejects.toMatchObject({ code: 'STREAM_NOT_KEPT' });
   });
 
   it('consume() yields the rest of a removed stream and then fails', async () => {

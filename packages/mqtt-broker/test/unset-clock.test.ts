@@ -120,7 +120,7 @@ it('A broker logs that its clock is earlier than its newest session', async () =
   await broker.advance('2s');
   setClock(broker, broker.clock.wallTime() - 86_400_000);
   await broker.restart();
-  expect(logged).toEqual([expect.stringContaining('the system clock is behind')]);
+  expect(logged.at(-1)).toContain('the system clock is behind');
   expect((await broker.connect(device('device'))).connack.sessionPresent).toBe(true);
 });
 
@@ -153,7 +153,7 @@ describe('After a clock that was ahead', () => {
   it('by years, bans still last for their duration', async () => {
     await using started = await startAfter(700 * DAY_MS);
     const { broker, logged } = started;
-    expect(logged).toEqual([expect.stringContaining('the system clock is not set')]);
+    expect(logged.at(-1)).toContain('the system clock is not set');
     await expect(broker.connect({ clientId: 'banned' })).rejects.toThrow('0x8a');
     await broker.advance('61m');
     await broker.connect({ clientId: 'banned' });
@@ -162,7 +162,7 @@ describe('After a clock that was ahead', () => {
 
   it.each([DAY_MS / 2, 20_000 * DAY_MS])('by %d ms, the clock is trusted', async (aheadMs) => {
     await using started = await startAfter(aheadMs);
-    expect(started.logged).toEqual([expect.stringContaining('the system clock is behind')]);
+    expect(started.logged.at(-1)).toContain('the system clock is behind');
   });
 
   it('on another machine of the cluster, the local clock is trusted', async () => {

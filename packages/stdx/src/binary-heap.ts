@@ -13,6 +13,11 @@ export class BinaryHeap<T> {
     return this.#items.length;
   }
 
+  /** Iterates in no particular order. */
+  [Symbol.iterator](): Iterator<T> {
+    return this.#items.values();
+  }
+
   peek(): T | undefined {
     return this.#items[0];
   }

@@ -3,8 +3,10 @@
 // All code that waits or reads the time takes a Clock, so that a whole cluster can run deterministically on a
 // ManualClock in one thread. `systemClock` is the only code in the repository that uses the real timers.
 
+import { uptime } from 'node:os';
 import timers from 'node:timers';
 import { assert } from './assert.js';
+import { ClockSteps, cutoffOf, steppedSince } from './clock-steps.js';
 import { type Duration, milliseconds } from './duration.js';
 
 /**
@@ -26,12 +28,33 @@ export interface Clock {
   now(): number;
   /**
    * Returns whole milliseconds since the Unix epoch, for displayed and persisted times. May jump in either direction.
+   * Use ageOf() or timeAgo() to compare it with an earlier reading.
    */
   wallTime(): number;
+  /** The steps of wallTime(). Without them, a step counts as elapsed time. */
+  readonly steps?: ClockSteps | undefined;
   /** Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. */
   setTimer(delayMs: number, fire: () => void): Timer;
   /** Calls `fire` once in a later event-loop phase, after the callbacks that are already queued. */
   setImmediate(fire: () => void): void;
+}
+
+/** Returns what the clock, as it is set now, would have read at the moment when it read `stampMs`. */
+export function rebased(clock: Clock, stampMs: number): number {
+  const nowMs = clock.wallTime(); // first, because a reading detects steps
+  return stampMs + steppedSince(clock.steps?.all ?? [], stampMs, nowMs);
+}
+
+/** Returns the time since the wall clock read `stampMs`. Downtime counts, and steps of the clock do not. */
+export function ageOf(clock: Clock, stampMs: number): number {
+  const nowMs = clock.wallTime();
+  return nowMs - stampMs - steppedSince(clock.steps?.all ?? [], stampMs, nowMs);
+}
+
+/** Returns the timestamp below which everything is older than `ageMs`, not counting steps of the clock. */
+export function timeAgo(clock: Clock, ageMs: number): number {
+  const nowMs = clock.wallTime();
+  return cutoffOf(clock.steps?.all ?? [], ageMs, nowMs);
 }
 
 /** Node.js timer delays are 32-bit, and a longer timer would fire immediately. Longer delays are therefore chained. */
@@ -59,9 +82,44 @@ class NodeTimer implements Timer {
   }
 }
 
-export const systemClock: Clock = {
+const STEP_CHECK_MS = 1_000;
+
+/** Also checks on a timer while anyone listens, because an idle process may not read the clock. */
+class SystemClockSteps extends ClockSteps {
+  override onStep(listener: Parameters<ClockSteps['onStep']>[0]): () => void {
+    const stop = super.onStep(listener);
+    const timer = timers.setInterval(() => this.check(), STEP_CHECK_MS).unref();
+    return () => {
+      timers.clearInterval(timer);
+      stop();
+    };
+  }
+}
+
+const systemSteps = new SystemClockSteps({
   now: () => performance.now(),
   wallTime: () => Date.now(),
+  suspendedMs: () => {
+    try {
+      return uptime() * 1000 - performance.now(); // the uptime includes suspends
+    } catch {
+      return 0; // a sandbox hides the uptime, so a suspend looks like a step
+    }
+  },
+});
+let checkedAtMs = Date.now();
+
+export const systemClock: Clock = {
+  now: () => performance.now(),
+  wallTime: () => {
+    const ms = Date.now();
+    if (Math.abs(ms - checkedAtMs) > STEP_CHECK_MS) {
+      checkedAtMs = ms;
+      systemSteps.check();
+    }
+    return ms;
+  },
+  steps: systemSteps,
   setTimer: (delayMs, fire) => new NodeTimer(delayMs, fire),
   setImmediate: (fire) => {
     inLaterTurn(fire);
@@ -80,14 +138,21 @@ interface PendingTimer {
  * timer fires, now() returns its due time.
  */
 export class ManualClock implements Clock {
+  readonly steps: ClockSteps;
   #nowMs: number;
   #wallOriginMs: number;
+  #suspendedMs = 0;
   #order = 0;
   #timers: PendingTimer[] = [];
 
   constructor(options: { readonly startMs?: number; readonly wallTimeMs?: number } = {}) {
     this.#nowMs = options.startMs ?? 0;
     this.#wallOriginMs = (options.wallTimeMs ?? Date.UTC(2026, 0, 1)) - this.#nowMs;
+    this.steps = new ClockSteps({
+      now: () => this.now(),
+      wallTime: () => this.wallTime(),
+      suspendedMs: () => this.#suspendedMs,
+    });
   }
 
   now(): number {
@@ -98,9 +163,11 @@ export class ManualClock implements Clock {
     return Math.floor(this.#wallOriginMs + this.#nowMs);
   }
 
-  /** Sets the wall clock without affecting now(). */
+  /** Steps the wall clock without affecting now(). The step ages nothing: use suspend() to simulate downtime. */
   setWallTime(wallTimeMs: number): void {
+    this.steps.check();
     this.#wallOriginMs = wallTimeMs - this.#nowMs;
+    this.steps.check();
   }
 
   setTimer(delayMs: number, fire: () => void): Timer {
@@ -156,14 +223,13 @@ export class ManualClock implements Clock {
     this.advance(0);
   }
 
-  /**
-   * Simulates a suspended machine, for which only the wall clock advances. This is the same as setting the wall clock
-   * ahead.
-   */
+  /** Simulates a suspended machine, for which only the wall clock advances. Stored data ages by that time. */
   suspend(duration: Duration): void {
     const byMs = milliseconds(duration);
     assert(byMs >= 0, 'time only moves forward');
     this.#wallOriginMs += byMs;
+    this.#suspendedMs += byMs;
+    this.steps.check();
   }
 
   /** Like advance(), but lets promises and one event-loop iteration run after every timer. */

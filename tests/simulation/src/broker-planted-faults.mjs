@@ -63,7 +63,7 @@ export const BROKER_PLANTED_FAULTS = [
     file: `${BROKER}/session-lifecycle/session-registry.ts`,
     changes: [
       [
-        'session.offlineSinceMs;\n    session.offlineSinceMs ??= nowMs;',
+        'session.offlineSinceMs;\n    session.offlineSinceMs ??= this.#deps.clock.wallTime();',
         'session.offlineSinceMs; session.offlineSinceMs ??= 0;',
       ],
     ],

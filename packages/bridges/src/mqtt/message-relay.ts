@@ -16,7 +16,7 @@ import {
 } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
-import type { Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
 import type { BridgeStats } from '../contract/bridge-stats.js';
@@ -164,7 +164,7 @@ export class Relay {
     else if (this.#hasLooped(packet)) {
       stats.looped++;
       this.#done(packet);
-    } else if (maxAgeMs !== undefined && clock.wallTime() - stripBrokerProperties(packet).publishedAtMs > maxAgeMs) {
+    } else if (maxAgeMs !== undefined && ageOf(clock, stripBrokerProperties(packet).publishedAtMs) > maxAgeMs) {
       stats.tooOld++;
       this.#done(packet);
     } else if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(packet, routed.topic);

@@ -9,7 +9,7 @@
 
 import { hash } from 'node:crypto';
 import type { BridgeSessions, PublishPacket, RetainedState } from '@robustmq/mqtt-broker/client';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, rebased } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import type { ClientConnection } from '../client/client-connection.js';
 import type { QueueRecords, RetainedRecord } from '../contract/queue-metadata-records.js';
@@ -82,8 +82,9 @@ export class RetainedSync {
     const { clock, sessions, records, history, signal } = this.#deps;
     if (!sessionPresent) history.record = NOTHING_SYNCED;
     const connectedMs = clock.wallTime();
+    const isBacklog = (queuedMs = connectedMs) => rebased(clock, queuedMs) < rebased(clock, connectedMs);
     do await pause(clock, POLL_MS, signal);
-    while (!signal.aborted && ((await sessions.oldestQueuedMs(clientIdOf(this.#name))) ?? connectedMs) < connectedMs);
+    while (!signal.aborted && isBacklog(await sessions.oldestQueuedMs(clientIdOf(this.#name))));
     if (signal.aborted) return;
     const stored = await records.getRetained(this.#name);
     // Another node may have owned the bridge in the meantime.
@@ -124,7 +125,7 @@ export class RetainedSync {
     const { clock, sessions, signal } = this.#deps;
     let count = 0;
     for (const filter of this.#filters) {
-      const sinceMs = known?.filters.includes(filter) ? known.syncedMs : 0;
+      const sinceMs = known?.filters.includes(filter) ? lowestSince(clock, known.syncedMs) : 0;
       for (const state of sessions.retainedSince(filter, sinceMs)) {
         if (state === undefined) await nextTurn(clock);
         else if (this.#isMissed(state, sinceMs)) {
@@ -162,4 +163,10 @@ export class RetainedSync {
     const { records, history } = this.#deps;
     if (history.record !== undefined) await records.putRetained(this.#name, history.record).catch(() => {});
   }
+}
+
+/** Returns the lowest timestamp that a change after `syncedMs` can have. A backward clock step lowers it. */
+function lowestSince(clock: Clock, syncedMs: number): number {
+  const repeats = (clock.steps?.own ?? []).filter(({ atMs, byMs }) => atMs < syncedMs && syncedMs <= atMs - byMs);
+  return Math.min(syncedMs, ...repeats.map(({ atMs }) => atMs - ARRIVED_MS));
 }

@@ -25,7 +25,7 @@ export interface LocalBroker {
   publish(message: Pick<PublishPacket, 'topicName' | 'payload' | 'qos' | 'retain'>): Promise<void>;
   consume(
     filter: string,
-    options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now' },
+    options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now'; readonly include: 'active' },
   ): AsyncIterable<StreamEntry>;
   readonly insight: {
     readonly bridges: BridgeSessions;
@@ -73,7 +73,7 @@ export const replayFrom = (start: string, filter: string): string => `$replay/${
 export const streamsOf =
   (broker: LocalBroker): ReadStream =>
   (filter, from) =>
-    broker.consume(filter, { from, until: 'now' });
+    broker.consume(filter, { from, until: 'now', include: 'active' }); // a bridge reads former streams as ranges
 
 /** Connects to the session, which starts the delivery of its messages. Errors: UNREACHED. */
 export async function connectLocal(

@@ -8,7 +8,7 @@
 import { hash } from 'node:crypto';
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
 import { at } from '@robustmq/stdx/at';
-import type { Timer } from '@robustmq/stdx/clock';
+import { ageOf, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
@@ -198,7 +198,7 @@ export class SinkSession {
 
   #isTooOld({ publishedAtMs }: SourceMessage): boolean {
     const { maxAgeMs } = this.#options;
-    return maxAgeMs !== undefined && this.#deps.clock.wallTime() - publishedAtMs > maxAgeMs;
+    return maxAgeMs !== undefined && ageOf(this.#deps.clock, publishedAtMs) > maxAgeMs;
   }
 
   get #isFull(): boolean {

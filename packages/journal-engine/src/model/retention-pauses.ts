@@ -2,6 +2,8 @@
 // older than the retention time would be deleted at startup. Record timestamps stay unchanged, so replay by time still
 // works.
 
+import { type ClockStep, cutoffOf } from '@robustmq/stdx/clock-steps';
+
 /** A period in Unix milliseconds. */
 export interface RetentionPause {
   readonly fromMs: number;
@@ -20,10 +22,15 @@ export function withPause(pauses: readonly RetentionPause[], { fromMs, toMs }: R
   return [...pauses, ...(pause.toMs > pause.fromMs ? [pause] : [])].slice(-PAUSES_MAX);
 }
 
-/** Returns the append time before which records have exceeded the retention time. */
-export function retentionCutoff(nowMs: number, retentionMs: number, pauses: readonly RetentionPause[] = []): number {
-  return pauses.reduceRight(
-    (cutoffMs, { fromMs, toMs }) => (cutoffMs < toMs ? cutoffMs - (toMs - fromMs) : cutoffMs),
-    nowMs - retentionMs,
-  );
+/** Returns the append time before which records have exceeded the retention time. A pause counts like a clock step. */
+export function retentionCutoff(
+  nowMs: number,
+  retentionMs: number,
+  pauses: readonly RetentionPause[] = [],
+  clockSteps: readonly ClockStep[] = [],
+): number {
+  const steps = [...clockSteps];
+  for (const { fromMs, toMs } of pauses)
+    steps.splice(steps.findLastIndex(({ atMs }) => atMs < toMs) + 1, 0, { atMs: toMs, byMs: toMs - fromMs });
+  return cutoffOf(steps, retentionMs, nowMs);
 }

@@ -12,7 +12,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -87,8 +87,8 @@ export class Compactor {
 
   #runOf({ log, registration }: ShardHandle): MergeInput | undefined {
     const { replication = 1 } = registration.current.record;
-    const nowMs = this.#deps.clock.wallTime();
     const { tombstoneMs = TOMBSTONE_MS } = log.config;
+    const nowMs = timeAgo(this.#deps.clock, tombstoneMs) + tombstoneMs; // without recent clock steps
     const segments = this.#compactable(log);
     const run = compactionRun(segments, { nowMs, tombstoneMs });
     if (!run) return undefined;

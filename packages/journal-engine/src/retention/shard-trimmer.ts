@@ -137,7 +137,7 @@ export class ShardTrimmer {
   async #youngerThan({ log, registration }: ShardHandle, retentionMs: number): Promise<number> {
     const { clock, reader } = this.#deps;
     const { pauses } = registration.current.record;
-    return await reader.offsetAtTime(log, retentionCutoff(clock.wallTime(), retentionMs, pauses));
+    return await reader.offsetAtTime(log, retentionCutoff(clock.wallTime(), retentionMs, pauses, clock.steps?.all));
   }
 
   /** Deletes files that have a tombstone. On failure they remain until the next startup. */

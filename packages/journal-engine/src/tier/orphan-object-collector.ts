@@ -4,7 +4,7 @@
 // Invariant: an object is deleted only if it is a day old by the store's clock, and a linearizable metadata read after
 // the listing finds no reference to it. An upload that old is never recorded (tiering-scheduler.ts).
 
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import type { ObjectStore } from '../segment/object-store.js';
@@ -43,7 +43,7 @@ export class OrphanObjectCollector {
 
   async #collect(): Promise<void> {
     const { clock, store, logger } = this.#deps;
-    const storedBeforeMs = clock.wallTime() - ORPHAN_AGE_MS;
+    const storedBeforeMs = timeAgo(clock, ORPHAN_AGE_MS);
     for (let after: string | undefined; ; ) {
       const page = await store.list(TIER_PREFIX, { max: PAGE_KEYS, ...(after === undefined ? {} : { after }) });
       const old = page.filter(({ modifiedMs }) => modifiedMs < storedBeforeMs);

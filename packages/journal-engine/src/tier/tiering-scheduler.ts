@@ -12,7 +12,7 @@
 //   - Compacted shards are not tiered, because every compaction would have to be uploaded again.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { Rounds } from '@robustmq/stdx/periodic-task';
@@ -115,7 +115,7 @@ export class TieringScheduler {
     const isSettled = state === 'closed' && this.#deps.store.isDoneWith(segment);
     const isIntact = isSettled && isLocal && corrupt.length === 0 && !isEmpty;
     if (!isIntact || tier !== undefined || this.#damaged.has(segment)) return false;
-    return this.#deps.clock.wallTime() - segment.lastTimestampMs >= this.#options.tierAfterMs;
+    return ageOf(this.#deps.clock, segment.lastTimestampMs) >= this.#options.tierAfterMs;
   }
 
   async #upload(handle: ShardHandle, segment: Segment): Promise<void> {

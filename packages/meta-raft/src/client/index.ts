@@ -1,5 +1,6 @@
 export type { GroupName } from '../driver/group-id.js';
 export { MetaError, type MetaErrorCode } from '../errors.js';
+export { keepClockSteps, loadClockSteps } from './clock-step-store.js';
 export { connectEtcd } from './connect-etcd.js';
 export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
 export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';

@@ -36,6 +36,7 @@ export class Bans {
   readonly #flapping: ResolvedFlappingOptions;
   readonly #detector: FlapDetector;
   #watched: PrefixWatcher | undefined;
+  #stopShifting: (() => void) | undefined;
   #listener: () => void = () => {};
   readonly #unwritten = new BoundedQueue<Ban>(OWN_MAX);
   readonly #closing = new AbortController();
@@ -60,6 +61,7 @@ export class Bans {
       if ([...changes.values()].some((value) => value !== undefined)) bans.#listener();
     };
     bans.#watched = await PrefixWatcher.open(bansPrefix(deps.tenant), { ...deps, onChange });
+    bans.#stopShifting = deps.clock.steps?.onStep(({ byMs }) => bans.#list.shift(byMs));
     bans.#registerMetrics();
     return bans;
   }
@@ -95,6 +97,7 @@ export class Bans {
   close(): void {
     this.#closing.abort();
     this.#watched?.close();
+    this.#stopShifting?.();
   }
 
   /** Persists the ban, so that other nodes enforce it and operators can list and lift it. */

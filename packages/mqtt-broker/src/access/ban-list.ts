@@ -1,7 +1,7 @@
 // The in-memory ban list, against which every CONNECT is checked.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, rebased } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Changes, ChangesFrom } from '../metadata/prefix-watcher.js';
 import { TrustedAddressSet } from '../transport/trusted-address-set.js';
@@ -67,7 +67,14 @@ export class BanList {
   #endOf({ untilMs, forMs }: BanRecord, from: ChangesFrom): number | undefined {
     if (untilMs === undefined || forMs === undefined) return untilMs;
     const latestMs = this.#clock.wallTime() + forMs;
-    return from === 'watch' ? latestMs : Math.min(untilMs, latestMs);
+    return from === 'watch' ? latestMs : Math.min(rebased(this.#clock, untilMs - forMs) + forMs, latestMs);
+  }
+
+  /** Moves the end of every ban with a step of the clock. */
+  shift(byMs: number): void {
+    const shifted = (ban: Ban): Ban => (ban.untilMs === undefined ? ban : { ...ban, untilMs: ban.untilMs + byMs });
+    for (const bans of [this.#exact, this.#own]) for (const [key, ban] of bans) bans.set(key, shifted(ban));
+    for (const [key, { ban, addresses }] of this.#networks) this.#networks.set(key, { ban: shifted(ban), addresses });
   }
 
   /** Adds a local ban, which takes effect immediately. */
@@ -87,6 +94,7 @@ export class BanList {
   /** Returns the active ban that matches the client, if any. */
   find({ clientId, username, address }: BanSubject): Ban | undefined {
     if (this.size === 0) return undefined;
+    this.#clock.wallTime(); // detects a step before any ban is read
     const byName =
       this.#active('client', clientId) ?? (username === undefined ? undefined : this.#active('user', username));
     if (byName !== undefined) return byName;

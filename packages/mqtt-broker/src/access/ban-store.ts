@@ -1,5 +1,5 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, rebased } from '@robustmq/stdx/clock';
 import { readPrefix } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
 import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban-record-codec.js';
@@ -53,6 +53,10 @@ export class BanStore {
    */
   async listKept(): Promise<readonly Ban[]> {
     const { entries } = await readPrefix(this.#meta, this.#prefix);
-    return Array.from(entries, ([key, value]) => decodeBan(key, value)).filter((ban) => ban !== undefined);
+    return [...entries].flatMap(([key, value]) => {
+      const ban = decodeBan(key, value);
+      if (ban?.untilMs === undefined || ban.forMs === undefined) return ban ?? [];
+      return { ...ban, untilMs: rebased(this.#clock, ban.untilMs - ban.forMs) + ban.forMs };
+    });
   }
 }

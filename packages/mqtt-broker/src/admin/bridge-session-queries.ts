@@ -9,6 +9,7 @@ import { earliest } from '../delivery/oldest-queued-message.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
+import { expiryNow } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
@@ -74,7 +75,7 @@ export class BridgeSessionQueries implements BridgeSessions {
         const message = retained.get(new StoredMessage(bytes).topicName); // it may have changed since the last yield
         if (message === undefined || message.publishedAtMs <= sinceMs) continue;
         const { topicName, payload, properties, publisherId, publishedAtMs, expiresAtMs } = message;
-        const secondsLeft = expiresAtMs && Math.ceil((expiresAtMs - clock.wallTime()) / 1000);
+        const secondsLeft = expiresAtMs && Math.ceil((expiresAtMs - expiryNow(clock, message)) / 1000);
         if (secondsLeft !== undefined && secondsLeft <= 0) continue;
         const aged = secondsLeft === undefined ? properties : { ...properties, messageExpiryInterval: secondsLeft };
         yield { topicName, payload, properties: aged, publisherId, publishedAtMs };

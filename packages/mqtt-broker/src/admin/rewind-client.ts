@@ -7,9 +7,10 @@ import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { parseTime } from '@robustmq/stdx/time-parser';
 import { isBridge } from '../access/bridge-client-id.js';
 import { OFFLINE_CLIENT } from '../access/permission-recheck.js';
-import type { StreamShards } from '../log/stream-shards.js';
+import type { Stream, StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { quoteTopic } from '../protocol/config-entry-parser.js';
+import { expiryNow } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import { isFenced } from '../session/session-record-writer.js';
@@ -72,18 +73,21 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
     return refuse('not-persistent', `${client} has no persistent session: its session ends with its connection`);
   const warnings = new Set<string>();
   const all = [...session.subscriptions.values()].flatMap((one) => streamsOf(one, shards.streams, warnings));
-  const reads = all.filter(({ stream }) => stream.name === (options.stream ?? stream.name));
-  const streams = new Set(reads.map(({ stream }) => stream));
+  const isChosen = ({ name, isFormer }: RewindableStream) =>
+    options.stream === undefined ? !isFormer || start.kind !== 'offset' : name === options.stream;
+  const reads = all.filter(({ stream }) => isChosen(stream));
+  const streams = new Map(reads.map(({ stream }) => [stream.shard, stream]));
   const names = [...new Set(all.map(({ stream }) => stream.name))].join(', ') || 'none';
   if (streams.size === 0 ? options.stream !== undefined : streams.size > 1 && start.kind === 'offset')
     return refuse('invalid-start', `name one of the streams that the client reads (${names})`);
   const ranges: UnreadRange[] = [];
-  for (const { shard, name, sinceMs } of streams) {
+  for (const { shard, name, sinceMs, isFormer } of streams.values()) {
     let first = start.kind === 'offset' ? start.offset : 0;
     if (start.kind === 'time') first = await storage.offsetAtTime(at(shards.ids, shard), start.timestampMs);
     const { logStart, end } = await storage.describeShard(at(shards.ids, shard));
     if (start.kind === 'offset' && first > end)
       return refuse('invalid-start', `the stream ${name} ends at offset ${end}`);
+    if (isFormer && Math.max(first, logStart) >= end) continue;
     if (start.kind === 'time' && first <= logStart) first = 0; // the time may also cover deleted messages
     if (start.kind === 'time' && start.timestampMs < (sinceMs ?? 0))
       warnings.add(`The stream ${name} was added or changed after that time, so it may lack messages.`);
@@ -99,6 +103,7 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
       offset = Math.min(offset, Math.max(first, began, logStart));
     }
     if (offset < end) ranges.push({ shard, offset, to: end });
+    if (offset < end && isFormer) warnings.add(`The former stream ${name} is included, but not in order with others.`);
   }
   const { omitted, ...count } = await countMessages(session, ranges, deps.services.deps);
   const busy = refuse('busy', `${client} is connecting or moving to another node: try again`);
@@ -149,6 +154,8 @@ async function storeIntent(session: Session, from: readonly UnreadRange[], regis
   return 'stored';
 }
 
+type RewindableStream = Pick<Stream, 'shard' | 'name' | 'sinceMs'> & { readonly isFormer?: boolean };
+
 /** Returns the streams in which a subscription can be rewound, and adds a warning for what cannot. */
 function streamsOf({ record, target }: ActiveSubscription, streams: StreamShards, warnings: Set<string>) {
   const { topicFilter: filter, since, qos } = record;
@@ -160,11 +167,16 @@ function streamsOf({ record, target }: ActiveSubscription, streams: StreamShards
   }
   const overlapping = streams.overlapping(target.filter);
   const advice = `To store them from now on, add ${JSON.stringify(`NAME ${quoteTopic(target.filter)}`)}`;
+  const former = streams
+    .formerOf(target.filter)
+    .filter(({ shard }) => !overlapping.some((active) => active.shard === shard))
+    .map(({ shard, label }) => ({ shard, name: label.replace(/\..*/, ''), sinceMs: 0, isFormer: true }));
+  const result = former.length === 0 ? 'is not rewound' : 'is rewound only in former streams';
   if (overlapping.length === 0)
-    warnings.add(`${quoted} is not rewound: no stream stores its topics. ${advice} to mqtt.topics.streams.`);
+    warnings.add(`${quoted} ${result}: no stream stores its topics. ${advice} to mqtt.topics.streams.`);
   else if (streams.covering(target.filter) === undefined)
     warnings.add(`${quoted} also matches topics without a stream. To store them, extend mqtt.topics.streams.`);
-  return overlapping.map((stream) => ({ filter, since, stream }));
+  return [...former, ...overlapping].map((stream: RewindableStream) => ({ filter, since, stream }));
 }
 
 /** Counts the messages that the client would receive, and the matching ones that it would not. */
@@ -182,7 +194,7 @@ async function countMessages(session: Session, ranges: readonly UnreadRange[], d
       const page = await reading;
       for (const { offset, message } of page.messages) {
         if (offset >= to || !session.grantFor(message, { shard, offset }, messages.index)?.qos) continue;
-        const isQueued = message.qos > 0 && !message.isExpiredAt(clock.wallTime());
+        const isQueued = message.qos > 0 && !message.isExpiredAt(expiryNow(clock, message));
         count[isQueued && rights.mayRead(identity, message.topicName) === 'allow' ? 'messages' : 'omitted']++;
       }
       from = page.next;

@@ -14,6 +14,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -53,8 +54,6 @@ const QOS0_BYTES_MIN = 4 * MiB;
 const WALL_TIME_AT = 16;
 const IMPAIRED_AT = WALL_TIME_AT + 8;
 const HOLDS_AT = IMPAIRED_AT + 1;
-/** Clock skew above which a warning is logged. Skew makes messages and sessions expire early on one broker. */
-const CLOCK_SKEW_MS_MAX = 10_000;
 
 assert(2 * HEARTBEAT_MS < REACHABLE_MS, 'a peer must stay reachable after one lost heartbeat');
 assert(REACHABLE_MS < IDLE_MS_MAX, 'the idle timeout must exceed the reachability timeout');

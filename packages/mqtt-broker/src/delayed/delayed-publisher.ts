@@ -27,7 +27,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Timer } from '@robustmq/stdx/clock';
+import { rebased, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -98,7 +98,7 @@ assert(PUBLISH_BATCH_SIZE < SESSION_OPTIONS.appendingMessagesMax.standard, 'a ba
 const RETRY_MS = 1000;
 /** Covers the clock skew and the fencing of the broker that published before this one. */
 const HANDOVER_MS = 10_000;
-/** The maximum timer delay, because the wall clock may jump forward. */
+/** The maximum timer delay, because timers pause while the machine is suspended. */
 const RECHECK_MS = 60_000;
 
 export class DelayedPublisher {
@@ -133,6 +133,7 @@ export class DelayedPublisher {
   #duty: DelayedDuty | undefined;
   /** No other broker instance has tried to publish a message that is due after this time. */
   #aloneFromMs: number | undefined;
+  readonly #stopShifting: (() => void) | undefined;
   fired = 0;
 
   constructor(deps: DelayedPublisherDeps) {
@@ -141,6 +142,11 @@ export class DelayedPublisher {
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#unstored = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
     this.#forgotten = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1 });
+    this.#stopShifting = deps.clock.steps?.onStep(({ byMs }) => {
+      deps.store.shift(byMs);
+      this.#armedForMs += byMs;
+      if (this.#aloneFromMs !== undefined) this.#aloneFromMs += byMs;
+    });
   }
 
   /** Starts publishing due messages. Call it after sessions are restored. `duty` is set in a cluster. */
@@ -179,7 +185,7 @@ export class DelayedPublisher {
     // The packet id and session epoch are stored with the message, so that a resent packet is recognized.
     const origin = qos === 2 && session.lifetime === 'durable' ? { packetId, sessionEpoch: session.epoch } : undefined;
     const key = store.nextKey;
-    const isStored = this.#store(message, origin);
+    const isStored = this.#store(message, delaySeconds, origin);
     store.backlog.holdIfFull(link);
     if (qos === 0) {
       isStored.catch((error: unknown) => this.#logStoreFailure(message, error));
@@ -264,21 +270,22 @@ export class DelayedPublisher {
         'QUOTA_EXCEEDED',
         'the delayed message limit is reached: wait until some are due, or raise the limit',
       );
-    await this.#store(delayed, undefined);
+    await this.#store(delayed, delaySeconds, undefined);
   }
 
   /** Stops publishing. Pending messages stay in storage. */
   async close(): Promise<void> {
     this.#state = 'closed';
     this.#timer?.cancel();
+    this.#stopShifting?.();
     this.#deps.store.unfollow();
     await this.#firing;
     assert(this.#firing === undefined, 'no publish run may be active after close');
     await this.#deps.store.whenIdle();
   }
 
-  async #store(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
-    const position = await this.#deps.store.store(message, origin);
+  async #store(message: Message, delaySeconds: number, origin: PacketOrigin | undefined): Promise<StoredAt> {
+    const position = await this.#deps.store.store(message, delaySeconds, origin);
     this.reschedule(); // it may be due before all others
     return position;
   }
@@ -325,10 +332,11 @@ export class DelayedPublisher {
     this.#timer?.cancel();
     const isOurs = this.#duty?.isOurs() !== false;
     if (!isOurs) this.#release(Number.POSITIVE_INFINITY); // retry at once if the role returns
-    this.#aloneFromMs = isOurs ? (this.#aloneFromMs ?? clock.wallTime() + HANDOVER_MS) : undefined;
+    const nowMs = clock.wallTime(); // first, because a reading detects steps
+    this.#aloneFromMs = isOurs ? (this.#aloneFromMs ?? nowMs + HANDOVER_MS) : undefined;
     const dueAtMs = isOurs ? (store.nextDueAtMs ?? Number.POSITIVE_INFINITY) : Number.POSITIVE_INFINITY;
     this.#armedForMs = dueAtMs;
-    const delayMs = Math.min(dueAtMs - clock.wallTime(), this.#retryQueue.nextAtMs - clock.now());
+    const delayMs = Math.min(dueAtMs - nowMs, this.#retryQueue.nextAtMs - clock.now());
     if (delayMs < Number.POSITIVE_INFINITY)
       this.#timer = clock.setTimer(Math.min(delayMs, RECHECK_MS), () => this.#onDue());
   }
@@ -360,7 +368,7 @@ export class DelayedPublisher {
       const nowMs = clock.wallTime();
       // Clients of other brokers may have retained a message on the topic since the due time. Wait for those writes, so
       // that a late message does not overwrite them.
-      if (this.#duty !== undefined && read.some((one) => (retainedIn(one)?.publishedAtMs ?? nowMs) < nowMs))
+      if (this.#duty !== undefined && due.some(({ dueAtMs }, i) => dueAtMs < nowMs && retainedIn(at(read, i))))
         await this.#deps.retained.settledSoon();
       const byTopic = new Map<number, Due[]>();
       for (const [i, entry] of due.entries()) {
@@ -430,16 +438,17 @@ export class DelayedPublisher {
       return;
     }
     const nowMs = clock.wallTime();
-    const isExpired = message.expiresAtMs !== undefined && message.expiresAtMs <= nowMs;
-    const { topicName, payload, qos, properties, publisherId, expiresAtMs } = message;
+    const { topicName, payload, qos, properties, publisherId } = message;
+    const expiresAtMs = message.expiresAtMs && message.expiresAtMs - message.publishedAtMs + entry.dueAtMs;
+    const isExpired = expiresAtMs !== undefined && expiresAtMs <= nowMs;
     if (qos === 0 || isExpired) await this.#remove(entry, message);
     if (isExpired) stats.drop('expired', { topic: topicName });
     else {
-      const retain = message.retain && this.#isNewest(message); // checked last: a newer one may have arrived
+      const retain = message.retain && this.#isNewest(topicName, entry.dueAtMs); // checked last: a newer one may have arrived
       const fields = { topicName, payload, qos, retain, properties, publisherId, expiresAtMs, publishedAtMs: nowMs };
       const due = new OutgoingMessage(fields, nowMs, 'chunk');
       const isOut = publishPath.publishOnce(due, this.#producerOf(entry, tenant));
-      if (retain) this.#recordRetained(message, due.publishedAtMs, isOut);
+      if (retain) this.#recordRetained(topicName, { dueAtMs: entry.dueAtMs, retainedAtMs: due.publishedAtMs }, isOut);
       await (qos === 0 ? isOut.catch((error: unknown) => this.#notRepeated(message, error)) : isOut);
       this.#published.add(entry);
       this.fired++;
@@ -460,9 +469,9 @@ export class DelayedPublisher {
    * after the due time. A change does not count if it came from another delayed message that was due no later and was
    * also published late.
    */
-  #isNewest({ topicName, publishedAtMs: dueAtMs }: StoredMessage): boolean {
+  #isNewest(topicName: string, dueAtMs: number): boolean {
     const changedAtMs = this.#deps.retained.lastChangeMs(topicName);
-    if (changedAtMs === undefined || changedAtMs <= dueAtMs) return true;
+    if (changedAtMs === undefined || rebased(this.#deps.clock, changedAtMs) <= dueAtMs) return true;
     return [this.#lateInTransit.get(topicName), this.#lateRetained.get(topicName)].some(
       (late) => late !== undefined && late.dueAtMs <= dueAtMs && late.retainedAtMs === changedAtMs,
     );
@@ -472,16 +481,11 @@ export class DelayedPublisher {
    * Records that a message is being retained after its due time. #isNewest() may need this record for the topic's next
    * message before the write completes.
    */
-  #recordRetained(
-    { topicName, publishedAtMs: dueAtMs }: StoredMessage,
-    retainedAtMs: number,
-    isOut: Promise<void>,
-  ): void {
-    const late = { dueAtMs, retainedAtMs };
+  #recordRetained(topicName: string, late: LateRetained, isOut: Promise<void>): void {
     this.#lateInTransit.set(topicName, late);
     const onSettled = () => {
       if (this.#lateInTransit.get(topicName) === late) this.#lateInTransit.delete(topicName);
-      if (this.#deps.retained.changedAtMs(topicName) === retainedAtMs) this.#lateRetained.set(topicName, late);
+      if (this.#deps.retained.changedAtMs(topicName) === late.retainedAtMs) this.#lateRetained.set(topicName, late);
     };
     isOut.then(onSettled, onSettled);
   }

@@ -1,8 +1,9 @@
 // Stores delayed messages in a compacted shard and indexes them by due time in an in-memory heap.
 //
 //   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message-codec.ts, with the due time as the
-//                             publish time. An empty payload deletes the message. In a cluster, a mark may
-//                             replace the message before it is deleted (delayed-publish-marker.ts).
+//                             publish time. tag: `delay:<seconds>`; earlier versions wrote none. An empty payload
+//                             deletes the message. In a cluster, a mark may replace the message before it is deleted
+//                             (delayed-publish-marker.ts).
 //
 // Invariants:
 //   - A message is appended once, on acceptance, and acknowledged afterwards. Only its due time and offset stay in
@@ -14,6 +15,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { BinaryHeap } from '@robustmq/stdx/binary-heap';
+import { rebased } from '@robustmq/stdx/clock';
+import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapter';
@@ -30,7 +33,8 @@ import type { Message } from '../protocol/message.js';
 /** The index entry of a pending message. */
 export interface DelayedEntry {
   readonly key: string;
-  readonly dueAtMs: number;
+  /** The due time on the clock as it is set now. */
+  dueAtMs: number;
   readonly offset: number;
   /** The record size. */
   readonly bytes: number;
@@ -66,6 +70,7 @@ export interface DelayedStoreDeps extends MirroredShardDeps {
   readonly reached: LimitViolationReporter;
 }
 
+const DELAY_TAG = 'delay:';
 const NOTHING = Buffer.alloc(0);
 
 export class DelayedStore {
@@ -163,15 +168,38 @@ export class DelayedStore {
   }
 
   /** Returns the pending message in this record, if any, and updates the marks. */
-  #stateOf({ key, offset, payload }: KeyedRecord): DelayedEntry | undefined {
+  #stateOf(record: KeyedRecord): DelayedEntry | undefined {
+    const { key, offset, payload } = record;
     const stage = stageOf(payload);
     this.#marks.delete(key);
     if (stage === 'unreadable')
       this.#deps.logger.error({ shard: this.id, offset }, 'a delayed message cannot be read; skipped');
     if (typeof stage !== 'object') return undefined;
-    if ('dueAtMs' in stage) return { key, ...stage, offset, bytes: payload.length };
+    if ('dueAtMs' in stage)
+      return {
+        key,
+        dueAtMs: this.#dueNow(record, stage.dueAtMs),
+        topicHash: stage.topicHash,
+        offset,
+        bytes: payload.length,
+      };
     this.#marks.set(key, { key, acceptedBy: acceptorOf(key) });
     return undefined;
+  }
+
+  /** Converts a stored due time, whose clock may have been stepped since or may belong to a peer. */
+  #dueNow({ tags, timestampMs }: KeyedRecord, dueAtMs: number): number {
+    const { clock } = this.#deps;
+    const tag = tags.find((one) => one.startsWith(DELAY_TAG));
+    const delayMs = tag === undefined ? Math.max(0, dueAtMs - timestampMs) : Number(tag.slice(DELAY_TAG.length)) * 1000;
+    const [acceptedMs, nowMs] = [rebased(clock, dueAtMs - delayMs), clock.wallTime()];
+    if (tag === undefined) return Math.max(dueAtMs, acceptedMs + delayMs); // the storage's timestamp may be too high
+    return (acceptedMs > nowMs + CLOCK_SKEW_MS_MAX ? nowMs : acceptedMs) + delayMs;
+  }
+
+  /** Moves every due time with a step of the clock. The order stays the same. */
+  shift(byMs: number): void {
+    for (const entry of new Set([...this.#waiting.values(), ...this.#heap])) entry.dueAtMs += byMs;
   }
 
   /** The number of pending messages, including in-flight appends. */
@@ -226,13 +254,16 @@ export class DelayedStore {
   }
 
   /** Stores a message that is due at `publishedAtMs`, and resolves to its position. Errors: StorageError. */
-  store(message: Message, origin: PacketOrigin | undefined): Promise<StoredAt> {
+  store(message: Message, delaySeconds: number, origin: PacketOrigin | undefined): Promise<StoredAt> {
     const payload = encodeStoredMessage(message, origin);
     const key = this.nextKey;
     this.#keys++;
     this.#count(payload.length);
     return new Promise((resolve, reject) => {
-      this.#shard.append({ key, payload }, { bytes: payload.length, resolve, reject });
+      this.#shard.append(
+        { key, tags: [DELAY_TAG + delaySeconds], payload },
+        { bytes: payload.length, resolve, reject },
+      );
     });
   }
 

@@ -7,7 +7,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredAt } from '../log/message-position.js';
-import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
@@ -181,7 +181,6 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     const link = this.#link;
     const queue = this.#queue;
     if (link === undefined || queue === undefined) return;
-    const nowMs = this.#deps.clock.wallTime();
     while (this.#window.quota > 0 && !link.port.congested) {
       const waiting = queue.shift();
       if (waiting === undefined) {
@@ -189,6 +188,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
         return;
       }
       const { message } = waiting;
+      const nowMs = expiryNow(this.#deps.clock, message);
       if (message.isExpiredAt(nowMs))
         this.#deps.stats.drop('expired', { client: this.#session.clientId, topic: message.topicName });
       else {

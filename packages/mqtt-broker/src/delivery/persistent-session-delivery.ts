@@ -17,7 +17,7 @@ import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
 import { type LogConsumer, ShardReader } from '../log/shard-reader.js';
 import { UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-tracker.js';
-import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
@@ -499,7 +499,7 @@ export class PersistentSessionDelivery
       this.#abandon(entry);
       return;
     }
-    message.ageTo(this.#deps.clock.wallTime());
+    message.ageTo(expiryNow(this.#deps.clock, message));
     const frame = message.frame(shapeFor(link.port, { message, terms }, qos));
     if (frame.bytes > link.port.maximumPacketSize) {
       // This connection has a smaller Maximum Packet Size than the previous connection. [MQTT-3.1.2-25]
@@ -526,7 +526,7 @@ export class PersistentSessionDelivery
     const terms = entry.terms ?? replayed ?? this.#grantForResend(found, entry) ?? { ...PLAIN_GRANT, qos };
     const wasNumbered = (source === 'replay' || replayed !== undefined) && port.version === 5;
     if (entry.message !== undefined || at === undefined || !wasNumbered) return { message: found, terms };
-    return { message: withStreamOffset(found, at.offset, this.#deps.clock.wallTime()), terms };
+    return { message: withStreamOffset(found, at.offset, expiryNow(this.#deps.clock, found)), terms };
   }
 
   #grantForResend(message: OutgoingMessage, { source, at }: Inflight): SubscriptionGrant | undefined {

@@ -20,7 +20,7 @@ import {
   type StoredRecord,
 } from '@robustmq/storage-adapter';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
 import { ReadCoalescer } from './read-coalescer.js';
 import { StoredMessage } from './stored-message-codec.js';
@@ -145,12 +145,12 @@ export class CachedPageReader {
   }
 
   #decode(id: ShardId, records: readonly StoredRecord[]): ReadMessage[] {
-    const nowMs = this.clock.wallTime();
     const messages: ReadMessage[] = [];
     for (const { offset, payload } of records) {
       this.bytesRead += payload.length;
       try {
-        messages.push({ offset, message: new OutgoingMessage(new StoredMessage(payload), nowMs, 'chunk') });
+        const stored = new StoredMessage(payload);
+        messages.push({ offset, message: new OutgoingMessage(stored, expiryNow(this.clock, stored), 'chunk') });
       } catch (error) {
         // A corrupt record must not block the records after it.
         this.#logger.error(

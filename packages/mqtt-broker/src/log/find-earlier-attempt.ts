@@ -2,7 +2,7 @@
 // attempt before a crash may have stored it in the old one. The next attempt must then go to that shard too.
 
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { type Offset, type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { FENCE_RECORD } from './fence-record.js';
@@ -23,7 +23,7 @@ export async function findEarlierAttempt(topicName: string, producer: MessagePro
   const { shards, storage, clock } = deps;
   const { former, active, next } = shards.streams;
   const { change, changedMs = 0 } = shards.routing ?? {};
-  if (change === undefined && clock.wallTime() > changedMs + RECENT_MS) return false;
+  if (change === undefined && (changedMs === 0 || ageOf(clock, changedMs) > RECENT_MS)) return false;
   const candidates = new Set([
     topicShard(topicName, shards.written),
     ...[...shards.trimmed].slice(shards.spread), // the shards of storage rules

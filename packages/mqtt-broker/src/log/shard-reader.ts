@@ -2,7 +2,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
-import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { CachedPageReader } from './cached-page-reader.js';
 import type { StoredAt } from './message-position.js';
 import type { UnreadRange } from './unread-offset-tracker.js';
@@ -19,7 +19,7 @@ export interface LogConsumer {
    * Called when a page arrives. Returns the current end of the range, or undefined if the range is no longer needed.
    */
   endOfRange(range: UnreadRange): number | undefined;
-  /** Offers a message. On `refused`, reading stops, and resumes at this message on the next start(). */
+  /** Offers a message with its expiryNow(). On `refused`, reading stops, and resumes here on the next start(). */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused';
   /** Called when everything before this position has been offered. */
   moveTo(at: StoredAt): void;
@@ -96,11 +96,10 @@ export class ShardReader {
     const page = await this.#messages.read(shard, { from, maxRecords, consumer: this.#consumer.consumer });
     const end = this.#consumer.endOfRange(range);
     if (end === undefined) return 'taken';
-    const nowMs = this.#messages.clock.wallTime();
     for (const { offset, message } of page.messages) {
       if (offset >= end) break;
       const at = { shard, offset };
-      if (this.#consumer.offer(message, at, nowMs) === 'taken') continue;
+      if (this.#consumer.offer(message, at, expiryNow(this.#messages.clock, message)) === 'taken') continue;
       this.#consumer.moveTo(at);
       return 'refused';
     }

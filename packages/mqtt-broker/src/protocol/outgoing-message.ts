@@ -1,4 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { receivedFrame } from './decode-publish.js';
 import type { Message } from './message.js';
 import type { MessageProperties, ProtocolVersion, PublishPacket, QoS } from './packets.js';
@@ -164,6 +165,15 @@ export class OutgoingMessage implements Message {
 }
 
 /** Rounds up, so that an unexpired message has at least one second left on the wire. */
+/**
+ * Returns the present time for a message's expiry, which excludes the clock steps since it was published. Most messages
+ * never expire, so their time is 0 and the clock is not read.
+ */
+export function expiryNow(clock: Clock, message: Pick<Message, 'publishedAtMs' | 'expiresAtMs'>): number {
+  if (!message.expiresAtMs) return 0; // a fence record expires at 0
+  return message.publishedAtMs + ageOf(clock, message.publishedAtMs);
+}
+
 function remainingSeconds(expiresAtMs: number, nowMs: number): number {
   return Math.max(0, Math.ceil((expiresAtMs - nowMs) / 1000));
 }

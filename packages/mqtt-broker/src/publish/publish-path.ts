@@ -47,7 +47,7 @@ import { ShardAppender, type ShardAppenderHandler } from '../log/shard-appender.
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { Message } from '../protocol/message.js';
-import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket, QoS } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { RetainedStore } from '../retained/retained-store.js';
@@ -442,7 +442,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher, queueBudget, clock, stats, dispatched } = this.#deps;
     if (to === 'direct' && at !== undefined) dispatched.recordEnd({ shard: at.shard, offset: at.offset + 1 });
     // expired during the append
-    if (message.expiresAtMs !== undefined && !checkExpiry(message, clock.wallTime(), stats)) return;
+    if (!checkExpiry(message, expiryNow(clock, message), stats)) return;
     this.#dispatch(publication, dispatcher.match(message.topicName), to);
     if (queueBudget.isTight && acks !== undefined) queueBudget.pauseIfTight(acks.publisher, message);
   }
@@ -501,7 +501,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const { dispatcher, clock, stats, dispatched, queueBudget } = this.#deps;
     if (from.at !== undefined) dispatched.recordEnd({ shard: from.at.shard, offset: from.at.offset + 1 });
     const sent = new StoredMessage(stored);
-    const nowMs = sent.expiresAtMs === undefined ? 0 : clock.wallTime(); // most messages never expire
+    const nowMs = expiryNow(clock, sent);
     const message = new OutgoingMessage(sent, nowMs, 'chunk');
     const match = dispatcher.match(message.topicName);
     if (!checkExpiry(message, nowMs, stats)) return;

@@ -20,7 +20,7 @@ import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
-import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
 import type { RetainedMatch } from './retained-trie.js';
@@ -258,7 +258,7 @@ export class PagedRetainedDelivery {
       retained.expire(stored); // [MQTT-3.3.2-5]
     else if (subscription.record.noLocal && publisherId === session.clientId)
       return 'done'; // [MQTT-3.8.3-3]
-    else return this.#send(session, terms, new OutgoingMessage(stored, nowMs, 'own'));
+    else return this.#send(session, terms, new OutgoingMessage(stored, expiryNow(this.#deps.clock, stored), 'own'));
     return 'done';
   }
 

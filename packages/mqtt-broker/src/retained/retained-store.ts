@@ -16,6 +16,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
+import { rebased } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
@@ -327,10 +328,11 @@ export class RetainedStore {
    * expires.
    */
   expiryOf(message: StoredMessage): number {
-    const { expiresAtMs = Number.POSITIVE_INFINITY } = message;
+    const { expiresAtMs = Number.POSITIVE_INFINITY, publishedAtMs } = message;
     const ageMsMax = this.#deps.options.retainedAgeSecondsMax * 1000;
-    if (ageMsMax === 0 || this.#shown.has(message.topicName)) return expiresAtMs;
-    return Math.min(expiresAtMs, message.publishedAtMs + ageMsMax);
+    const isAgeless = ageMsMax === 0 || this.#shown.has(message.topicName);
+    const endMs = isAgeless ? expiresAtMs : Math.min(expiresAtMs, publishedAtMs + ageMsMax);
+    return Number.isFinite(endMs) ? endMs - publishedAtMs + rebased(this.#deps.clock, publishedAtMs) : endMs;
   }
 
   /** Removes expired messages, unless they have been replaced. */
@@ -429,7 +431,7 @@ export class RetainedStore {
   /** Returns whether the topic's message was replaced or removed after `timeMs`. */
   isChangedSince(topicName: string, timeMs: number): boolean {
     const changedAtMs = this.changedAtMs(topicName);
-    return changedAtMs !== undefined && changedAtMs > timeMs;
+    return changedAtMs !== undefined && rebased(this.#deps.clock, changedAtMs) > rebased(this.#deps.clock, timeMs);
   }
 
   /** Returns when the topic's message was last set or removed. */

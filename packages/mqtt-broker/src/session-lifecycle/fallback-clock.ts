@@ -1,6 +1,6 @@
 // Substitutes a plausible time while the system clock is not set. A machine without a real-time clock boots in 1970, or
-// at its firmware date, until NTP sets the clock. Sessions, messages and delays stamped with that time would expire as
-// soon as the clock is set. Until the clock is set, the broker therefore counts time from the latest stored timestamp.
+// at its firmware date, until NTP sets the clock. Data with such a time would seem older than stored data, and would
+// expire if the clock is set during a restart. Until then, the broker counts time from the latest stored timestamp.
 //
 //   - A clock before 2026 counts as unset.
 //   - A clock also counts as unset if it is between one day and ten years behind the latest stored timestamp. This is a
@@ -12,7 +12,7 @@
 //   - In a cluster only the first rule applies, because stored timestamps may come from a machine whose clock is ahead.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, rebased } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Offset, ShardStorage } from '@robustmq/storage-adapter';
 import { SessionStore } from '../session/session-store.js';
@@ -48,7 +48,7 @@ export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): P
   if (datedBy === 'several machines' && startMs >= SET_FROM_MS) return { stored: clock, access: clock };
   const sessions = new SessionStore(meta, tenant, { clock, logger });
   const stored = [timeOfNewest(storage, `mqtt/${tenant}/`), sessions.lastTime()];
-  const fromMs = Math.max(SET_FROM_MS, ...(await Promise.all(stored)));
+  const fromMs = Math.max(SET_FROM_MS, ...(await Promise.all(stored)).map((ms) => rebased(clock, ms)));
   const isSet = (ms: number, fallbackMs: number) =>
     ms >= SET_FROM_MS && (datedBy === 'several machines' || !isFirmwareDefault(fallbackMs - ms));
   if (isSet(startMs, fromMs)) return { stored: clock, access: clock };
@@ -57,7 +57,9 @@ export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): P
     'the system clock is not set, or the latest data was written with a clock that was ahead: time continues from the latest stored timestamp until the clock catches up. Session and message expiry depend on it: set the clock with NTP before startup',
   );
   const going = { clock, fromMs, sinceMs: clock.now() };
-  return { stored: fallbackClock(going, isSet), access: fallbackClock(going, (ms) => ms >= SET_FROM_MS) };
+  const substitute = fallbackClock(going, isSet);
+  clock.steps?.follow(substitute);
+  return { stored: substitute, access: fallbackClock(going, (ms) => ms >= SET_FROM_MS) };
 }
 
 function isFirmwareDefault(behindMs: number): boolean {
@@ -76,6 +78,7 @@ function fallbackClock(
       const fallbackMs = Math.floor(fromMs + clock.now() - sinceMs);
       return isSet(ms, fallbackMs) ? ms : fallbackMs;
     },
+    steps: clock.steps,
     setTimer: (delayMs, fire) => clock.setTimer(delayMs, fire),
     setImmediate: (fire) => clock.setImmediate(fire),
   };

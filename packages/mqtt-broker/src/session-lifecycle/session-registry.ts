@@ -15,6 +15,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ChurnMap } from '@robustmq/stdx/churn-map';
+import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
@@ -280,17 +281,16 @@ export class SessionRegistry implements LinkOwner {
 
   /** Sets the timers of a session that a peer owned or may have owned. Requires the client lock. */
   async resumeTimers(session: Session): Promise<void> {
-    const nowMs = this.#deps.clock.wallTime();
-    session.offlineSinceMs ??= nowMs;
+    session.offlineSinceMs ??= this.#deps.clock.wallTime();
     // The wall clock may have moved backwards.
-    await this.#goOffline(session, Math.max(-SERVE_GRACE_MS, nowMs - session.offlineSinceMs));
+    await this.#goOffline(session, Math.max(-SERVE_GRACE_MS, ageOf(this.#deps.clock, session.offlineSinceMs)));
   }
 
   /** Sets the timers of all sessions at startup. Clients recorded as connected count as disconnected from now. */
   async startTimers(onProgress?: (text: string) => void): Promise<void> {
-    const nowMs = this.#deps.clock.wallTime();
-    warnIfClockIsBehind(this.#sessions.values(), { nowMs, logger: this.#deps.logger });
-    const others = setOfflineExpiries(this.#expiries, this.#sessions.values(), nowMs);
+    const { clock, logger } = this.#deps;
+    warnIfClockIsBehind(this.#sessions.values(), { nowMs: clock.wallTime(), logger });
+    const others = setOfflineExpiries(this.#expiries, this.#sessions.values(), clock);
     for (let i = 0; i < others.length; i += STARTUP_CONCURRENCY) {
       onProgress?.(`scheduling wills and session expiry, ${i} of ${others.length} sessions so far`);
       await Promise.all(others.slice(i, i + STARTUP_CONCURRENCY).map((session) => this.#startTimer(session)));
@@ -298,10 +298,9 @@ export class SessionRegistry implements LinkOwner {
   }
 
   async #startTimer(session: Session): Promise<void> {
-    const nowMs = this.#deps.clock.wallTime();
     const since = session.offlineSinceMs;
-    session.offlineSinceMs ??= nowMs;
-    const offlineMs = Math.max(0, nowMs - session.offlineSinceMs); // the clock may have moved back
+    session.offlineSinceMs ??= this.#deps.clock.wallTime();
+    const offlineMs = Math.max(0, ageOf(this.#deps.clock, session.offlineSinceMs)); // the clock may have moved back
     const hadWill = session.will !== undefined;
     await this.#clientLock.take(session.clientId, () => this.#goOffline(session, offlineMs));
     const wasConnected = since === undefined;
@@ -470,7 +469,7 @@ export class SessionRegistry implements LinkOwner {
         const { epoch, holder } = session; // may have been written already
         const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
         session.restoreFrom({ ...before, epoch, holder, offlineSinceMs });
-        await this.#goOffline(session, this.#deps.clock.wallTime() - offlineSinceMs);
+        await this.#goOffline(session, Math.max(0, ageOf(this.#deps.clock, offlineSinceMs)));
         // If the claim tried to change the record, the record writer repairs it. Otherwise schedule the offline write.
         if (record === 'stays' && session.state === 'open') this.deferOfflineWrite(session);
       }

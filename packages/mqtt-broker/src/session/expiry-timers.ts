@@ -3,7 +3,7 @@
 // A timer per session would hold 400 bytes for as long as a week. A session therefore gets a timer only in its last
 // hour, and all sessions are scanned hourly.
 
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
@@ -87,22 +87,22 @@ export function remainingMs({ expirySeconds }: Session, offlineMs: number): numb
 export function setOfflineExpiries(
   timers: ExpiryTimers<Session>,
   sessions: Iterable<Session>,
-  nowMs: number,
+  clock: Clock,
 ): Session[] {
   const others: Session[] = [];
   for (const session of sessions) {
-    const leftMs = remainingForOffline(session, nowMs);
+    const leftMs = remainingForOffline(session, clock);
     if (leftMs > 0) timers.set(session, leftMs);
     else others.push(session);
   }
   return others;
 }
 
-function remainingForOffline(session: Session, nowMs: number): number {
+function remainingForOffline(session: Session, clock: Clock): number {
   const { lifetime, offlineSinceMs, will, lateWills } = session;
   const isOffline = offlineSinceMs !== undefined && will === undefined && lateWills === undefined;
   if (lifetime === 'transient' || !isOffline) return 0;
-  return Math.max(0, remainingMs(session, Math.max(0, nowMs - offlineSinceMs))); // the clock may have moved back
+  return Math.max(0, remainingMs(session, Math.max(0, ageOf(clock, offlineSinceMs)))); // the clock may have moved back
 }
 
 /** Warns at startup if a stored disconnect time is in the future, which means that the clock is behind. */

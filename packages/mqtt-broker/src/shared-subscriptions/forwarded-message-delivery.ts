@@ -17,7 +17,7 @@ import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
-import { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { Session } from '../session/session.js';
 
@@ -50,8 +50,8 @@ export class ForwardedMessageDelivery {
   onForwarded(content: Buffer, from: PeerConnection): void {
     const { clock, stats, sessionOf } = this.#deps;
     const { number, clientId, terms, at, stored } = decodeForwarded(content);
-    const nowMs = clock.wallTime();
-    const message = new OutgoingMessage(new StoredMessage(stored), nowMs, 'chunk');
+    const sent = new StoredMessage(stored);
+    const message = new OutgoingMessage(sent, expiryNow(clock, sent), 'chunk');
     const session = sessionOf(clientId);
     const common = { message, terms, at, onDetach: 'return' } as const;
     if (number === 0) {
@@ -102,7 +102,7 @@ export class ForwardedMessageDelivery {
   #deliver(session: Session, { assignment, answer }: Forwarded): 'taken' | 'refused' {
     const { clock, stats } = this.#deps;
     const { message } = assignment;
-    if (!checkExpiry(message, clock.wallTime(), stats, session.clientId)) answer('done');
+    if (!checkExpiry(message, expiryNow(clock, message), stats, session.clientId)) answer('done');
     else if (session.groupGrantFor(message) === undefined)
       answer('returned'); // the client has left the group
     else if (session.link?.port.mayRead?.(message.topicName) === false) answer('declined');

@@ -18,7 +18,7 @@ import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { LogPositionsDeps, UnreadRange } from '../log/unread-offset-tracker.js';
-import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { SharedGroup, SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -280,7 +280,7 @@ export class ShareDispatcher {
   }
 
   #checkExpiry({ message }: WaitingMessage, { shareName: group }: ShareBacklog): boolean {
-    return checkExpiry(message, this.#deps.clock.wallTime(), this.#deps.stats, group);
+    return checkExpiry(message, expiryNow(this.#deps.clock, message), this.#deps.stats, group);
   }
 }
 

@@ -11,9 +11,11 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
-import { findReplayStart } from '../log/find-replay-start.js';
+import { findStreamStarts } from '../log/find-replay-start.js';
 import type { StreamShards } from '../log/stream-shards.js';
+import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { MqttError } from '../protocol/errors.js';
+import { expiryNow } from '../protocol/outgoing-message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
 import type { FixedPosition } from '../protocol/replay-position-parser.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
@@ -26,6 +28,8 @@ export interface ConsumeOptions {
   readonly from?: 'earliest' | 'latest' | Date | { readonly position: number };
   /** `now`: stop after the messages that existed when the loop started. Default: wait for new messages. */
   readonly until?: 'now';
+  /** `active`: skip the messages in former streams of the filter, for example from before a rename. Default `all`. */
+  readonly include?: 'all' | 'active';
   /** Aborts the loop. The iterator throws the abort reason. */
   readonly signal?: AbortSignal;
 }
@@ -40,7 +44,7 @@ export interface StreamMessage {
   readonly publisherId: string;
   /** Unix time in milliseconds. */
   readonly publishedAtMs: number;
-  /** The message's offset in the stream. */
+  /** The offset in the active stream. The messages of a former stream share one position, and resuming repeats them. */
   readonly position: number;
 }
 
@@ -76,37 +80,71 @@ export class StreamConsumers {
    */
   async *consume(
     topicFilter: string,
-    { from = 'latest', until, signal }: ConsumeOptions,
+    { from = 'latest', until, include, signal }: ConsumeOptions,
   ): AsyncGenerator<StreamMessage, void, void> {
-    const { storage, clock, reader, streams, ids, endOf, knownEndOf } = this.#deps;
+    const { streams, endOf } = this.#deps;
     const target = parseTopicFilter(topicFilter, LIMITS);
     if (target.kind !== 'plain')
       throw new MqttError('TOPIC_FILTER_INVALID', `${JSON.stringify(topicFilter)} is not a plain topic filter`);
     const { shard } = streams.coveringOrThrow(topicFilter);
     signal?.throwIfAborted();
-    const id = at(ids, shard);
-    let position = await findReplayStart(startOf(from), { storage, shard: id, end: () => knownEndOf(shard) });
+    const known = streams.formerOf(topicFilter);
+    const former = include === 'active' || from === 'latest' ? [] : known;
+    const cursors = await findStreamStarts(startOf(from), { active: shard, former }, this.#deps);
     const last = until === 'now' ? endOf(shard) : Number.POSITIVE_INFINITY;
+    // A former stream's offsets mean nothing in the active one, so its messages get the position before all of them.
+    let before = former.some((one) => one.shard === shard) ? at(cursors, shard) - 1 : -1;
+    for (const { shard: older, end } of former) {
+      const range = { shard: older, offset: at(cursors, older), to: end };
+      for await (const message of this.#read(topicFilter, range, signal))
+        yield older === shard ? message : { ...message, position: before };
+      cursors[older] = Math.max(range.offset, end);
+      if (older === shard) before = at(cursors, shard) - 1;
+    }
+    let position = at(cursors, shard);
     while (this.#state === 'open' && position < last) {
       signal?.throwIfAborted();
-      const end = endOf(shard);
-      if (position >= end) {
-        const isRead = streams.former.every((one) => one.shard !== shard || position >= one.end);
-        if (isRead && streams.covering(topicFilter)?.shard !== shard)
-          throw new MqttError('STREAM_NOT_KEPT', `the stream of ${JSON.stringify(topicFilter)} was removed or changed`);
+      // If the stream was renamed and renamed back meanwhile, stop where it first ended.
+      const added = streams.formerOf(topicFilter).slice(known.length);
+      const leavesAt = added.some((one) => one.shard !== shard)
+        ? added.find((one) => one.shard === shard)?.end
+        : undefined;
+      const to = Math.min(endOf(shard), last, leavesAt ?? last); // later messages are stored but not dispatched yet
+      if (position < to) {
+        yield* this.#read(topicFilter, { shard, offset: position, to }, signal);
+        position = to;
+        continue;
+      }
+      const isRead = streams.former.every((one) => one.shard !== shard || position >= one.end);
+      if (position >= (leavesAt ?? last) || (isRead && streams.covering(topicFilter)?.shard !== shard))
+        throw new MqttError('STREAM_NOT_KEPT', `the stream of ${JSON.stringify(topicFilter)} was removed or changed`);
+      await this.#more(shard, signal);
+    }
+  }
+
+  async *#read(
+    topicFilter: string,
+    { shard, offset: first, to }: UnreadRange,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<StreamMessage, void, void> {
+    const { clock, reader, endOf } = this.#deps;
+    for (let from = first; this.#state === 'open' && from < to; ) {
+      signal?.throwIfAborted();
+      const end = Math.min(to, endOf(shard));
+      if (from >= end) {
         await this.#more(shard, signal);
         continue;
       }
-      const page = await reader.read(shard, { from: position, maxRecords: PAGE_RECORDS, consumer: 'consume()' });
+      const page = await reader.read(shard, { from, maxRecords: PAGE_RECORDS, consumer: 'consume()' });
       for (const { offset, message } of page.messages) {
-        if (offset >= Math.min(end, last)) break; // stored but not dispatched yet
-        if (!topicMatches(topicFilter, message.topicName) || message.isExpiredAt(clock.wallTime())) continue;
+        if (offset >= end) break;
+        if (!topicMatches(topicFilter, message.topicName) || message.isExpiredAt(expiryNow(clock, message))) continue;
         const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
         yield { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, position: offset };
         signal?.throwIfAborted();
       }
-      assert(page.next >= position, 'the read position must not decrease');
-      position = Math.min(page.next, end);
+      assert(page.next >= from, 'the read position must not decrease');
+      from = Math.min(page.next, end);
     }
   }
 

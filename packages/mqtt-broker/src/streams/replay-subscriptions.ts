@@ -28,13 +28,13 @@ import { earliest, oldestPublishTime } from '../delivery/oldest-queued-message.j
 import { sendQoS0 } from '../delivery/send-publish.js';
 import { withStreamOffset } from '../delivery/stream-offset-property.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
-import { findReplayStart } from '../log/find-replay-start.js';
+import { findReplayStart, findStreamStarts } from '../log/find-replay-start.js';
 import type { StoredAt } from '../log/message-position.js';
 import { ShardReader } from '../log/shard-reader.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
-import { OutgoingMessage } from '../protocol/outgoing-message.js';
-import { type ReplayStart, rangeOf, resolveReplayStart } from '../protocol/replay-position-parser.js';
+import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
+import { type ReplayStart, rangeOf, resolveReplayStart, whyImplausible } from '../protocol/replay-position-parser.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
@@ -94,6 +94,16 @@ export class ReplaySubscriptions {
     // An existing subscription may come from a peer that has already seen a change complete.
     return (streams.covering(filter) ?? (record && (streams.coveringNext(filter) ?? streams.formerOf(filter).at(-1))))
       ?.shard;
+  }
+
+  /** Returns why a new replay cannot start there. An offset may belong to a former stream. */
+  whyInvalid({ clientId }: Session, { filter, start }: Pick<ReplayRequest, 'filter' | 'start'>): string | undefined {
+    const { streams, knownEndOf } = this.#deps;
+    const active = streams.covering(filter);
+    if (start.kind !== 'offset' || active === undefined || isBridge(clientId)) return whyImplausible(start);
+    const isForeign = ({ shard, end }: StreamShards['former'][number]) => shard !== active.shard && start.offset <= end;
+    if (start.offset <= knownEndOf(active.shard) || !streams.formerOf(filter).some(isForeign)) return undefined;
+    return `the stream was renamed, and ${active.name} has no such offset: resume by time`;
   }
 
   /**
@@ -265,7 +275,7 @@ export class ReplaySubscriptions {
     const replays = this.#byShard.get(shard);
     if (replays === undefined) return;
     // The message may have expired while it was being stored.
-    const isOver = message.expiresAtMs !== undefined && message.isExpiredAt(this.#deps.clock.wallTime());
+    const isOver = message.isExpiredAt(expiryNow(this.#deps.clock, message));
     for (const replay of replays) {
       const { position, reader } = replay;
       if ((replay.until ?? replay.leavesAt) !== undefined) {
@@ -297,13 +307,17 @@ export class ReplaySubscriptions {
     const { shard } = former ?? streams.covering(filter) ?? replay;
     replay.leavesAt = shard === replay.shard ? former?.end : position;
     if (shard !== replay.shard && at(cursors, replay.shard) === position) {
-      this.#byShard.get(replay.shard)?.delete(replay);
-      Object.assign(replay, { shard, resumesAt: cursors, position: undefined });
-      this.#list(replay);
+      this.#moveToShard(replay, shard, cursors);
       const start = { kind: 'offset', offset: at(cursors, shard) } as const;
-      replay.findPosition = () => this.#findPosition(replay, start, 'restart');
+      replay.findPosition = () => this.#findPosition(replay, start, 'move');
     } else if (leavesAt === undefined) return; // it was not paused, and may still await its SUBACK
     this.#pump(replay);
+  }
+
+  #moveToShard(replay: Replay, shard: number, resumesAt: number[]): void {
+    this.#byShard.get(replay.shard)?.delete(replay);
+    Object.assign(replay, { shard, resumesAt, position: undefined });
+    this.#list(replay);
   }
 
   close(): void {
@@ -385,7 +399,7 @@ export class ReplaySubscriptions {
     return this.#unreadRanges(session).some((other) => (other.shard - shard || (other.until ?? 0) - until) < 0);
   }
 
-  async #findPosition(replay: Replay, start: ReplayStart, how: 'restart' | 'resume'): Promise<void> {
+  async #findPosition(replay: Replay, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<void> {
     const position = await this.#startOf(replay, start, how);
     if (replay.state === 'ended') return;
     assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
@@ -396,8 +410,8 @@ export class ReplaySubscriptions {
     this.#onRangesChanged(replay.session);
   }
 
-  async #startOf(replay: Replay, start: ReplayStart, how: 'restart' | 'resume'): Promise<number> {
-    const { storage, ids, knownEndOf, cursors } = this.#deps;
+  async #startOf(replay: Replay, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<number> {
+    const { storage, ids, knownEndOf, cursors, streams, clock } = this.#deps;
     const { shard, consumer } = replay;
     const id = at(ids, shard);
     const end = () => knownEndOf(shard);
@@ -419,7 +433,14 @@ export class ReplaySubscriptions {
       if (start.kind === 'latest')
         return await findReplayStart({ kind: 'offset', offset }, { storage, shard: id, end });
     }
-    return await findReplayStart(resolveReplayStart(start, this.#deps.clock.wallTime()), { storage, shard: id, end });
+    const fixed = resolveReplayStart(start, clock.wallTime());
+    const former = how === 'move' || isBridge(replay.session.clientId) ? [] : streams.formerOf(replay.filter);
+    if (former.length === 0 || fixed.kind === 'latest')
+      return await findReplayStart(fixed, { storage, shard: id, end });
+    const starts = await findStreamStarts(fixed, { active: shard, former }, this.#deps);
+    if (replay.state === 'ended') return 0;
+    this.#moveToShard(replay, former.find((one) => at(starts, one.shard) < one.end)?.shard ?? shard, starts);
+    return at(starts, replay.shard);
   }
 
   #pump(replay: Replay): void {
@@ -472,7 +493,7 @@ export class ReplaySubscriptions {
 
   #acknowledged(message: OutgoingMessage): OutgoingMessage {
     message.own();
-    return new OutgoingMessage({ ...message, qos: 1 }, this.#deps.clock.wallTime(), 'own');
+    return new OutgoingMessage({ ...message, qos: 1 }, expiryNow(this.#deps.clock, message), 'own');
   }
 
   /**
@@ -481,7 +502,7 @@ export class ReplaySubscriptions {
    */
   #numbered(message: OutgoingMessage, offset: number): OutgoingMessage {
     if (this.#lastNumbered?.of === message) return this.#lastNumbered.numbered;
-    const numbered = withStreamOffset(message, offset, this.#deps.clock.wallTime());
+    const numbered = withStreamOffset(message, offset, expiryNow(this.#deps.clock, message));
     this.#lastNumbered = { of: message, numbered };
     return numbered;
   }

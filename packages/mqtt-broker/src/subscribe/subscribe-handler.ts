@@ -25,7 +25,6 @@ import { encodeSuback } from '../protocol/encode.js';
 import type { SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
-import { whyImplausible } from '../protocol/replay-position-parser.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
@@ -371,7 +370,8 @@ export class Subscriptions {
   }
 
   #refusalOf(session: Session, target: SubscriptionTarget, before?: ActiveSubscription): Refused | undefined {
-    const why = target.kind === 'replay' && before === undefined ? whyImplausible(target.start) : undefined;
+    const why =
+      target.kind === 'replay' && before === undefined ? this.#deps.replays.whyInvalid(session, target) : undefined;
     if (why !== undefined) return { reasonCode: ReasonCode.topicFilterInvalid, why };
     if (target.kind === 'replay' && this.#deps.replays.shardOf(session, target) === undefined)
       return { reasonCode: ReasonCode.implementationSpecificError, why: 'no single stream covers it' };

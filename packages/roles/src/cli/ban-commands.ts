@@ -1,5 +1,6 @@
 // Implements the `bans` commands. Changes are written to the metadata and take effect immediately.
 
+import { loadClockSteps } from '@robustmq/meta-raft/client';
 import { type Ban, type BanKind, BanStore } from '@robustmq/mqtt-broker/access';
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -41,7 +42,10 @@ export async function listBans(
   { json }: AccessFlags,
   { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
-  const bans = await withMetadata(config, (meta) => new BanStore(meta, systemClock).listKept());
+  const bans = await withMetadata(config, async (meta) => {
+    await loadClockSteps({ meta, clock: systemClock, node: config.node_id });
+    return await new BanStore(meta, systemClock).listKept();
+  });
   printList(bans, { json, print, format: (ban) => formatBan(ban, systemClock.wallTime()) });
   if (bans.length === 0) remark('no bans');
   return EXIT_CODES.ok;

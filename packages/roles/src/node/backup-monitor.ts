@@ -3,7 +3,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { limitedSignal } from '@robustmq/node-runtime';
-import type { Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import type { BackupReport } from '../api-schemas/index.js';
 import { type BackupStatus, readBackupStatus } from './backup-status.js';
 
@@ -36,7 +36,7 @@ export class BackupMonitor {
     await this.#reading;
     if (!this.#known) return undefined;
     const { status } = this.#known;
-    return status ? reportOf(status, this.#maxAgeMs, this.#deps.clock.wallTime()) : {};
+    return status ? reportOf(status, this.#maxAgeMs, this.#deps.clock) : {};
   }
 
   async #read(): Promise<void> {
@@ -54,9 +54,9 @@ export class BackupMonitor {
   }
 }
 
-function reportOf({ attempt, success }: BackupStatus, maxAgeMs: number, nowMs: number): BackupReport {
+function reportOf({ attempt, success }: BackupStatus, maxAgeMs: number, clock: Clock): BackupReport {
   const report: BackupReport = {};
-  const isOld = (atMs: number) => nowMs - atMs > maxAgeMs;
+  const isOld = (atMs: number) => ageOf(clock, atMs) > maxAgeMs;
   if (success) {
     const { name, location, createdMs, bytes, restoredMs } = success;
     report.last = { name, location, createdMs, bytes, ...(restoredMs !== undefined && { restoredMs }) };

@@ -2,7 +2,7 @@
 
 import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
-import type { Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock } from '@robustmq/stdx/clock';
 
 export interface BridgeReport {
   readonly name: string;
@@ -47,7 +47,7 @@ export async function lagMsOf(
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<number> {
   const { oldestMs } = (await broker.insight.client(`$bridge/${name}`)) ?? {};
-  return oldestMs === undefined ? 0 : Math.max(0, clock.wallTime() - oldestMs);
+  return oldestMs === undefined ? 0 : Math.max(0, ageOf(clock, oldestMs));
 }
 
 /** Formats a bridge report as one line. */

@@ -48,6 +48,7 @@ export async function startClaimedBroker(
   const { join } = claim;
   const broker = await startBroker(options, {
     ...deps,
+    keepsClockSteps: true,
     meta: claim.fenced(meta),
     sessions: claim.fenced(sessions),
     ...(join

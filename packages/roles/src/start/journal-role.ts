@@ -2,7 +2,7 @@
 
 import { GrpcReplicaTransport, mountJournalService, REPLICA_SERVICE, startJournal } from '@robustmq/journal-engine';
 import { isRecovered, mostCopiesOfShards } from '@robustmq/journal-engine/client';
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { checkJournal } from '../health/journal-health.js';
@@ -35,6 +35,7 @@ export async function startJournalRole(
 ): Promise<JournalRole> {
   const { config, clock, prng, disk, log, metrics } = node;
   const replicationFactor = await replicationFactorForNewShards(node.loaded, meta.client);
+  await loadClockSteps({ meta: meta.client, clock, node: config.node_id }); // before retention runs
   const { data_dirs: directories } = config.journal;
   const options = {
     directory: directories.length === 0 ? pathOf(node, 'journal') : directories,

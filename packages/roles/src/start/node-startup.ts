@@ -3,7 +3,7 @@
 
 import { JOURNAL_SERVICES, REPLICA_SERVICES } from '@robustmq/journal-engine';
 import { META_OPEN_METHODS, META_SERVICES } from '@robustmq/meta-raft';
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import {
   bindFlag,
   formatAddress,
@@ -207,6 +207,7 @@ export async function startRegistration(
     await assertNotCopiedDirectory(node, registered.find(({ nodeId }) => nodeId === config.node_id)?.addresses['grpc']);
     await describeNode(node, registered);
   }
+  let clockSteps: { close(): Promise<void> } | undefined;
   const registration = await registerNode(
     {
       node: {
@@ -224,11 +225,19 @@ export async function startRegistration(
       onReplaced: (error) => context.fail(error),
       note: steps.note,
       beforeLeaving: async () => {
+        await clockSteps?.close();
         const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
         await Promise.all([journal?.handOver(removed), isOrdered ? node.facts.silentNodes?.leave(config) : undefined]);
       },
     },
   );
+  try {
+    const open = () => keepClockSteps({ meta, clock, node: config.node_id }, log);
+    clockSteps = await retryUntilReady(node, 'the metadata', { signal, open });
+  } catch (error) {
+    await registration[Symbol.asyncDispose]();
+    throw error;
+  }
   health.bind('registration', () => registration.check());
   node.facts.meta = meta;
   node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });

@@ -218,7 +218,7 @@ export class LevelShardStorage extends ShardStorage {
     for (const shard of [...this.#catalogue.shards.values()]) {
       if (this.state !== 'open') return;
       try {
-        await this.#trimming.enforce(shard, this.#clock.wallTime());
+        await this.#trimming.enforce(shard, this.#clock);
       } catch (error) {
         this.#logger.warn({ shard: shard.name, err: error }, 'level storage: retention failed; will retry');
       }

@@ -1,3 +1,4 @@
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { TOMBSTONE_MS } from '../contract/shard-storage.js';
 import type { LevelCommitQueue } from './level-commit-queue.js';
@@ -68,7 +69,7 @@ export class LevelTrimming {
   }
 
   /** Applies a shard's retention policy. */
-  async enforce(shard: LevelShard, wallTimeMs: number): Promise<void> {
+  async enforce(shard: LevelShard, clock: Clock): Promise<void> {
     const { cleanup, retentionMs, retentionBytes } = shard.config;
     if (cleanup === 'delete' && (retentionMs !== undefined || retentionBytes !== undefined)) {
       while (this.#state === 'running') {
@@ -76,13 +77,13 @@ export class LevelTrimming {
         // Records below logStart still count in payloadBytes. Such records can remain after stop() or a concurrent
         // trim.
         if (shard.cleanFrom < shard.head.logStart) break;
-        const before = await this.#expired(shard, wallTimeMs);
+        const before = await this.#expired(shard, clock);
         if (before <= shard.head.logStart) break;
         await this.trimTo(shard, before);
       }
     }
     await this.#sweep(shard); // leftovers from a crash or an earlier failure
-    const beforeMs = wallTimeMs - (shard.config.tombstoneMs ?? TOMBSTONE_MS);
+    const beforeMs = timeAgo(clock, shard.config.tombstoneMs ?? TOMBSTONE_MS);
     while (cleanup === 'compact' && this.#state === 'running' && shard.state === 'live')
       if (!(await this.#queue.runExclusive(() => this.#dropTombstones(shard, beforeMs)))) return;
   }
@@ -109,10 +110,10 @@ export class LevelTrimming {
   }
 
   /** Returns the offset after one step of expired records, or logStart if none has expired. */
-  async #expired({ number, head, config }: LevelShard, wallTimeMs: number): Promise<number> {
+  async #expired({ number, head, config }: LevelShard, clock: Clock): Promise<number> {
     const { logStart, end, payloadBytes } = head;
     const { retentionMs, retentionBytes = Number.POSITIVE_INFINITY } = config;
-    const oldestMs = retentionMs === undefined ? 0 : wallTimeMs - retentionMs;
+    const oldestMs = retentionMs === undefined ? 0 : timeAgo(clock, retentionMs);
     let keepFrom = logStart;
     let bytes = payloadBytes;
     // Check the first record alone at first, because usually nothing has expired.

@@ -3,7 +3,7 @@
 import { at } from '@robustmq/stdx/at';
 import { firstWhere } from '@robustmq/stdx/binary-search';
 import { ownCopy, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { appendResult } from '../contract/append-result.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';
@@ -189,7 +189,7 @@ export class MemoryShardStorage extends ShardStorage {
   /** Drops expired tombstones. It runs on access, because this driver has no background work. */
   #dropTombstones(target: MemoryShard): void {
     const { config, tombstones, newestByKey } = target;
-    const oldestMs = this.#clock.wallTime() - (config.tombstoneMs ?? TOMBSTONE_MS);
+    const oldestMs = timeAgo(this.#clock, config.tombstoneMs ?? TOMBSTONE_MS);
     for (const [key, timestampMs] of tombstones) {
       if (timestampMs >= oldestMs) return;
       const offset = newestByKey.get(key);
@@ -206,7 +206,7 @@ export class MemoryShardStorage extends ShardStorage {
   #enforceRetention(target: MemoryShard): void {
     const { cleanup, retentionMs, retentionBytes } = target.config;
     if (cleanup !== 'delete') return;
-    const oldestMs = retentionMs === undefined ? 0 : target.lastTimestampMs - retentionMs;
+    const oldestMs = retentionMs === undefined ? 0 : timeAgo(this.#clock, retentionMs);
     let keepFrom = 0;
     let bytes = target.payloadBytes;
     for (const record of target.records) {

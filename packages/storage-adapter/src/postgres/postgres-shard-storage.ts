@@ -1,7 +1,7 @@
 // The PostgreSQL driver (schema: postgres-tables.ts). It is as durable as the server's commits, and fences with row
 // locks.
 
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Durability } from '../contract/capabilities.js';
 import { assertGeneration } from '../contract/conflict-errors.js';
@@ -370,13 +370,12 @@ class PostgresEngine implements ExternalEngine {
       // records.
       if ((await sweep(query, row)) > 0) return true;
       const { id, config, logStart, bytes } = row;
-      const now = this.#clock.wallTime();
       if (config.cleanup === 'compact') {
         const gone = await query(
           `DELETE FROM record WHERE shard = $1 AND off IN (
              SELECT off FROM record WHERE shard = $1 AND ts < $2 AND key IS NOT NULL AND octet_length(payload) = 0 LIMIT $3)
            RETURNING off`,
-          [id, now - (config.tombstoneMs ?? TOMBSTONE_MS), STEP_RECORDS],
+          [id, timeAgo(this.#clock, config.tombstoneMs ?? TOMBSTONE_MS), STEP_RECORDS],
         );
         return gone.length === STEP_RECORDS;
       }
@@ -386,10 +385,11 @@ class PostgresEngine implements ExternalEngine {
         'SELECT off, ts, octet_length(payload) AS bytes FROM record WHERE shard = $1 AND off >= $2 ORDER BY off LIMIT $3',
         [id, logStart, STEP_RECORDS],
       );
+      const oldestMs = retentionMs === undefined ? 0 : timeAgo(this.#clock, retentionMs);
       let left = bytes;
       let before = logStart;
       for (const row of oldest) {
-        const isOld = retentionMs !== undefined && Number(row['ts']) < now - retentionMs;
+        const isOld = Number(row['ts']) < oldestMs;
         if (!isOld && left <= (retentionBytes ?? Number.POSITIVE_INFINITY)) break;
         left -= Number(row['bytes']);
         before = Number(row['off']) + 1;

@@ -282,14 +282,13 @@ return {'OK', #entries == limit and '1' or '0'}
 `;
 
 /**
- * Applies retention. ARGV: now, maximum records to examine, default tombstone retention. Reply: OK and whether more
- * remain.
+ * Applies retention. ARGV: the timestamp below which records or tombstones have expired, maximum records to examine.
+ * Reply: OK and whether more remain.
  */
 export const EXPIRE = `${COMMON}
-local now, limit = tonumber(ARGV[1]), tonumber(ARGV[2])
+local oldest, limit = tonumber(ARGV[1]), tonumber(ARGV[2])
 local gone = 0
 if config.cleanup == 'delete' and (config.retentionMs or config.retentionBytes) then
-  local oldest = config.retentionMs and now - config.retentionMs or 0
   for _, entry in ipairs(redis.call('XRANGE', R, '-', '+', 'COUNT', limit)) do
     local old = tonumber(entry[2][2]) < oldest
     if not old and not (config.retentionBytes and bytes > config.retentionBytes) then break end
@@ -299,7 +298,6 @@ if config.cleanup == 'delete' and (config.retentionMs or config.retentionBytes) 
   end
 end
 if config.cleanup == 'compact' then
-  local oldest = now - (config.tombstoneMs or tonumber(ARGV[3]))
   for _, key in ipairs(redis.call('ZRANGEBYSCORE', D, '-inf', '('..num(oldest), 'LIMIT', 0, limit)) do
     local offset = redis.call('HGET', K, key)
     local entry = offset and redis.call('XRANGE', R, offset..'-1', offset..'-1')[1]

@@ -2,7 +2,7 @@
 // the settings, a failover can lose acknowledged records.
 
 import { at } from '@robustmq/stdx/at';
-import type { Clock } from '@robustmq/stdx/clock';
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { assertGeneration, endMoved } from '../contract/conflict-errors.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
@@ -240,8 +240,12 @@ class RedisEngine implements ExternalEngine {
 
   async housekeep(): Promise<void> {
     for (const shard of await this.listShards('')) {
+      const [stored] = listOf(await this.#connection.call('HMGET', `${this.#base(shard)}:h`, 'config'));
+      if (!stored) continue; // deleted concurrently
+      const { cleanup, retentionMs, tombstoneMs = TOMBSTONE_MS }: ShardConfig = JSON.parse(String(stored));
+      const ageMs = cleanup === 'compact' ? tombstoneMs : retentionMs;
       for (let more = '1'; more === '1'; ) {
-        const args = [`${this.#clock.wallTime()}`, `${STEP_RECORDS}`, `${TOMBSTONE_MS}`];
+        const args = [`${ageMs === undefined ? 0 : timeAgo(this.#clock, ageMs)}`, `${STEP_RECORDS}`];
         const [outcome, rest] = await this.#connection.run(scripts.EXPIRE, [this.#base(shard)], args);
         more = String(outcome) === 'OK' ? String(rest) : '0'; // otherwise the shard was deleted concurrently
       }

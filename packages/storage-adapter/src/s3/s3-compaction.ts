@@ -7,11 +7,6 @@ import { endOf, type LogObject, payloadBytesOf } from './s3-log-object.js';
  */
 const MERGED_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface CompactionRule {
-  readonly nowMs: number;
-  readonly tombstoneMs: number;
-}
-
 /**
  * Selects the records that survive compaction: each key's latest record, records without a key, and unexpired
  * tombstones.
@@ -23,10 +18,10 @@ export class NewestOfKeys {
     for (const { key, offset } of records) if (key !== undefined) this.#newest.set(key, offset);
   }
 
-  keeps({ key, offset, payload, timestampMs }: StoredRecord, { nowMs, tombstoneMs }: CompactionRule): boolean {
+  keeps({ key, offset, payload, timestampMs }: StoredRecord, expiredBeforeMs: number): boolean {
     if (key === undefined) return true;
     if (this.#newest.get(key) !== offset) return false;
-    return payload.length > 0 || nowMs - timestampMs <= tombstoneMs;
+    return payload.length > 0 || timestampMs >= expiredBeforeMs;
   }
 }
 

@@ -1,5 +1,6 @@
 // Applies retention and compaction to one shard, and deletes unneeded objects.
 
+import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import type { Offset } from '../contract/record.js';
 import { type ShardConfig, TOMBSTONE_MS } from '../contract/shard-storage.js';
 import { type MergedObject, NewestOfKeys, ObjectMerger } from './s3-compaction.js';
@@ -10,14 +11,14 @@ import { REMOVABLE_AFTER_MS, type ShardMetaChain } from './s3-shard-meta.js';
 /** The result of the last compaction pass. Without new records, the next pass has no work until a tombstone expires. */
 export interface CompactionMark {
   readonly end: number;
-  readonly nextTombstoneAtMs: number;
+  readonly oldestTombstoneMs: number;
 }
 
 export interface HousekeepingTask {
   readonly meta: ShardMetaChain;
   readonly log: S3ShardLog;
   readonly compacted: CompactionMark | undefined;
-  readonly wallTimeMs: number;
+  readonly clock: Clock;
 }
 
 /** Runs one pass over a shard, and returns the new compaction mark. */
@@ -25,14 +26,15 @@ export async function housekeepShard({
   meta,
   log,
   compacted,
-  wallTimeMs,
+  clock,
 }: HousekeepingTask): Promise<CompactionMark | undefined> {
+  const removableBeforeMs = timeAgo(clock, REMOVABLE_AFTER_MS);
   const { config } = await meta.live();
   const end = await log.end();
   const { chain, covered } = await log.objects();
   const [first] = chain;
   if (first === undefined) return compacted;
-  const start = config.cleanup === 'delete' ? retainedFrom(chain, config, wallTimeMs) : first.base;
+  const start = config.cleanup === 'delete' ? retainedFrom(chain, config, clock) : first.base;
   await meta.update((newest) =>
     newest?.meta.state === 'live' && start > newest.meta.logStart
       ? { ...newest.meta, logStart: start as Offset } // an object's base, or the log end
@@ -40,22 +42,24 @@ export async function housekeepShard({
   );
   await log.snapshotProducers(); // first, because later steps may delete the objects that hold producer state
   const { logStart } = await meta.live();
-  const removable = ({ modifiedMs }: { readonly modifiedMs: number }) => wallTimeMs - modifiedMs > REMOVABLE_AFTER_MS;
+  const removable = ({ modifiedMs }: { readonly modifiedMs: number }) => modifiedMs < removableBeforeMs;
   // Never delete the latest object, which defines the log end.
   const passed = chain.filter((object) => endOf(object) <= logStart && object !== chain.at(-1));
   await log.remove([...covered, ...passed.map(({ listed }) => listed)].filter(removable));
-  await meta.removeOld(wallTimeMs);
+  await meta.removeOld(removableBeforeMs);
   if (config.cleanup !== 'compact') return undefined;
-  const isDone = compacted?.end === end && wallTimeMs < compacted.nextTombstoneAtMs;
-  return isDone ? compacted : await compact(log, { chain, config, wallTimeMs });
+  const expiredBeforeMs = timeAgo(clock, config.tombstoneMs ?? TOMBSTONE_MS);
+  const isDone = compacted?.end === end && expiredBeforeMs < compacted.oldestTombstoneMs;
+  return isDone ? compacted : await compact(log, { chain, expiredBeforeMs, removableBeforeMs });
 }
 
 /** Returns the log start after applying retention by age and size. */
-function retainedFrom(chain: readonly ListedLogObject[], config: ShardConfig, wallTimeMs: number): number {
-  const { retentionMs = Number.POSITIVE_INFINITY, retentionBytes = Number.POSITIVE_INFINITY } = config;
+function retainedFrom(chain: readonly ListedLogObject[], config: ShardConfig, clock: Clock): number {
+  const { retentionMs, retentionBytes = Number.POSITIVE_INFINITY } = config;
+  const oldestMs = retentionMs === undefined ? 0 : timeAgo(clock, retentionMs);
   let bytes = chain.reduce((sum, { payloadBytes }) => sum + payloadBytes, 0);
   for (const object of chain) {
-    const isOld = wallTimeMs - object.lastTimestampMs > retentionMs;
+    const isOld = object.lastTimestampMs < oldestMs;
     if (!isOld && bytes <= retentionBytes) return object.base;
     bytes -= object.payloadBytes;
   }
@@ -65,32 +69,33 @@ function retainedFrom(chain: readonly ListedLogObject[], config: ShardConfig, wa
 
 interface CompactionTask {
   readonly chain: readonly ListedLogObject[];
-  readonly config: ShardConfig;
-  readonly wallTimeMs: number;
+  readonly expiredBeforeMs: number;
+  readonly removableBeforeMs: number;
 }
 
 /** Compacts each object in place, and merges adjacent old objects. */
-async function compact(log: S3ShardLog, { chain, config, wallTimeMs }: CompactionTask): Promise<CompactionMark> {
-  const rule = { nowMs: wallTimeMs, tombstoneMs: config.tombstoneMs ?? TOMBSTONE_MS };
+async function compact(
+  log: S3ShardLog,
+  { chain, expiredBeforeMs, removableBeforeMs }: CompactionTask,
+): Promise<CompactionMark> {
   const newest = new NewestOfKeys();
   for (const { base } of chain) newest.see((await log.objectAt(base))?.records ?? []);
   const writer = new CompactionWriter(log, chain);
-  let nextTombstoneAtMs = Number.POSITIVE_INFINITY;
+  let oldestTombstoneMs = Number.POSITIVE_INFINITY;
   for (const { base, listed } of chain) {
     const object = await log.objectAt(base);
     if (object === undefined) break; // Another process has already deleted the object.
-    const records = object.records.filter((one) => newest.keeps(one, rule));
+    const records = object.records.filter((one) => newest.keeps(one, expiredBeforeMs));
     for (const { key, payload, timestampMs } of records)
-      if (key !== undefined && payload.length === 0)
-        nextTombstoneAtMs = Math.min(nextTombstoneAtMs, timestampMs + rule.tombstoneMs);
+      if (key !== undefined && payload.length === 0) oldestTombstoneMs = Math.min(oldestTombstoneMs, timestampMs);
     // Merge only objects that are older than any log end that a process may have cached.
-    const isOld = wallTimeMs - listed.modifiedMs > REMOVABLE_AFTER_MS;
+    const isOld = listed.modifiedMs < removableBeforeMs;
     if (isOld) await writer.merge({ ...object, records });
     else await writer.shrink(object, records);
   }
   await writer.finish();
   const last = chain.at(-1);
-  return { end: last === undefined ? 0 : endOf(last), nextTombstoneAtMs };
+  return { end: last === undefined ? 0 : endOf(last), oldestTombstoneMs };
 }
 
 class CompactionWriter {

@@ -106,9 +106,9 @@ export class ShardMetaChain {
   }
 
   /** Deletes the versions that no process can still consider the latest. */
-  async removeOld(wallTimeMs: number): Promise<void> {
+  async removeOld(beforeMs: number): Promise<void> {
     const [, ...older] = await this.#bucket.list(this.#keys.metas(this.#shard));
-    const old = older.filter(({ modifiedMs }) => wallTimeMs - modifiedMs > REMOVABLE_AFTER_MS);
+    const old = older.filter(({ modifiedMs }) => modifiedMs < beforeMs);
     await this.#bucket.delete(old.map(({ key }) => key));
   }
 

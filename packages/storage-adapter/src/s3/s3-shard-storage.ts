@@ -282,7 +282,7 @@ class S3Engine implements ExternalEngine {
       else {
         const { log } = await this.#log(shard);
         const { meta, compacted } = open;
-        open.compacted = await housekeepShard({ meta, log, compacted, wallTimeMs: this.#clock.wallTime() });
+        open.compacted = await housekeepShard({ meta, log, compacted, clock: this.#clock });
       }
     }
   }

@@ -330,6 +330,18 @@ export function lifecycleSuite(context: SuiteContext): void {
       expect((await context.readAll(kept)).length).toBe(3);
     });
 
+    it('does not count a step of the clock as age', async () => {
+      const shard = await context.shard('stepped', { cleanup: 'delete', retentionMs: 600_000 });
+      await context.append(shard, 'old');
+      context.clock.advance(400_000);
+      await context.append(shard, 'young');
+      context.clock.setWallTime(context.clock.wallTime() + 864_000_000);
+      context.clock.advance(300_000);
+      await context.append(shard, 'new');
+      await context.eventually(async () => (await context.storage.describeShard(shard)).logStart > 0);
+      expect(texts(await context.readAll(shard))).toEqual(['young', 'new']);
+    });
+
     it('applies a changed retention to existing records', async () => {
       const shard = await context.shard('changed', { cleanup: 'delete' });
       await context.append(shard, 'old', 'older than its neighbour');

@@ -1,0 +1,74 @@
+// Logs the steps of a node's clock and stores them, so that they do not count as age after a restart either.
+//
+//   clock-steps/<node>     a JSON array of ClockStep, oldest first
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { type ClockStep, isSameStep } from '@robustmq/stdx/clock-steps';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { retry } from '@robustmq/stdx/retry';
+import type { MetaClient } from './meta-client-interface.js';
+
+const PREFIX = 'clock-steps/';
+const RETRY_MS = 1_000;
+const CLOSE_MS_MAX = 2_000;
+
+export interface ClockStepDeps {
+  readonly meta: MetaClient;
+  readonly clock: Clock;
+  readonly node: number;
+}
+
+/** Adds the stored steps to the clock's history, and returns those of this node. Errors: MetaError. */
+export async function loadClockSteps({ meta, clock, node }: ClockStepDeps): Promise<readonly ClockStep[]> {
+  if (clock.steps === undefined) return [];
+  const { kvs } = await meta.range({ prefix: PREFIX });
+  const own = kvs.flatMap(({ key, value }) => (key === PREFIX + node ? decodeSteps(value) : []));
+  const ofPeers = kvs.flatMap(({ key, value }) => (key === PREFIX + node ? [] : decodeSteps(value)));
+  clock.steps.restore(own, ofPeers);
+  return own;
+}
+
+/** Loads the stored steps, and then logs and stores each new one until it is closed. Errors: MetaError. */
+export async function keepClockSteps(deps: ClockStepDeps, logger: Logger): Promise<{ close(): Promise<void> }> {
+  const { meta, clock, node } = deps;
+  const { steps } = clock;
+  const stored = await loadClockSteps(deps);
+  const closed = new AbortController();
+  const write = () => meta.put(PREFIX + node, Buffer.from(JSON.stringify(steps?.own)));
+  let writing: Promise<unknown> = Promise.resolve();
+  const onStep = ({ atMs, byMs }: ClockStep) => {
+    const [from, to] = [atMs - byMs, atMs].map((ms) => new Date(ms).toISOString());
+    logger.warn(
+      { from, to, seconds: Math.round(byMs / 1000) },
+      `the system clock was set ${byMs > 0 ? 'forward' : 'back'}: the step does not count toward retention, expiry or delays`,
+    );
+    const options = { clock, delays: { nextDelayMs: () => RETRY_MS }, isRetryable: () => true, signal: closed.signal };
+    writing = writing
+      .then(() => retry(write, options))
+      .catch((error: unknown) =>
+        logger.warn({ error: errorMessage(error) }, 'a clock step was not stored, and counts as age after a restart'),
+      );
+  };
+  for (const step of steps?.own ?? []) if (!stored.some((other) => isSameStep(step, other))) onStep(step);
+  const stopListening = steps?.onStep(onStep);
+  return {
+    close: async () => {
+      steps?.check();
+      stopListening?.();
+      await waitAtMost(clock, CLOSE_MS_MAX, writing);
+      closed.abort();
+    },
+  };
+}
+
+/** An unreadable history is ignored, because the node can run without it. */
+function decodeSteps(value: Buffer): ClockStep[] {
+  try {
+    const steps: ClockStep[] = JSON.parse(value.toString());
+    return steps.filter(({ atMs, byMs }) => Number.isSafeInteger(atMs) && Number.isSafeInteger(byMs));
+  } catch {
+    return [];
+  }
+}
