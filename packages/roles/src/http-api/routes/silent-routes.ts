@@ -12,7 +12,7 @@ import { plural } from '../status-descriptions.js';
 const FORGOTTEN =
   'A topic with a configured limit is watched again from its next message, and any other once it is resumed.';
 
-const describeMissing = (missing: SilentTopics['missing']): string =>
+const describeMissing = (missing: Readonly<SilentTopics['missing']>): string =>
   missing.map(({ node, reason }) => ` Node ${node} did not respond: ${reason}.`).join('');
 
 export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
@@ -46,12 +46,8 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
     },
   }),
   route({
-    method: 'POST',
-    path: '/silent/resume',
-    role: 'operate',
-    about: 'Watches forgotten topics again',
-    input: ForgetTopics,
-    output: Done,
+    ...{ method: 'POST', path: '/silent/resume', role: 'operate', about: 'Watches forgotten topics again' },
+    ...{ input: ForgetTopics, output: Done },
     changes: ({ filter }) => `resumed watching the topics of ${filter}`,
     answer: async ({ filter }) => {
       const { answers, missing } = await cluster.query('resume topics', { filter });
