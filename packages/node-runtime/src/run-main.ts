@@ -13,7 +13,7 @@ import type { RuntimeLogger } from './logger.js';
 import { type ProcessHost, thisProcess } from './process-interface.js';
 import { exitCodeOfSignal, ShutdownRequest, type StopReason } from './shutdown-signals.js';
 
-/** The shutdown deadline before the configuration is loaded, when there is almost nothing to close. */
+/** The shutdown deadline of a command, and of a server before its configuration is loaded. */
 const DEADLINE_MS_BEFORE_CONFIG = 10_000;
 
 export interface RunContext {
@@ -152,6 +152,15 @@ class Run {
   #enforceShutdownDeadline(): void {
     const deadlineMs = this.#parts.shutdownDeadlineMs ?? DEADLINE_MS_BEFORE_CONFIG;
     this.#clock.setTimer(deadlineMs, () => {
+      const { reason } = this.#stop;
+      if (
+        this.#parts.shutdownDeadlineMs === undefined &&
+        this.#parts.activity === undefined &&
+        reason?.kind === 'signal'
+      ) {
+        const text = `interrupted; the command did not end within ${deadlineMs} ms, so its work may be incomplete`;
+        return this.#exit(exitCodeOfSignal[reason.signal], [text]);
+      }
       const hangs = this.#parts.activity?.() ?? 'finishing work in progress';
       this.#exit(EXIT_CODES.runtime, [
         `shutdown did not finish within ${deadlineMs} ms (still ${hangs}): exiting. The next startup will recover; raise shutdown.deadline_ms if more time is needed`,

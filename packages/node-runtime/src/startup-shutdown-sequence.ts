@@ -8,7 +8,7 @@
 // such a step could time out at every startup and never finish.
 
 import { assert } from '@robustmq/stdx/assert';
-import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -19,6 +19,8 @@ import { translateKnownError } from './fatal-error-report.js';
 const ABANDONED_WAIT_MS_MAX = 10_000;
 /** The interval between progress log lines. The first line appears earlier if the step deadline is shorter. */
 const PROGRESS_MS = 10_000;
+/** A shorter wait is a normal part of a start, and is not logged. */
+const SHORT_WAIT_MS = 2_000;
 
 export interface StartStepsOptions {
   readonly log?: Logger;
@@ -63,7 +65,9 @@ export class StartSteps implements AsyncDisposable {
   #waitingFor: string | undefined;
   /** The last progress report of the running step. */
   #progress: { readonly text: string | undefined; readonly atMs: number } | undefined;
-  #current: { readonly label: string; readonly atMs: number; logAfterMs: number } | undefined;
+  #current: { readonly title: StepTitle; readonly atMs: number; logAfterMs: number } | undefined;
+  #reminder: Timer | undefined;
+  #waitTimer: Timer | undefined;
 
   constructor(options: StartStepsOptions) {
     this.#options = options;
@@ -77,8 +81,14 @@ export class StartSteps implements AsyncDisposable {
     return this.#activity;
   }
 
-  /** The progress of the running step and what it is waiting for; undefined if it has reported neither. */
+  /** What the running step has reported. A slow step that has reported nothing is described by its title. */
   get waitingFor(): string | undefined {
+    const current = this.#current;
+    const isSlow = current !== undefined && this.#clock.now() - current.atMs >= SHORT_WAIT_MS;
+    return this.#reported ?? (isSlow ? current.title.waitsFor : undefined);
+  }
+
+  get #reported(): string | undefined {
     const reports = [this.#progress?.text, this.#waitingFor].filter((text) => text !== undefined);
     return reports.length === 0 ? undefined : reports.join('; ');
   }
@@ -94,17 +104,38 @@ export class StartSteps implements AsyncDisposable {
     this.#waitingFor = waitingFor;
   };
 
+  /** Like note(), and logs the wait if it lasts. Pass undefined when it ends. Ignored outside a step. */
+  readonly reportWait = (waitingFor: string | undefined): void => {
+    if (this.#current === undefined || waitingFor === this.#waitingFor) return;
+    this.#waitingFor = waitingFor;
+    this.#waitTimer?.cancel();
+    if (waitingFor !== undefined)
+      this.#waitTimer = this.#clock.setTimer(SHORT_WAIT_MS, () => this.#logStillRunning(waitingFor));
+  };
+
   /** Records progress of the running step and resets its deadline. Pass undefined to clear the progress text. */
   readonly progress = (text: string | undefined): void => {
     const current = this.#current;
     if (current === undefined) return; // the step was abandoned
     const atMs = this.#clock.now();
     this.#progress = { text, atMs };
-    const tookMs = Math.round(atMs - current.atMs);
-    if (text === undefined || tookMs < current.logAfterMs) return;
-    current.logAfterMs = tookMs + PROGRESS_MS;
-    this.#log.warn({ tookMs }, `${current.label} is still running: ${text}`); // a terminal hides info lines during startup
+    if (text !== undefined && atMs - current.atMs >= current.logAfterMs) this.#logStillRunning(text);
   };
+
+  #logStillRunning(text: string | undefined): void {
+    const current = this.#current;
+    if (current === undefined) return;
+    const tookMs = Math.round(this.#clock.now() - current.atMs);
+    current.logAfterMs = tookMs + PROGRESS_MS;
+    this.#log.warn({ tookMs }, `${labelOf(current.title)} is still running: ${text}`); // a terminal hides info lines during startup
+    this.#remindLater();
+  }
+
+  #remindLater(): void {
+    this.#reminder?.cancel();
+    if (this.#current?.title.waitsFor === undefined) return;
+    this.#reminder = this.#clock.setTimer(PROGRESS_MS, () => this.#logStillRunning(this.waitingFor));
+  }
 
   /** Milliseconds since this object was created. */
   get elapsedMs(): number {
@@ -119,7 +150,8 @@ export class StartSteps implements AsyncDisposable {
     const label = labelOf(title);
     const startMs = this.#clock.now();
     this.#activity = `starting ${title.name}`;
-    this.#current = { label, atMs: startMs, logAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
+    this.#current = { title, atMs: startMs, logAfterMs: Math.min(PROGRESS_MS, this.#options.deadlineMs) };
+    this.#remindLater();
     try {
       const result = await this.#withDeadline(title, options, work);
       this.#track(title.name, result);
@@ -127,6 +159,8 @@ export class StartSteps implements AsyncDisposable {
       this.#done({ step: title.number, stepName: title.name, tookMs }, `${label} done in ${tookMs} ms`);
       return result;
     } finally {
+      this.#reminder?.cancel();
+      this.#waitTimer?.cancel();
       this.#activity = undefined;
       this.#waitingFor = undefined;
       this.#progress = undefined;
@@ -216,7 +250,7 @@ export class StartSteps implements AsyncDisposable {
           timer = this.#clock.setTimer(leftMs, onDeadline);
           return;
         }
-        const noted = this.waitingFor === undefined ? '' : ` (${this.waitingFor})`;
+        const noted = this.#reported === undefined ? '' : ` (${this.#reported})`;
         const why = progress?.text === undefined ? ` within ${deadlineMs} ms` : `: no progress for ${deadlineMs} ms`;
         abandon(new RuntimeError('START_DEADLINE', `${notDone}${why}${noted}${hint}`));
       };
@@ -275,6 +309,8 @@ export interface StepTitle {
   readonly name: string;
   /** The prefix of the error message if the step fails. Default: `the NAME did not start`. */
   readonly notDone?: string;
+  /** What the step depends on, such as `waiting for a leader`. With it, a slow step is logged every ten seconds. */
+  readonly waitsFor?: string;
 }
 
 const labelOf = ({ name }: StepTitle): string => `startup step (${name})`;

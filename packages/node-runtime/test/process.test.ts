@@ -195,6 +195,13 @@ describe('runMain', () => {
     );
   });
 
+  it('reports a command that outlasts its interruption as interrupted, not as a failed shutdown', async () => {
+    const { host, clock } = run(() => new Promise(() => {}));
+    host.signal('SIGINT');
+    await clock.advanceAndSettle(10_000);
+    expect([host.exits, host.errors]).toEqual([[130], [expect.stringMatching(/interrupted; .* may be incomplete/)]]);
+  });
+
   it('shuts down gracefully after a fatal component failure, and exits with its code', async () => {
     const order: string[] = [];
     const { host, ended } = run(async (context) => {
@@ -340,6 +347,35 @@ describe('StartSteps', () => {
     expect(order).toEqual(['-late']);
     expect(steps.activity).toBeUndefined();
     expect(clock.pendingTimers).toBe(0);
+  });
+
+  it('logs and reports what a slow step waits for, even if the step reports nothing', async () => {
+    const clock = new ManualClock();
+    const said: string[] = [];
+    const log = { ...nullLogger, warn: (_fields: object | string, text?: string) => said.push(text ?? '') };
+    const steps = new StartSteps({ deadlineMs: 60_000, clock, log });
+    let finish = () => {};
+    const step = steps.step({ name: 'broker', waitsFor: 'waiting for storage' }, {}, async () => {
+      await new Promise<void>((resolve) => {
+        finish = resolve;
+      });
+    });
+    steps.reportWait('a short wait');
+    await clock.advanceAndSettle(1_000);
+    steps.reportWait(undefined);
+    await clock.advanceAndSettle(9_000);
+    expect(steps.inWords).toBe('starting broker; waiting for storage');
+    steps.reportWait('waiting for node 5');
+    await clock.advanceAndSettle(2_000);
+    expect(steps.inWords).toBe('starting broker; waiting for node 5');
+    finish();
+    await step;
+    steps.reportWait('after the start');
+    await clock.advanceAndSettle(60_000);
+    expect(said).toEqual(
+      ['storage', 'node 5'].map((what) => `startup step (broker) is still running: waiting for ${what}`),
+    );
+    expect(steps.waitingFor).toBeUndefined();
   });
 
   it('abandons a step only after a deadline without progress, and logs progress periodically', async () => {

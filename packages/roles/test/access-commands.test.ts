@@ -38,6 +38,7 @@ afterAll(async () => {
 
 /** The remarks that the commands printed in addition to their results. */
 const remarks: string[] = [];
+let exitCode: number | undefined;
 
 /** Runs a command, and resolves with its output lines. */
 async function type(line: readonly string[], input: string | Buffer = ''): Promise<readonly string[]> {
@@ -51,7 +52,7 @@ async function type(line: readonly string[], input: string | Buffer = ''): Promi
     ...{ name: 'test', about: '', version: '0', groups: ACCESS_GROUPS, examples: [] },
     commands: accessCommands((work) => (flags) => work(config, flags, terminal)),
   };
-  await (await parseCommand(program, line))?.();
+  exitCode = await (await parseCommand(program, line))?.();
   return lines;
 }
 
@@ -78,6 +79,7 @@ describe('users', () => {
       'user ann removed; its connections are closed on all nodes',
     ]);
     expect(await type(['users', 'remove', 'ann'])).toEqual(['user "ann" not found']);
+    expect(exitCode).toBe(1);
     expect(await type(['users', 'list'])).toEqual([]);
   });
 
@@ -105,6 +107,7 @@ describe('users', () => {
 describe('acl', () => {
   it('rules are set, listed in order and removed', async () => {
     expect(await type(['acl', 'set', '20-rest', 'deny all #'])).toEqual(['20-rest: 1 rule applied on all nodes']);
+    expect(remarks.at(-1)).toMatch(/^warning: the first rule changes the default/);
     expect(await type(['acl', 'set', '10-open', 'allow all open/#', 'allow subscribe x/#'])).toEqual([
       '10-open: 2 rules applied on all nodes',
     ]);
@@ -115,8 +118,10 @@ describe('acl', () => {
     ]);
     expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set 10-open removed']);
     expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set "10-open" not found']);
+    expect(exitCode).toBe(1);
     await expect(type(['acl', 'set', '30', 'allow everything'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });
     expect(await type(['acl', 'remove', '20-rest'])).toEqual(['rule set 20-rest removed']);
+    expect([exitCode, remarks.at(-1)]).toEqual([0, expect.stringMatching(/^warning: removing the last rule/)]);
   });
 });
 
@@ -134,6 +139,7 @@ describe('bans', () => {
     ]);
     expect(await type(['bans', 'remove', 'client', 'bad'])).toEqual(['client bad may connect again']);
     expect(await type(['bans', 'remove', 'client', 'bad'])).toEqual(['client bad is not banned']);
+    expect(exitCode).toBe(1);
     expect(await type(['bans', 'remove', 'address', '10.0.0.0/8'])).toEqual(['address 10.0.0.0/8 may connect again']);
     expect(await connectUntil(0, { clientId: 'bad' })).toBe(0);
   });

@@ -52,7 +52,11 @@ it('a recovery request of an earlier version has no addresses, and is valid', as
 it('a recovery is not requested on the second of two survivors once the first has recovered', async () => {
   await using cluster = await StoppedCluster.of(5);
   const said: string[] = [];
-  const terminal = { print: (line: string) => said.push(line), input: new PassThrough() };
+  const terminal = {
+    print: (line: string) => said.push(line),
+    input: new PassThrough(),
+    stop: new AbortController().signal,
+  };
   await recoverCluster(cluster.loaded(1), { lost: '2,3,4,5' }, terminal);
   expect(said).toContain('done; start this node');
   const second = cluster.whileRunning(1, () => recoverCluster(cluster.loaded(2), { lost: '3,4,5' }, terminal));

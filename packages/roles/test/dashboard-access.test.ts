@@ -60,7 +60,11 @@ it('rules and bans are changed as with the commands, and the response names an i
 });
 
 it('previews which clients new rules would block, on all nodes', async () => {
-  await using api = await DashboardFixture.start({ nodes: 2, broker: { auth: { acl: { rules: ['allow all a/#'] } } } });
+  await using api = await DashboardFixture.start({
+    nodes: 2,
+    set: ['mqtt.acl.rules=["allow all a/#"]'],
+    broker: { auth: { acl: { rules: ['allow all a/#'] } } },
+  });
   await api.logIn();
   const [here, there] = api.brokers;
   await (await here?.connect({ clientId: 'hub' }))?.subscribe('a/b');
@@ -83,6 +87,14 @@ it('previews which clients new rules would block, on all nodes', async () => {
   expect((await api.ask('/rules')).body.items).toEqual([]);
   const wrong = await api.ask('/rules/try', { body: { name: '10', rules: ['allow everything'] } });
   expect(wrong).toMatchObject({ status: 400, body: { fields: [{ field: 'rules' }] } });
+});
+
+it('says that the first rule changes the default, before it is added', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  expect((await api.ask('/rules')).body).toMatchObject({ otherwise: 'allow', isOpenUntilFirstRule: true });
+  const { body } = await api.ask('/rules/try', { body: { name: '10', rules: ['deny publish client=plc-6 #'] } });
+  expect(body.say).toContain('the first rule changes the default');
 });
 
 it('lists who changed what, newest first, without rejected changes', async () => {

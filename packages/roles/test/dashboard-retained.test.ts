@@ -70,3 +70,13 @@ it('without a stream, all nodes record a value from the first query on', async (
   await publish(50);
   expect(await ask()).toMatchObject({ sinceMs, messages: 3, points: [{ value: 20 }, { value: 50 }] });
 });
+
+it('an empty retained message is reported as a deletion', async () => {
+  await using api = await DashboardFixture.start();
+  await api.logIn();
+  const publish = async (text: string) =>
+    (await api.ask('/publish', { body: { topic: 'door', text, retain: true } })).body.say;
+  await publish('open');
+  expect(await publish('')).toBe('The retained message of door was deleted.');
+  expect(await publish('')).toBe('door had no retained message to delete.');
+});

@@ -9,10 +9,11 @@ import { usePolling } from '../data/use-polling.js';
 
 const NEW_SET = '50-dashboard';
 
-const OTHERWISE = {
-  allow: 'If none matches, the request is allowed.',
-  deny: 'If none matches, the request is denied.',
-};
+function describeDefault({ otherwise, isOpenUntilFirstRule }: RulesAnswer): string {
+  if (otherwise === 'deny') return 'If none matches, the request is denied.';
+  if (!isOpenUntilFirstRule) return 'If none matches, the request is allowed.';
+  return 'Without rules, every request is allowed. The first rule changes this: from then on, a request that no rule allows is denied.';
+}
 
 /** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
@@ -25,7 +26,7 @@ export function Rules(): JSX.Element {
   };
   return (
     <>
-      <p>The first matching rule applies. {data && OTHERWISE[data.otherwise]}</p>
+      <p>The first matching rule applies. {data && describeDefault(data)}</p>
       {error && <p class="lost-t">{error}</p>}
       <RuleTable configured={data?.configured ?? []} sets={sets} onSet={set} />
       <section>

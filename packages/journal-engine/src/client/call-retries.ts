@@ -12,19 +12,28 @@ import type { NodeConnection } from './node-connection.js';
 const ATTEMPT_MS_MIN = 100;
 const RETRY = { firstMs: 20, longestMs: 500 };
 
+/** Receives the error for which a call is retried, and undefined once that call has succeeded. */
+export type OnWaiting = (error: StorageError | undefined) => void;
+
 export class RemoteCalls {
   readonly #limits: { readonly requestTimeoutMs: number; readonly attemptTimeoutMs: number };
   readonly #clock: Clock;
   readonly #prng: Prng;
+  readonly #onWaiting: OnWaiting | undefined;
   repeated = 0;
 
   constructor(
     limits: { readonly requestTimeoutMs: number; readonly attemptTimeoutMs: number },
-    { clock, prng }: { readonly clock: Clock; readonly prng: Prng },
+    {
+      clock,
+      prng,
+      onWaiting,
+    }: { readonly clock: Clock; readonly prng: Prng; readonly onWaiting?: OnWaiting | undefined },
   ) {
     this.#limits = limits;
     this.#clock = clock;
     this.#prng = prng;
+    this.#onWaiting = onWaiting;
   }
 
   /** Makes one attempt. Throws StorageError. */
@@ -51,12 +60,16 @@ export class RemoteCalls {
     for (let attempt = 0; ; attempt++) {
       try {
         const connection = await find(attempt);
-        return await call(connection, Math.min(attemptTimeoutMs, Math.max(ATTEMPT_MS_MIN, endMs - this.#clock.now())));
+        const timeoutMs = Math.min(attemptTimeoutMs, Math.max(ATTEMPT_MS_MIN, endMs - this.#clock.now()));
+        const response = await call(connection, timeoutMs);
+        if (attempt > 0) this.#onWaiting?.(undefined);
+        return response;
       } catch (thrown) {
         const error = errorOf(thrown);
         const delayMs = backoff.nextDelayMs();
         if (!isRetriable(error) || this.#clock.now() + delayMs + ATTEMPT_MS_MIN > endMs) throw error;
         onRetry();
+        this.#onWaiting?.(error);
         this.repeated++;
         await pause(this.#clock, delayMs);
       }

@@ -45,7 +45,7 @@ import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js'
 import { decodePage } from '../transport/read-response-codec.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { AppendQueueManager } from './append-queue-manager.js';
-import { RemoteCalls } from './call-retries.js';
+import { type OnWaiting, RemoteCalls } from './call-retries.js';
 import { LogEndWatch } from './log-end-watch.js';
 import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } from './node-connection.js';
 import { NodeConnectionPool } from './node-connection-pool.js';
@@ -89,6 +89,8 @@ export interface RemoteStorageDeps {
   readonly logger?: Logger;
   /** The node id of this process, if it is a cluster node. */
   readonly nodeId?: number;
+  /** Receives the error for which a call other than an append is retried, and undefined once it has succeeded. */
+  readonly onWaiting?: OnWaiting;
 }
 
 export class RemoteShardStorage extends ShardStorage {
@@ -114,6 +116,7 @@ export class RemoteShardStorage extends ShardStorage {
     readonly nodes: NodeConnectionPool;
     readonly capabilities: Capabilities;
     readonly logger: Logger;
+    readonly calls: RemoteCalls;
     readonly nodeId: number | undefined;
   }) {
     super();
@@ -130,7 +133,7 @@ export class RemoteShardStorage extends ShardStorage {
     this.#offsetsMeta = offsets;
     this.#offsets = this.#offsetsOf(undefined);
     this.#nodes = nodes;
-    this.#calls = new RemoteCalls(options, { clock, prng });
+    this.#calls = parts.calls;
     this.#watch = new LogEndWatch({
       clock,
       findWriter: (shard) => this.#findWriter(shard),
@@ -156,7 +159,7 @@ export class RemoteShardStorage extends ShardStorage {
     const { offsets = meta, logger = nullLogger, nodeId } = deps;
     const nodes = new NodeConnectionPool(options, { clock, prng, findNodes });
     try {
-      const calls = new RemoteCalls(options, { clock, prng });
+      const calls = new RemoteCalls(options, { clock, prng, onWaiting: deps.onWaiting });
       const described = await calls.retry(
         (attempt) => nodes.any(attempt),
         (connection, timeoutMs) => connection.call('describe', {}, timeoutMs),
@@ -165,7 +168,16 @@ export class RemoteShardStorage extends ShardStorage {
       // commits offsets directly to the metadata.
       const capabilities: Capabilities = { ...(described as Capabilities), groupGenerations: true };
       const storage = new RemoteShardStorage({
-        ...{ options, clock, prng, meta, offsets, nodes, capabilities, logger, nodeId },
+        options,
+        clock,
+        prng,
+        meta,
+        offsets,
+        nodes,
+        capabilities,
+        logger,
+        calls,
+        nodeId,
       });
       storage.#register(metrics);
       return storage;

@@ -28,7 +28,11 @@ export type Settings = z.infer<typeof Settings>;
 /** `POST /reload`: the node that receives the request reloads its configuration. */
 export const Reloaded = z.object({
   applied: z.array(z.string()).describe('Changed settings that were applied.'),
+  pending: z
+    .array(z.string())
+    .optional()
+    .describe('Settings that were accepted but are not in effect yet, such as streams that other nodes lack.'),
   waiting: z.array(z.string()).describe('Changed settings that require a restart.'),
-  say: z.string().describe('A summary of both lists.'),
+  say: z.string().describe('A summary of the lists.'),
 });
 export type Reloaded = z.infer<typeof Reloaded>;

@@ -55,6 +55,10 @@ export const Rules = z.object({
   configured: z.array(z.string()).describe('The rules from the configuration, which are evaluated first.'),
   items: z.array(RuleSet),
   otherwise: z.enum(['allow', 'deny']).describe('The decision if no rule matches.'),
+  isOpenUntilFirstRule: z
+    .boolean()
+    .optional()
+    .describe('There are no rules, and the first rule will change `otherwise` to `deny` (mqtt.acl.default).'),
 });
 export type Rules = z.infer<typeof Rules>;
 

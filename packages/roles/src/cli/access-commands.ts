@@ -6,8 +6,10 @@ import { AccessStore, type BanKind, type User, type UserRole } from '@robustmq/m
 import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { decodeText } from '@robustmq/stdx/text-file';
+import { defaultDecisionWarning, type RuleSet } from '../node/acl-default-warning.js';
 import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../node/audit-messages.js';
 import { configuredUserWarning, firstUserWarning, nameWarning } from '../node/user-name-warnings.js';
+import { interrupted, NOTHING_CHANGED } from './cancellation.js';
 import { printList } from './print-list.js';
 import { changeMetadata, withMetadata } from './with-metadata-client.js';
 
@@ -75,7 +77,7 @@ export async function removeUser(
   const connections = isKept ? 'its connections stay open' : 'its connections are closed on all nodes';
   print(outcome === 'removed' ? `user ${name} removed; ${connections}` : `user "${name}" not found`);
   if (warning !== undefined) remark(`warning: ${warning}`);
-  return EXIT_CODES.ok;
+  return outcome === 'removed' ? EXIT_CODES.ok : EXIT_CODES.runtime;
 }
 
 export async function listUsers(
@@ -107,8 +109,9 @@ export async function setRules(
     config,
     () => rulesSet(name, rules),
     async (store) => {
+      const ofDefault = await warnOfDefault(config, store, { name, rules });
       await store.setRules(name, rules);
-      return await store.ruleWarnings(config.mqtt.acl.rules, { name, rules });
+      return [...(await store.ruleWarnings(config.mqtt.acl.rules, { name, rules })), ...(ofDefault ? [ofDefault] : [])];
     },
   );
   print(`${name}: ${rules.length} ${rules.length === 1 ? 'rule' : 'rules'} applied on all nodes`);
@@ -119,15 +122,20 @@ export async function setRules(
 export async function removeRules(
   config: Config,
   { name = '' }: AccessFlags,
-  { print }: AccessTerminal,
+  { print, remark }: AccessTerminal,
 ): Promise<ExitCode> {
+  let warning: string | undefined;
   const outcome = await changeAccess(
     config,
     (found) => (found === 'removed' ? rulesRemoved(name) : undefined),
-    (store) => store.removeRules(name),
+    async (store) => {
+      warning = await warnOfDefault(config, store, { name, rules: [] });
+      return await store.removeRules(name);
+    },
   );
   print(outcome === 'removed' ? `rule set ${name} removed` : `rule set "${name}" not found`);
-  return EXIT_CODES.ok;
+  if (warning !== undefined) remark(`warning: ${warning}`);
+  return outcome === 'removed' ? EXIT_CODES.ok : EXIT_CODES.runtime;
 }
 
 export async function listRules(
@@ -141,6 +149,12 @@ export async function listRules(
   printList(all, { json, print, format: ({ name, rule }) => `${name}: ${rule}` });
   if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
   return EXIT_CODES.ok;
+}
+
+/** To be called before the change. A command may be given only the data directory, without the server's settings. */
+async function warnOfDefault({ mqtt }: Config, store: AccessStore, change: RuleSet): Promise<string | undefined> {
+  const warning = defaultDecisionWarning(mqtt.acl, await store.rules(), change);
+  return warning && `${warning}. This assumes that the server has no other mqtt.acl settings than this command`;
 }
 
 function withStore<Result>(config: Config, work: (store: AccessStore) => Promise<Result>): Promise<Result> {
@@ -176,11 +190,17 @@ async function promptPasswordTwice(input: AccessTerminal['input']): Promise<stri
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input, output, terminal: true });
   const typed = lines[Symbol.asyncIterator]();
+  let whyEnded = noPassword;
+  // A terminal in raw mode sends no signal.
+  lines.on('SIGINT', () => {
+    whyEnded = () => interrupted(NOTHING_CHANGED);
+    lines.close();
+  });
   const ask = async (query: string): Promise<string> => {
     process.stderr.write(query);
     const { value, done } = await typed.next();
     process.stderr.write('\n');
-    if (done) throw noPassword();
+    if (done) throw whyEnded();
     return value;
   };
   try {

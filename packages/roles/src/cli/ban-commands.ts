@@ -34,7 +34,7 @@ export async function removeBan(config: Config, flags: AccessFlags, { print }: A
   print(
     outcome === 'removed' ? `${who.kind} ${who.value} may connect again` : `${who.kind} ${who.value} is not banned`,
   );
-  return EXIT_CODES.ok;
+  return outcome === 'removed' ? EXIT_CODES.ok : EXIT_CODES.runtime;
 }
 
 export async function listBans(

@@ -132,13 +132,13 @@ const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
   const { missing } = await queryAllBrokers(loaded);
   warnOfMissingNodes(missing, remark);
   const config = await withRunningAddresses(loaded);
-  await balanceClients({
+  const outcome = await balanceClients({
     ...{ clock: systemClock, overMs: config.mqtt.cluster.drain_seconds * 1000, print },
     ask: async () => (await queryAllBrokers(loaded)).answers,
     send: (counts) =>
       sendCommands(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
   });
-  return EXIT_CODES.ok;
+  return outcome === 'even' ? EXIT_CODES.ok : EXIT_CODES.runtime;
 };
 
 const forget: BrokerHandler = async (loaded, { node = 0 }, { print }) => {

@@ -16,7 +16,7 @@ import {
 import { type Command, command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
 import { commandOf } from '../cli-parser/format-shell-command.js';
 import type { App } from '../node/server-app-interface.js';
-import { showStatus, stopNode, withRunningAddresses } from '../node/status-and-stop.js';
+import { showStatus, withRunningAddresses } from '../node/status-and-stop.js';
 import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
 import { tryRules, tryRulesCommand } from './acl-dry-run.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
@@ -24,6 +24,7 @@ import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
 import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
+import { cancellable } from './cancellation.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
 import { sectionsOf } from './command-sections.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
@@ -44,7 +45,15 @@ type Outcome = Promise<ExitCode | undefined>;
 
 /** Runs the given command, and exits with the documented exit code. */
 export async function runApp(app: App, argv: readonly string[]): Promise<void> {
-  await runMain(async (context) => (await parseCommand(programOf(app, context), argv))?.(), { program: app.name });
+  await runMain(
+    async (context) => {
+      const program = programOf(app, context);
+      return (
+        await parseCommand({ ...program, commands: cancellable(context.stopSignal, program.commands) }, argv)
+      )?.();
+    },
+    { program: app.name },
+  );
 }
 
 const GROUPS = {
@@ -93,7 +102,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),
-      importCommand(app, { load, print }),
+      importCommand(app, { load, print, stop: context.stopSignal }),
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
@@ -102,12 +111,12 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
         repair: async (flags) => {
           const isRead = process.stdout.isTTY === true;
           return (await import('./recovery/repair-command.js')).repairNode(existing(flags), flags, {
-            ...terminal,
+            ...stoppable,
             isRead,
           });
         },
         recover: async (flags) =>
-          (await import('./recovery/recover-command.js')).recoverCluster(existing(flags), flags, terminal),
+          (await import('./recovery/recover-command.js')).recoverCluster(existing(flags), flags, stoppable),
         restore: async (flags) =>
           (await import('./recovery/restore-command.js')).restoreCluster(load(flags), flags, stoppable),
         repairMeta: async (flags) =>
@@ -166,8 +175,8 @@ function serverCommands(
       ],
       run: async (flags) => {
         const loaded = loadToFind(app, context, flags);
-        const stop = () => stopNode(loaded, print);
-        return flags.whenSafe ? (await import('./stop-when-replicated.js')).whenSafe(loaded, print, stop) : stop();
+        const { stopCommand } = await import('./stop-command.js');
+        return stopCommand(loaded, flags, { print, stop: context.stopSignal });
       },
     }),
     command({

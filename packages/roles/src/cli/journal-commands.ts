@@ -78,9 +78,12 @@ const listNodes: JournalHandler = async (config, { json }, print) => {
 
 const drain: JournalHandler = async (config, { node = 0 }, print) => {
   await setMode(config, node, 'drains');
-  print(formatDrainResult(node, await withMetadata(config, listJournalNodes)));
-  return EXIT_CODES.ok;
+  const result = formatDrainResult(node, await withMetadata(config, listJournalNodes));
+  print(result);
+  return result.startsWith(CANNOT_DRAIN) ? EXIT_CODES.runtime : EXIT_CODES.ok;
 };
+
+const CANNOT_DRAIN = 'the drain cannot proceed';
 
 /** Describes the effect of `journal drain` and the operator's next step. */
 export function formatDrainResult(node: number, nodes: readonly JournalNodeHoldings[]): string {
@@ -88,7 +91,7 @@ export function formatDrainResult(node: number, nodes: readonly JournalNodeHoldi
   if (!nodes.some(({ mode, standing }) => mode === 'serves' && standing === 'live'))
     return `node ${node} is marked for draining, but no other node can take its data: the drain starts when one joins`;
   const alone = nodes.find((one) => one.node === node)?.alone ?? 0;
-  if (alone > 0) return `the drain cannot proceed: ${describeSoleReplicas(node, alone)}`;
+  if (alone > 0) return `${CANNOT_DRAIN}: ${describeSoleReplicas(node, alone)}`;
   const until = 'when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere';
   return isOffline
     ? `node ${node} is offline: its data is being replicated to other nodes. Run \`journal forget ${node}\` ${until}`

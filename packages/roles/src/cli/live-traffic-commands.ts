@@ -1,12 +1,13 @@
 // The `subscribe`, `topics` and `trace` commands, which show live traffic.
 
-import { EXIT_CODES, type ExitCode, type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
+import { EXIT_CODES, type ExitCode, type LoadedConfig, limitedSignal, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { LiveEvents, Payload, Topics, Trace, TraceEntry, TraceOf } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/command-table-parser.js';
 import type { AccessTerminal } from './access-commands.js';
 import { logInToApi } from './api-client.js';
+import { interrupted, NOTHING_CHANGED, unlessInterrupted } from './cancellation.js';
 import { warnOfMissingNodes } from './client-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
 import { timeOf } from './diagnostic-commands.js';
@@ -82,7 +83,7 @@ async function subscribe(
   { filter, json, count = Number.POSITIVE_INFINITY }: WatchFlags & { filter: string; count?: number | undefined },
   { print, remark, stop }: WatchTerminal,
 ): Promise<ExitCode> {
-  const api = await logInToApi(loaded);
+  const api = await unlessInterrupted(stop, NOTHING_CHANGED, () => logInToApi(loaded));
   const done = new AbortController();
   const query = new URLSearchParams({ of: 'messages', name: filter });
   let left = count;
@@ -98,21 +99,26 @@ async function subscribe(
     left -= items.length;
     if (left <= 0) done.abort();
   }
+  if (done.signal.aborted) return EXIT_CODES.ok;
+  if (!stop.aborted) throw streamEnded();
+  if (Number.isFinite(count)) throw interrupted(`${count - left} of ${count} messages were received`);
   return EXIT_CODES.ok;
 }
+
+const streamEnded = () => new RuntimeError('NO_ANSWER', 'the server closed the connection, for example to shut down');
 
 const textOf = ({ text, hex = '', isCut }: Payload): string => `${text ?? `0x${hex}`}${isCut ? '…' : ''}`;
 
 async function listTopics(
   loaded: LoadedConfig,
   { filter = '#', json, limit }: WatchFlags & { filter?: string | undefined; limit: number },
-  { print, remark, stop }: WatchTerminal,
+  { print, remark }: WatchTerminal,
 ): Promise<ExitCode> {
   const api = await logInToApi(loaded);
   const query = new URLSearchParams({ matching: filter, sort: 'rate', limit: String(limit) });
   const poll = () => api.ask<Topics>({ method: 'GET', path: `/topics?${query}` });
   await poll(); // starts the counting
-  await pause(systemClock, COUNT_MS, stop);
+  await pause(systemClock, COUNT_MS);
   const { items, missing } = await poll();
   if (json) print(JSON.stringify(items, undefined, 2));
   else
@@ -138,7 +144,7 @@ async function trace(
   { value, of = /[#+]/.test(value) ? 'topic' : 'client', payloads, json }: WatchFlags & TraceFlags,
   { print, remark, stop }: WatchTerminal,
 ): Promise<ExitCode> {
-  const api = await logInToApi(loaded);
+  const api = await unlessInterrupted(stop, NOTHING_CHANGED, () => logInToApi(loaded));
   const { id, untilMs } = await api.ask<Trace>({ method: 'POST', path: '/traces', body: { of, value, payloads } });
   remark(`waiting for packets of the ${of} ${value}; press Ctrl-C to stop`);
   const limit = limitedSignal({ afterMs: untilMs - systemClock.wallTime(), clock: systemClock });
@@ -148,6 +154,7 @@ async function trace(
     for (const entry of items) print(json ? JSON.stringify(entry) : formatTraceEntry(entry));
   }
   limit.end();
+  if (!stop.aborted && !limit.signal.aborted) throw streamEnded();
   await api.ask({ method: 'DELETE', path: `/traces?${new URLSearchParams({ id })}` });
   return EXIT_CODES.ok;
 }

@@ -34,14 +34,14 @@ export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, num
   return new Map(serving.flatMap(({ node, clients }) => (clients > share ? [[node, clients - share]] : [])));
 }
 
-/** Prints each round and the final distribution. */
-export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
+/** Prints each round and the final distribution, and returns whether that is even. */
+export async function balanceClients(deps: ClientBalanceDeps): Promise<'even' | 'uneven'> {
   const { ask, send, print } = deps;
   let brokers = await ask();
   let above = aboveAverage(brokers);
   if (above.size === 0) {
     print('clients are already balanced');
-    return;
+    return 'even';
   }
   let outcome: 'even' | 'uneven' = 'uneven';
   for (let round = 0; round < brokers.length && outcome === 'uneven'; round++) {
@@ -57,6 +57,7 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<void> {
   print(`clients now: ${brokers.map(({ node, clients }) => `node ${node} ${clients}`).join(', ')}`);
   if (outcome === 'uneven')
     print('clients choose their node when they reconnect. Check that they have the addresses of all nodes');
+  return outcome;
 }
 
 /** Resolves when as many clients are connected as before, or the count stops rising. */

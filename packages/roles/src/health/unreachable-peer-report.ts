@@ -30,8 +30,8 @@ export function watchMissingPeers({
     const missing = [...addresses].filter(([id]) => !there.has(id)).map(([id, address]) => `node ${id} (${address})`);
     const text = missing.length === 0 ? '' : `waiting for ${missing.join(' and ')}: no response`;
     if (text !== logged && text !== '') log.warn(`${text}. ${ADVICE}`);
+    if (text !== '' || logged !== '') steps.note(text === '' ? undefined : text); // otherwise keep the caller's note
     logged = text;
-    steps.note(text === '' ? undefined : text);
     timer = clock.setTimer(POLL_INTERVAL_MS, () => void poll());
   };
   let timer = clock.setTimer(FIRST_CHECK_MS, () => void poll());

@@ -23,11 +23,22 @@ export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outc
   nobody: { outcome: 'not', reason: 'no member of the group is connected' },
 };
 
-/** "2 clients got it, 1 will get it, 1 did not." */
+/** "Delivered to 2 clients, queued for 1." `deletion` is the effect of an empty retained message. */
 export function describePublish(
   { got, will, not }: Readonly<Record<Outcome, number>>,
-  { topic, isRetained }: { readonly topic: string; readonly isRetained: boolean },
+  {
+    topic,
+    isRetained,
+    deletion,
+  }: { readonly topic: string; readonly isRetained: boolean; readonly deletion?: 'deleted' | 'none' | undefined },
 ): string {
+  if (deletion !== undefined) {
+    const result =
+      deletion === 'deleted'
+        ? `The retained message of ${topic} was deleted.`
+        : `${topic} had no retained message to delete.`;
+    return got + will + not === 0 ? result : `${result} ${describePublish({ got, will, not }, { topic, isRetained })}`;
+  }
   if (got + will + not === 0) {
     const retention = isRetained
       ? 'The message is retained for future subscribers.'

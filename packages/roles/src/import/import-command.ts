@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { nextTurn } from '@robustmq/stdx/pause';
 import { checkDataDirectoryEmpty } from '../recovery/fill-data-directory.js';
 import { checkBridges } from '../start/bridge-role.js';
 import type { Conversion, MosquittoVersion } from './conversion.js';
@@ -36,6 +37,8 @@ export interface ImportDeps {
   /** Runs `config check`. */
   readonly check: (loaded: LoadedConfig, warn: (line: string) => unknown) => Promise<void>;
   readonly print: (line: string) => unknown;
+  /** Cancels the import. */
+  readonly stop?: AbortSignal;
 }
 
 /** Errors: USAGE; CONFIG_INVALID; those of the data directory. */
@@ -68,8 +71,15 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
     }
     if (converted.database !== undefined) await checkDataDirectoryEmpty(loaded.config);
     using database = openDatabase(converted, loaded, conversion, flags.hostname);
-    const fill = database && (() => database.write(progressPrinter(deps.print)));
+    const printProgress = progressPrinter(deps.print);
+    const onProgress = (text: string) => {
+      assertNotCancelled(deps);
+      printProgress(text);
+    };
+    const fill = database && (() => database.write(onProgress));
     const toml = `# Imported from ${printable(resolve(file))}\n\n${settings.toToml(destination.directory)}`;
+    await nextTurn(systemClock); // receives a signal that arrived during the conversion
+    assertNotCancelled(deps);
     if (!dryRun) await destination.write(settings, toml, fill);
   } finally {
     rmSync(staging, { recursive: true, force: true });
@@ -87,6 +97,10 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
       : `done: start the service, or the server with --config ${destination.file}`,
   );
   return EXIT_CODES.ok;
+}
+
+function assertNotCancelled({ stop }: ImportDeps): void {
+  if (stop?.aborted) throw new RuntimeError('INTERRUPTED', 'interrupted; nothing was imported');
 }
 
 function parseVersion(text: string | undefined): MosquittoVersion | undefined {

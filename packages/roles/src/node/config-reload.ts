@@ -1,6 +1,7 @@
 // Reloads the configuration on SIGHUP or a dashboard request. The whole configuration is validated first; if it is
 // invalid, nothing changes and the error is logged. Changed settings that require a restart are listed.
 
+import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import {
   type Config,
   changedSettings,
@@ -9,6 +10,9 @@ import {
   type RunContext,
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { describePending } from './status-descriptions.js';
+
+const STREAMS = 'mqtt.topics.streams';
 
 /** A component that applies new settings at runtime. */
 export interface Reloadable {
@@ -27,11 +31,14 @@ interface ReloadingNode {
   readonly context: Pick<Required<RunContext>, 'onHangUp'>;
   readonly reloadable: readonly Reloadable[];
   readonly reread: { config?: Config };
+  readonly facts?: { readonly broker?: { readonly streams: { readonly status: StreamsStatus } } };
 }
 
 /** The result of a reload. Settings are given as dotted keys. */
 export interface Reloaded {
   readonly applied: readonly string[];
+  /** Settings that were accepted, but are not in effect yet. */
+  readonly pending: readonly string[];
   /** Changed settings that require a restart. */
   readonly waiting: readonly string[];
   readonly say: string;
@@ -50,14 +57,16 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     const { config } = load(); // throws before anything has changed
     for (const { apply } of node.reloadable) await apply(config);
     const { config: before = node.config } = node.reread;
-    const applied = changedSettings(before, config).filter((key) => isReloadable(node, key));
+    const streamChange = node.facts?.broker?.streams.status.pending;
+    const pending = streamChange === undefined ? [] : [STREAMS];
+    const applied = changedSettings(before, config).filter((key) => isReloadable(node, key) && !pending.includes(key));
     const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
     node.reread.config = config;
-    const say = describe(applied, waiting);
+    const say = describe(applied, waiting, streamChange);
     node.log.setLevel('info'); // the result is logged regardless of the old and new levels
-    node.log.info({ applied, waiting }, `${cause}: ${say}`);
+    node.log.info({ applied, pending, waiting }, `${cause}: ${say}`);
     node.log.setLevel(config.log.level);
-    return { applied, waiting, say };
+    return { applied, pending, waiting, say };
   };
   const reload: Reload = (cause) => {
     const done = reading.then(() => readOnce(cause));
@@ -77,8 +86,13 @@ function isReloadable({ reloadable }: ReloadingNode, key: string): boolean {
   );
 }
 
-function describe(applied: readonly string[], waiting: readonly string[]): string {
-  const summary = applied.length === 0 ? 'no reloadable setting has changed' : `applied: ${applied.join(', ')}`;
-  const rest = waiting.length === 0 ? '' : `; restart required: ${waiting.join(', ')}`;
-  return `configuration reloaded; ${summary}${rest}`;
+function describe(applied: readonly string[], waiting: readonly string[], pending: StreamsStatus['pending']): string {
+  return [
+    'configuration reloaded',
+    applied.length > 0 ? `applied: ${applied.join(', ')}` : !pending && 'no reloadable setting has changed',
+    waiting.length > 0 && `restart required: ${waiting.join(', ')}`,
+    pending && `pending: ${STREAMS}${describePending(pending)}`,
+  ]
+    .filter(Boolean)
+    .join('; ');
 }

@@ -2,13 +2,37 @@
 export const STEPS = {
   grpc: { number: 1, name: 'grpc', notDone: 'the gRPC server did not start' },
   http: { number: 1, name: 'http', notDone: 'the HTTP server did not start' },
-  meta: { number: 2, name: 'meta', notDone: 'the metadata did not start' },
-  journal: { number: 4, name: 'journal' },
-  registration: { number: 5, name: 'registration', notDone: 'this node was not registered' },
+  meta: {
+    number: 2,
+    name: 'meta',
+    notDone: 'the metadata did not start',
+    waitsFor: 'waiting for a metadata leader, which needs a quorum of the metadata nodes',
+  },
+  journal: { number: 4, name: 'journal', waitsFor: 'waiting for the metadata, the journal disks or the object store' },
+  registration: {
+    number: 5,
+    name: 'registration',
+    notDone: 'this node was not registered',
+    waitsFor: 'waiting for the metadata to store the registration of this node',
+  },
+  // A standby may wait forever, and logs its reason itself.
   claim: { number: 6, name: 'claim', notDone: 'this node did not become the broker' },
-  storage: { number: 6, name: 'storage' },
-  broker: { number: 6, name: 'broker' },
-  ready: { number: 7, name: 'ready', notDone: 'this node did not become ready' },
+  storage: {
+    number: 6,
+    name: 'storage',
+    waitsFor: 'waiting for a response from the message storage (storage.type, storage.rules)',
+  },
+  broker: {
+    number: 6,
+    name: 'broker',
+    waitsFor: 'waiting for the message storage, the metadata, the other brokers or a plug-in',
+  },
+  ready: {
+    number: 7,
+    name: 'ready',
+    notDone: 'this node did not become ready',
+    waitsFor: 'waiting for the metadata to store the addresses of this node',
+  },
 } as const;
 
 /** The activity during the last step. All components have started by then, so the health report describes the node. */

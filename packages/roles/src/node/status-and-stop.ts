@@ -1,4 +1,4 @@
-// Queries and stops a server from another process. The server is located by its data directory, or by its HTTP address
+// Finds and queries a server from another process. The server is located by its data directory, or by its HTTP address
 // if only the address is given.
 
 import { get, type RequestOptions } from 'node:http';
@@ -16,8 +16,7 @@ import {
 } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { pause } from '@robustmq/stdx/pause';
-import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
+import { isHeldElsewhere } from '@robustmq/wal';
 import { readAdminToken } from '../data-directory/admin-token.js';
 import {
   isNamedByDirectory,
@@ -40,9 +39,6 @@ const RESPONSE_MS_MAX = 3000;
 /** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
 export const CLUSTER_RESPONSE_MS_MAX = 15_000;
 
-/** The poll interval while waiting for a process to exit. */
-const POLL_INTERVAL_MS = 50;
-
 /** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
 export async function showStatus(loaded: LoadedConfig, { print, format }: StatusOptions): Promise<ExitCode> {
   const status = await fetchStatus(await httpAddress(loaded));
@@ -52,51 +48,6 @@ export async function showStatus(loaded: LoadedConfig, { print, format }: Status
       : formatStatus(status, systemClock.wallTime(), process.stdout.columns).join('\n'),
   );
   return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
-}
-
-/** Signals the server to stop, and waits until it has exited. */
-export async function stopNode(loaded: LoadedConfig, print: StatusOptions['print']): Promise<ExitCode> {
-  const { config } = loaded;
-  const { pid, dataPath } = await findServerToStop(loaded);
-  if (pid === undefined) {
-    if (await isHeldElsewhere(dataPath))
-      throw new RuntimeError('USAGE', `the server on ${dataPath} runs in a container: stop it there`);
-    print(`no server is running on ${dataPath}`);
-    return EXIT_CODES.ok;
-  }
-  const { stopMsMax = config.shutdown.deadline_ms, isStopping } = (await readRunningServer(dataPath)) ?? {};
-  print(isStopping ? `process ${pid} is already stopping …` : `stopping process ${pid} …`);
-  if (!isStopping) process.kill(pid, 'SIGTERM');
-  const deadlineMs = systemClock.now() + stopMsMax + 1000;
-  while (systemClock.now() < deadlineMs) {
-    if ((await directoryHolder(dataPath)) !== pid) {
-      print('stopped');
-      return EXIT_CODES.ok;
-    }
-    await pause(systemClock, POLL_INTERVAL_MS);
-  }
-  throw new RuntimeError('STOP_DEADLINE', `process ${pid} is still running after ${stopMsMax} ms: see its log`);
-}
-
-/**
- * Finds the server to stop. The process must have locked a local data directory. It is not enough that it responds at
- * the address.
- */
-async function findServerToStop(
-  loaded: LoadedConfig,
-): Promise<{ readonly pid: number | undefined; readonly dataPath: string }> {
-  const { data_path: dataPath, http } = loaded.config;
-  if (http.bind === 'off' || isNamedByDirectory(loaded, 'http.bind'))
-    return { pid: await directoryHolder(dataPath), dataPath };
-  const server = await readRunningServer(dataPath);
-  if (server?.addresses['http'] === formatAddress(http.bind)) return { pid: server.pid, dataPath };
-  const found = await fetchStatus({ ...reachable(http.bind), token: await readAdminToken(dataPath) });
-  const holder = await directoryHolder(found.dataPath);
-  if (holder === found.pid) return { pid: holder, dataPath: found.dataPath };
-  throw new RuntimeError(
-    'USAGE',
-    `the server at ${formatAddress(http.bind)} runs on another machine or in a container: stop it there`,
-  );
 }
 
 /** The HTTP address of a node, with the admin token from its data directory. */

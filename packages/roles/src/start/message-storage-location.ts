@@ -8,6 +8,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
 import { type Node, runsRole } from '../node/node.js';
+import { listOf } from '../node/status-descriptions.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 
 const BROKERS = 'brokers-with-journal/';
@@ -36,16 +37,21 @@ export async function storesMessages(node: Node, meta: MetaClient, signal: Abort
   return stores;
 }
 
-async function decide({ config, clock }: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
+async function decide({ config, clock, steps }: Node, meta: MetaClient, signal: AbortSignal): Promise<boolean> {
   const here = config.node_id;
   const untilMs = clock.now() + ROLES_MS_MAX;
   for (;;) {
     const registered = new Set((await listNodes(meta)).map(({ nodeId }) => nodeId));
     const found = await messageNodes(meta); // a node registers after its journal is listed
-    const haveAllRegistered = [...config.meta.peers.keys()].every((peer) => peer === here || registered.has(peer));
+    const missing = [...config.meta.peers.keys()].filter((peer) => peer !== here && !registered.has(peer));
     const isKnown = found.nodes.some(({ node }) => node === here);
-    if (!mustStoreMessages(here, found) || isKnown || haveAllRegistered || clock.now() >= untilMs)
+    if (!mustStoreMessages(here, found) || isKnown || missing.length === 0 || clock.now() >= untilMs) {
+      steps.reportWait(undefined);
       return mustStoreMessages(here, found);
+    }
+    steps.reportWait(
+      `waiting up to ${ROLES_MS_MAX / 1000} s for ${listOf(missing)} (meta.peers), which may have the journal role; otherwise this node stores messages itself`,
+    );
     await pause(clock, POLL_INTERVAL_MS, signal);
     signal.throwIfAborted();
   }

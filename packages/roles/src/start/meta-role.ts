@@ -221,7 +221,7 @@ async function persistMembers({ disk, config, log }: Node, members: KnownMembers
 
 /** Retries until a node responds. Each attempt tries every node. Throws permanent errors. */
 async function awaitFirstResponse(
-  { config, log }: Node,
+  { config, log, steps }: Node,
   { client, signal }: { readonly client: MetaClient; readonly signal: AbortSignal },
 ): Promise<void> {
   for (let attempt = 1; ; attempt++) {
@@ -232,7 +232,10 @@ async function awaitFirstResponse(
       const isRetryable = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
       if (!isRetryable || signal.aborted) throw error;
       // watchMissingPeers() logs unreachable metadata nodes.
-      if (config.meta.backend === 'etcd' && attempt === 1) log.warn(`waiting for the metadata: ${errorMessage(error)}`);
+      if (config.meta.backend !== 'etcd') continue;
+      const waiting = `waiting for the metadata: ${errorMessage(error)}`;
+      if (attempt === 1) log.warn(waiting);
+      steps.note(waiting);
     }
   }
 }

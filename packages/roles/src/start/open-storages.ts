@@ -51,6 +51,9 @@ const BLOCKED_MS_MAX = 300_000;
  */
 const OFFSETS_PER_MS = 1000;
 
+const JOURNAL_ADVICE =
+  'Start more nodes that store messages (broker-only, or the journal role): a majority of journal.replication_factor must run';
+
 /** Waits for unavailable storages until the step's deadline. */
 export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal: AbortSignal): Promise<StorageRole> {
   const { config } = node;
@@ -185,7 +188,7 @@ async function openStorage(
 }
 
 function openRemoteJournal(
-  { config, clock, prng, metrics, tls, log }: Node,
+  { config, clock, prng, metrics, tls, log, steps }: Node,
   { client: meta, clientOf }: StorageRoleDeps['meta'],
 ): Promise<RemoteShardStorage> {
   // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.
@@ -205,6 +208,7 @@ function openRemoteJournal(
       offsets: clientOf('offset'),
       findNodes,
       nodeId: config.node_id,
+      onWaiting: (error) => steps.reportWait(error && `waiting for the journal: ${error.message}. ${JOURNAL_ADVICE}`),
     },
   );
 }

@@ -6,7 +6,6 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline/promises';
 import type { Readable } from 'node:stream';
 import { type GiveUpReport, giveUpNodes, listJournalNodes, lookAtGivingUp } from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
@@ -35,12 +34,15 @@ import { type RecoveryRequest, requestPath, writeRequest } from '../../recovery/
 import { findLostNodes, nothingToRecover, type Survey } from '../../recovery/select-lost-nodes.js';
 import { openStandalone, type StandaloneMetadata } from '../../recovery/standalone-metadata.js';
 import { reachableNodes } from '../../rpc-clients/node-reachability-probe.js';
+import { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from '../cancellation.js';
 import { withMetadata } from '../with-metadata-client.js';
 import type { RecoverFlags } from './recovery-flags.js';
 
 export interface RecoverTerminal {
   readonly print: (line: string) => unknown;
   readonly input: Readable & { readonly isTTY?: boolean };
+  /** Cancels the command, unless the recovery has begun. */
+  readonly stop: AbortSignal;
 }
 
 /** How long to wait for a quorum. An election takes one or two seconds. */
@@ -58,8 +60,9 @@ const COPIES_MAX = 3;
 export async function recoverCluster(
   loaded: LoadedConfig,
   flags: RecoverFlags,
-  { print, input }: RecoverTerminal,
+  terminal: RecoverTerminal,
 ): Promise<ExitCode> {
+  const { print, input, stop } = terminal;
   const running = await withRunningAddresses(loaded).catch((error: unknown) => {
     if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // a stopped single node
     throw error;
@@ -71,20 +74,22 @@ export async function recoverCluster(
       'the metadata is in an external etcd (meta.backend): recover it with the etcd tools',
     );
   const wanted = flags.lost === undefined ? undefined : numbersIn(flags.lost);
-  const hasLeader = running !== undefined && (await hasMajority(running));
+  const hasLeader =
+    running !== undefined && (await unlessInterrupted(stop, NOTHING_CHANGED, () => hasMajority(running)));
   const surveyed = hasLeader ? await surveyLiveCluster(config, wanted) : await surveyCopy(config, wanted);
+  if (stop.aborted) throw interrupted(NOTHING_CHANGED);
   if ('nobodyLost' in surveyed) {
     print(nothingToRecover(surveyed.nobodyLost));
     return EXIT_CODES.ok;
   }
   const { survey, lost, report } = surveyed;
   for (const line of describe(survey, lost, report)) print(line);
-  if (wanted === undefined && !(await isConfirmed(lost, input))) {
+  if (wanted === undefined && !(await isConfirmed(lost, terminal))) {
     print(`nothing was changed; to apply this plan, add --lost ${lost.join(',')}`);
-    return EXIT_CODES.ok;
+    return input.isTTY === true ? EXIT_CODES.runtime : EXIT_CODES.ok; // without a terminal, only the plan was requested
   }
   if (hasLeader) await declareLostOnLiveCluster(config, lost);
-  else await requestLocalRecovery(config, { lost, addresses: onlyOf(survey.addresses, lost) }, print);
+  else await requestLocalRecovery(config, { lost, addresses: onlyOf(survey.addresses, lost) }, terminal);
   for (const line of nextSteps(survey, lost)) print(line);
   return EXIT_CODES.ok;
 }
@@ -198,17 +203,11 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
   return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, last: plan?.last };
 }
 
-async function isConfirmed(lost: readonly number[], input: RecoverTerminal['input']): Promise<boolean> {
+async function isConfirmed(lost: readonly number[], { input, stop }: RecoverTerminal): Promise<boolean> {
   if (input.isTTY !== true) return false;
-  const lines = createInterface({ input, output: process.stderr });
-  try {
-    const typed = await lines.question(
-      `type the ids of these nodes to declare them permanently lost (${lost.join(',')}): `,
-    );
-    return typed.trim() !== '' && numbersIn(typed).join() === lost.join();
-  } finally {
-    lines.close();
-  }
+  const question = `type the ids of these nodes to declare them permanently lost (${lost.join(',')}): `;
+  const typed = await prompt(question, input, stop);
+  return typed.trim() !== '' && numbersIn(typed).join() === lost.join();
 }
 
 async function declareLostOnLiveCluster(config: Config, nodes: readonly number[]): Promise<void> {
@@ -225,7 +224,7 @@ function onlyOf(addresses: ReadonlyMap<number, string>, nodes: readonly number[]
 async function requestLocalRecovery(
   config: Config,
   order: RecoveryRequest,
-  print: RecoverTerminal['print'],
+  { print, stop }: RecoverTerminal,
 ): Promise<void> {
   const disk = nodeDisk();
   {
@@ -239,6 +238,10 @@ async function requestLocalRecovery(
   print('this node is running: restarting it without the lost nodes …');
   const deadlineMs = systemClock.now() + ACCEPT_MS_MAX;
   while (await disk.exists(requestPath(config.data_path))) {
+    if (stop.aborted)
+      throw interrupted(
+        `the node still applies the recovery, unless you remove ${requestPath(config.data_path)} first`,
+      );
     if (systemClock.now() > deadlineMs)
       throw new RuntimeError(
         'STOP_DEADLINE',

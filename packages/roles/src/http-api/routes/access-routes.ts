@@ -19,6 +19,7 @@ import {
   TriedRules,
   Users,
 } from '../../api-schemas/index.js';
+import { defaultDecision, defaultDecisionWarning } from '../../node/acl-default-warning.js';
 import type { AuditLog } from '../../node/audit-log.js';
 import {
   banAdded,
@@ -116,18 +117,21 @@ const noUser = (name: string): ApiFailure =>
 
 function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
   const store = (): AccessStore => new AccessStore(meta());
-  const withWarnings = async <Answer extends Done>(change: SetRules, response: Answer) =>
-    warned(response, await store().ruleWarnings(config().mqtt.acl.rules, change));
+  /** To be called before the change. */
+  const warningsOf = async (change: SetRules) => [
+    defaultDecisionWarning(config().mqtt.acl, await store().rules(), change),
+    ...(await store().ruleWarnings(config().mqtt.acl.rules, change)),
+  ];
   return [
     route({
       ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in evaluation order' },
       ...{ input: nothing, output: Rules },
       answer: async () => {
-        const { rules: configured, default: byDefault } = config().mqtt.acl;
+        const { acl } = config().mqtt;
         const items = (await store().rules()).map(({ name, rules }) => ({ name, rules: [...rules] }));
-        const hasRules = configured.length > 0 || items.some(({ rules }) => rules.length > 0);
-        const otherwise = byDefault === 'deny-with-rules' ? (hasRules ? 'deny' : 'allow') : byDefault;
-        return { configured: [...configured], items, otherwise };
+        const otherwise = defaultDecision(acl, items);
+        const isOpenUntilFirstRule = otherwise === 'allow' && acl.default === 'deny-with-rules';
+        return { configured: [...acl.rules], items, otherwise, ...(isOpenUntilFirstRule && { isOpenUntilFirstRule }) };
       },
     }),
     route({
@@ -135,11 +139,9 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       ...{ input: SetRules, output: Done },
       changes: ({ name, rules }) => rulesSet(name, rules),
       answer: async ({ name, rules }) => {
+        const warnings = await warningsOf({ name, rules });
         await asInput('rules', store().setRules(name, rules));
-        return await withWarnings(
-          { name, rules },
-          { say: `${name}: ${plural(rules.length, 'rule')} applied on all nodes.` },
-        );
+        return warned({ say: `${name}: ${plural(rules.length, 'rule')} applied on all nodes.` }, warnings);
       },
     }),
     route({
@@ -152,7 +154,7 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       ...{ input: SetRules, output: TriedRules },
       answer: async ({ name, rules }) => {
         await asInput('rules', store().checkRules(name, rules));
-        return await withWarnings({ name, rules }, await tryRules(cluster, { name, rules }));
+        return warned(await tryRules(cluster, { name, rules }), await warningsOf({ name, rules }));
       },
     }),
     route({
@@ -160,8 +162,12 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       ...{ input: Named, output: Done },
       changes: ({ name }) => rulesRemoved(name),
       answer: async ({ name }) => {
+        const warnings = await warningsOf({ name, rules: [] });
         const outcome = await store().removeRules(name);
-        return { say: outcome === 'removed' ? `Rule set ${name} removed.` : `Rule set ${name} not found.` };
+        return warned(
+          { say: outcome === 'removed' ? `Rule set ${name} removed.` : `Rule set ${name} not found.` },
+          warnings,
+        );
       },
     }),
   ];

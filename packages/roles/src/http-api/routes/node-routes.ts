@@ -50,10 +50,10 @@ export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDep
       answer: async () => {
         const read = reload();
         if (!read) throw new ApiFailure('NOT_READY', 'This node is still starting.', { retryAfterS: 2 });
-        const { applied, waiting, say } = await read('dashboard').catch((error: Error) => {
+        const { applied, pending, waiting, say } = await read('dashboard').catch((error: Error) => {
           throw new ApiFailure('WRONG_CONFIG', `The configuration was not reloaded: ${error.message}`);
         });
-        return { applied: [...applied], waiting: [...waiting], say: `Node ${here}: ${say}.` };
+        return { applied: [...applied], pending: [...pending], waiting: [...waiting], say: `Node ${here}: ${say}.` };
       },
     }),
   ];

@@ -71,6 +71,8 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
           bytes: payload.length,
           publisher: '',
         });
+        const before = retain && payload.length === 0 ? await topicDetail(cluster, topic) : undefined;
+        const deletion = before && (before.retained ? 'deleted' : 'none');
         await here.publish({ topicName: topic, payload, qos, retain }).catch((error: unknown) => {
           if (!(error instanceof MqttError) || error.next !== 'never') throw error;
           throw new ApiFailure('WRONG_INPUT', error.message, { fields: [{ field: 'topic', say: error.message }] });
@@ -87,7 +89,7 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
         const counts = { got: count('got') + more, will: count('will'), not: count('not') };
         const order = { not: 0, will: 1, got: 2 } as const;
         return {
-          say: describePublish(counts, { topic, isRetained: retain && payload.length > 0 }),
+          say: describePublish(counts, { topic, isRetained: retain && payload.length > 0, deletion }),
           ...counts,
           receivers: receivers.sort((a, b) => order[a.outcome] - order[b.outcome]).slice(0, RECEIVERS_MAX),
           missing: [...missing],

@@ -1,0 +1,22 @@
+import { expect, it } from '@jest/globals';
+import { createLogger, loadConfig } from '@robustmq/node-runtime';
+import { reloadOnSighup } from './config-reload.js';
+
+it('a stream change that waits for other nodes is reported as pending, not as applied', async () => {
+  const { config } = loadConfig({});
+  const pending = { changes: ['add logs'], reason: 'node 2 has other streams configured than this node' };
+  const node = {
+    config,
+    log: { ...createLogger({ log: config.log }), info: () => {} },
+    context: { onHangUp: () => {} },
+    reloadable: [{ settings: ['mqtt.topics.streams'], apply: async () => {} }],
+    reread: {},
+    facts: { broker: { streams: { status: { active: [], previousVersion: [], pending } } } },
+  };
+  const reload = reloadOnSighup(node, () => loadConfig({ set: ['mqtt.topics.streams=["logs logs/#"]'] }));
+  expect(await reload('test')).toMatchObject({
+    applied: [],
+    pending: ['mqtt.topics.streams'],
+    say: `configuration reloaded; pending: mqtt.topics.streams (add logs): ${pending.reason}`,
+  });
+});
