@@ -10,7 +10,7 @@ while [ -h "$self" ]; do
     *) self=$(dirname "$self")/$target ;;
   esac
 done
-home=$(cd "$(dirname "$self")/.." && pwd)
+home=$(cd -P "$(dirname "$self")/.." && pwd)
 bundle=$home/lib/@APP@.mjs
 [ -f "$bundle" ] || bundle=$home/@APP@.mjs
 # The Debian package has its own Node.
