@@ -19,6 +19,7 @@ const NOT_TYPED = {
   'docs/etcd-postgres.md: ': 'etcd-postgres.test.ts',
   'npm start': 'node-versions.test.ts starts servers; here its script is run by the artefact, below',
   'npm run package': 'archive.test.ts runs it',
+  'npm run example': 'archive.test.ts runs the examples',
   'npm install PATH/TO': 'archive.test.ts installs the package',
   'npm test': 'this is it',
   'npm run test:all': 'this is a part of it',
@@ -91,6 +92,7 @@ async function arrive(name: string, more: Readonly<Record<string, string>> = {})
   const directory = join(scratch, name);
   await mkdir(directory);
   await symlink(join(repositoryRoot, 'tests/e2e/node_modules'), join(directory, 'node_modules'));
+  await symlink(join(root, 'bin'), join(directory, 'bin')); // as in a clone
   reader = new Reader({ root, directory, env: { ...env, ...more } });
   readers.push(reader);
   return directory;
@@ -131,6 +133,28 @@ it('README: the first message', async () => {
   const own = { ' -t': ` -p ${ports.mqtt} -t`, ' &': '' };
   const subscriber = begin('README.md', 'npx mqtt sub', { own });
   await untilHeard(subscriber, /hello\/world it works/, () => reader.type('README.md', 'npx mqtt pub', { own }));
+}, 90_000);
+
+async function killAsInTutorial(statusCommand: string): Promise<void> {
+  const { pid } = JSON.parse(await reader.type('docs/tutorial.md', statusCommand));
+  await reader.type('docs/tutorial.md', 'kill -9', { own: { PID: `${pid}` } });
+}
+
+it('Tutorial: queued messages survive kill -9', async () => {
+  const page = 'docs/tutorial.md';
+  await arrive('tutorial');
+  const [start = '', subscribe = '', first = '', second = '', show = '', status = '', , resume = ''] = commandsIn(
+    root,
+    page,
+  );
+  const server = begin(page, start);
+  await server.until(READY);
+  for (const command of [subscribe, first, second]) await reader.type(page, command);
+  expect(await reader.type(page, show)).toContain('offline, 2 queued');
+  await killAsInTutorial(status);
+  await server.ended;
+  await begin(page, start).until(READY);
+  expect(await reader.type(page, resume)).toBe('first order\nsecond order\n');
 }, 90_000);
 
 it('Run: start, clients, status, stop', async () => {
@@ -248,20 +272,45 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
   const [PAGE, SECRET] = ['docs/cluster.md', 'replace-this-with-a-long-random-text'];
   const addressOf = (node: number) => `${LOOPBACK}${node + 10}`;
 
-  it('three nodes on one machine, of which one is drained', async () => {
-    await arrive('three');
+  /** Runs the three `start --local` commands of a page, each on a loopback address of its own. */
+  async function startLocalNodes(page: string): Promise<Typed[]> {
     const peers = [1, 2, 3].map((node) => `${node}="${LOOPBACK}${node}:1228"`).join(',');
+    const binds = {
+      'grpc.bind': 1228,
+      'mqtt.cluster.bind': 1229,
+      'http.bind': 8080,
+      'mqtt.listeners.tcp.bind': 1883,
+      'mqtt.listeners.ws.bind': 8083,
+    };
     const nodes = [1, 2, 3].map((node) => {
-      const binds = {
-        ...{ 'grpc.bind': 1228, 'mqtt.cluster.bind': 1229, 'http.bind': 8080 },
-        ...{ 'mqtt.listeners.tcp.bind': 1883, 'mqtt.listeners.ws.bind': 8083 },
-      };
       const set = Object.entries(binds).map(([key, port]) => `--set ${key}=${LOOPBACK}${node}:${port}`);
       const local = `--local ${node}/3`;
       const own = { [local]: `${local} ${set.join(' ')} --set 'meta.peers={${peers}}'` };
-      return begin(PAGE, `robust-server start ${local}`, { own });
+      return begin(page, `bin/robust-server start ${local}`, { own });
     });
     await Promise.all(nodes.map((node) => node.until(READY)));
+    return nodes;
+  }
+
+  it('Tutorial: a queued message survives the loss of a node', async () => {
+    const page = 'docs/tutorial.md';
+    await arrive('tutorial-cluster');
+    const [first] = await startLocalNodes(page);
+    const own = { '-p 1883': `-h ${LOOPBACK}1 -p 1883`, '-p 1893': `-h ${LOOPBACK}2 -p 1883` };
+    for (const client of ['mosquitto_sub', 'mosquitto_pub']) await reader.type(page, `${client} -p 1883`, { own });
+    await killAsInTutorial('bin/robust-server status --data-path node1');
+    await first?.ended;
+    expect(await reader.type(page, 'mosquitto_sub -p 1893', { own })).toBe('third order\n');
+    for (let status = ''; !/node 1\b/.test(status); ) {
+      const command = begin(page, 'bin/robust-server status --data-path node2');
+      await command.ended;
+      status = command.output;
+    }
+  }, 120_000);
+
+  it('three nodes on one machine, of which one is drained', async () => {
+    await arrive('three');
+    await startLocalNodes('README.md');
     const own = { '--config robust-server.toml': '--data-path node1' };
     const ofBrokers = commandsIn(root, PAGE).filter((line) => /^robust-server (brokers|clients) /.test(line));
     for (const command of ofBrokers) await reader.type(PAGE, command, { own });

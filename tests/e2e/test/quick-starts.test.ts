@@ -155,11 +155,16 @@ it('mqtt-broker, which accepts connections and can be restarted', async () => {
   expect(await serve(anywhere(program), device)).toBe('sensors/1 21.5\n');
 }, 60_000);
 
-async function programOfGuide(about: string): Promise<string> {
-  const found = (await programsIn('docs/embed.md')).find((program) => program.includes(about)) ?? '';
+async function programOfGuide(about: string, page = 'docs/embed.md'): Promise<string> {
+  const found = (await programsIn(page)).find((program) => program.includes(about)) ?? '';
   // The guide uses the `robustmq` package, which bundles the packages of this repository.
   return found.replaceAll("'robustmq'", "'@robustmq/mqtt-broker'").replaceAll("'robustmq/", "'@robustmq/");
 }
+
+it('the embedded broker of the README', async () => {
+  const program = anywhere(await programOfGuide('createBroker', 'README.md'));
+  expect(await serve(program, device)).toBe('sensors/1 21.5\n');
+}, 60_000);
 
 it('an embedded broker with a data directory recovers everything after a restart', async () => {
   const program = anywhere(await programOfGuide('startJournal'));
