@@ -3,12 +3,14 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { parse as parseToml } from 'smol-toml';
 import { parse } from 'yaml';
 import { cleanUp, cleanups, connect, received } from '../src/clients.js';
-import { repositoryRoot, runCommand } from '../src/server-process.js';
+import { freePort, repositoryRoot, runCommand, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 afterEach(cleanUp);
@@ -16,6 +18,9 @@ afterEach(cleanUp);
 const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');
 
 interface Service {
+  /** Absent for robust-server. */
+  readonly entrypoint?: readonly ['meta-only' | 'broker-only'];
+  readonly command?: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly ports?: readonly string[];
   /** Absent for a stateless node. */
@@ -48,9 +53,14 @@ function environmentOf(service: Service): Record<string, string> {
   );
 }
 
+const appOf = ({ entrypoint }: Service) => entrypoint?.[0] ?? 'robust-server';
+
 /** Returns the output of `config print` for a service's environment. */
 async function configOf(service: Service) {
-  const { code, stdout, stderr } = await runCommand(['config', 'print'], { env: environmentOf(service) });
+  const { code, stdout, stderr } = await runCommand(['config', 'print'], {
+    app: appOf(service),
+    env: environmentOf(service),
+  });
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   return printed(stdout);
 }
@@ -80,13 +90,14 @@ describe('Dockerfile', () => {
   });
 });
 
-for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml']) {
+for (const path of ['docker/compose.yaml', 'docker/compose.cluster.yaml', 'docker/compose.split-roles.yaml']) {
   describe(path, () => {
     const { services, volumes } = compose(path);
 
     for (const [name, service] of Object.entries(services)) {
       it(`${name} is built from the Dockerfile, persists its data, and has a valid configuration`, async () => {
         expect(service.build).toEqual({ context: '..', dockerfile: 'docker/Dockerfile' });
+        if (service.entrypoint !== undefined) expect(service.command).toEqual(['start']);
         for (const volume of service.volumes ?? []) {
           const [source = '', target] = volume.split(':');
           expect(Object.keys(volumes)).toContain(source);
@@ -126,3 +137,39 @@ it('the cluster nodes all serve clients with their environment, on local address
   await press.publishAsync('plant/press', 'on', { qos: 1 });
   await onDisplay.until((payloads) => payloads.includes('on'));
 }, 60_000);
+
+it('the split-role nodes advertise their service names, and serve clients on local addresses', async () => {
+  const services = Object.entries(compose('docker/compose.split-roles.yaml').services);
+  const idOf = ({ environment }: Service) => Number(environment['ROBUSTMQ_NODE_ID']);
+  const voters = services.filter(([, service]) => appOf(service) === 'meta-only');
+  for (const [name, { environment }] of services) {
+    expect(environment['ROBUSTMQ_ADVERTISE_HOST']).toBe(name);
+    expect(Object.entries(environment).filter(([key]) => key.includes('PEERS'))).toEqual(
+      voters.map(([host, voter]) => [`ROBUSTMQ_META__PEERS__${idOf(voter)}`, `${host}:1228`]),
+    );
+  }
+  const directory = await mkdtemp(join(tmpdir(), 'robustmq-compose-'));
+  cleanups.push(() => rm(directory, { recursive: true, force: true }));
+  const grpc = new Map<number, string>();
+  for (const [, service] of services) grpc.set(idOf(service), `127.0.0.1:${await freePort()}`);
+  const peers = Object.fromEntries(voters.map(([, one]) => [`meta.peers.${idOf(one)}`, grpc.get(idOf(one)) ?? '']));
+  const start = async ([name, service]: [string, Service]) => {
+    const env = environmentOf(service);
+    const dataPath = join(directory, name);
+    const bind = grpc.get(idOf(service)) ?? '';
+    const set = { ...peers, advertise_host: '127.0.0.1', 'grpc.bind': bind, 'mqtt.cluster.bind': '127.0.0.1:0' };
+    const server = new ServerProcess({ app: appOf(service), dataPath, env, set });
+    cleanups.push(() => server.end('SIGKILL'));
+    const { mqtt } = await server.ready();
+    const healthCheck = await runCommand(['status', '--data-path', dataPath], { env }); // as in the Dockerfile
+    expect([name, healthCheck.code]).toEqual([name, 0]);
+    return mqtt;
+  };
+  const [first, second] = (await Promise.all(services.map(start))).filter((address) => address !== undefined);
+  const press = await connect(`mqtt://${first}`, { reconnectPeriod: 0 });
+  const display = await connect(`mqtt://${second}`, { reconnectPeriod: 0 });
+  const onDisplay = received(display);
+  await display.subscribeAsync('plant/#', { qos: 1 });
+  await press.publishAsync('plant/press', 'on', { qos: 1 });
+  await onDisplay.until((payloads) => payloads.includes('on'));
+}, 120_000);

@@ -251,17 +251,21 @@ function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): L
 
 /**
  * Loads the configuration in order to locate a running server. The data directory is enough for that, so settings that
- * only startup requires may be missing.
+ * only startup requires may be missing. The server may also be another program: the image's health check runs
+ * `robust-server status` beside `broker-only`.
  */
 function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
   try {
     return loadFor(app, context, flags);
   } catch (error) {
-    try {
-      return loadFor({ ...app, fixed: {} }, context, flags);
-    } catch {
-      throw error;
+    for (const fixed of [{}, { roles: ['broker', 'journal'] }]) {
+      try {
+        return loadFor({ ...app, fixed }, context, flags);
+      } catch {
+        // The first error is the one to report.
+      }
     }
+    throw error;
   }
 }
 
