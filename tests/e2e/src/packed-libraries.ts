@@ -3,16 +3,14 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, realpath, rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { repositoryRoot } from './server-process.js';
 
 const run = promisify(execFile);
-const PNPM = join(repositoryRoot, 'node_modules/.bin/pnpm');
 
 interface Manifest {
-  readonly private?: boolean;
   readonly dependencies?: Readonly<Record<string, string>>;
 }
 
@@ -20,17 +18,18 @@ interface Manifest {
 export async function installLibraries(folder: string, more: readonly string[]): Promise<void> {
   const packages = join(repositoryRoot, 'packages');
   const modules = join(folder, 'node_modules');
-  for (const name of await readdir(packages)) {
-    if ((await manifestIn(join(packages, name))).private) continue;
+  const archives = join(folder, 'archives');
+  const pack = `
+    import { packLibraries } from ${JSON.stringify(join(repositoryRoot, 'scripts/libraries.mjs'))};
+    await packLibraries(${JSON.stringify(repositoryRoot)}, ${JSON.stringify(archives)});`;
+  await run(process.execPath, ['--input-type=module', '--eval', pack]);
+  for (const file of await readdir(archives)) {
+    const name = file.replace(/^robustmq-|-\d.*$/g, '');
     const unpacked = join(modules, '@robustmq', name);
     await mkdir(unpacked, { recursive: true });
-    const { stdout } = await run(PNPM, ['pack', '--json', '--pack-destination', folder], { cwd: join(packages, name) });
-    const { filename } = JSON.parse(stdout) as { readonly filename: string };
-    await run('tar', ['-xzf', filename, '-C', unpacked, '--strip-components=1']);
-    await rm(filename);
+    await run('tar', ['-xzf', join(archives, file), '-C', unpacked, '--strip-components=1']);
     const { dependencies = {} } = await manifestIn(unpacked);
-    const others = Object.keys(dependencies).filter((dependency) => !dependency.startsWith('@robustmq/'));
-    await link(others, join(packages, name, 'node_modules'), modules);
+    await link(Object.keys(dependencies), join(packages, name, 'node_modules'), modules);
   }
   await link(more, join(repositoryRoot, 'tests/e2e/node_modules'), modules);
 }
