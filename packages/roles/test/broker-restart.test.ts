@@ -250,6 +250,16 @@ it('refuses a reload that removes the last stream of a backend, unless a storage
   expect(serving.node.facts.broker?.streams.status.active).toEqual([]);
 });
 
+it('counts a connection as a client only after its CONNECT', async () => {
+  const { node } = await nodeThatServes();
+  const [host, port] = (node.addresses.get('mqtt') ?? '').split(':');
+  const bare = connect(Number(port), host);
+  opened.push(() => bare.destroy());
+  await once(bare, 'connect');
+  await subscribe(node);
+  expect([node.facts.broker?.connectionCount, node.facts.connections?.()]).toEqual([2, 1]);
+});
+
 it('in standby, accepts settings', async () => {
   const serving = await nodeThatStandsBy();
   serving.set = [...SETTINGS, 'mqtt.acl.rules=["deny all #"]'];

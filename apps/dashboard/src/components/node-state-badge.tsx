@@ -9,7 +9,7 @@ export function NodeState({ row: { isReady, isDrained, state, sinceMs } }: { row
   return (
     <span class="st lost lost-t" title={state}>
       {/* The connection error goes in the tooltip, because the problem banner already explains it. */}
-      {state.startsWith('silent: ') ? 'unreachable' : state}
+      {state === 'silent' || state.startsWith('silent: ') ? 'unreachable' : state}
       {sinceMs !== undefined && ` since ${clockTime(sinceMs, nowMs.value)}`}
     </span>
   );

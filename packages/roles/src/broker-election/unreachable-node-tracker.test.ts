@@ -50,6 +50,14 @@ it('a dead node is unreachable for all peers from the time of its death until it
   expect(await first.refresh()).toEqual([]);
 });
 
+it('peers that notice a dead node at the same moment all report it', async () => {
+  const { clock, nodesSeenFrom, run } = scene();
+  await (await run(3)).kill();
+  await clock.advanceAndSettle(TTL_MS + 1_000);
+  const lists = await Promise.all([nodesSeenFrom().list(), nodesSeenFrom().list()]);
+  expect(lists).toMatchObject([[{ node: 3 }], [{ node: 3 }]]);
+});
+
 it('a node that returns from a partition is reachable, and can become unreachable again', async () => {
   const { clock, meta, nodesSeenFrom, run } = scene();
   const nodes = nodesSeenFrom();

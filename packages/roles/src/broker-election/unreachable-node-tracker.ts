@@ -47,7 +47,10 @@ interface UnreachableNodesDeps {
 }
 
 const POLL_INTERVAL_MS = 5_000;
+/** The timeout of a poll that a request waits for. */
 const POLL_MS_MAX = 1_000;
+/** A background poll outlasts one attempt of the metadata client, which then moves away from a frozen member. */
+const BACKGROUND_POLL_MS_MAX = 5_000;
 /**
  * The timeout for recording a shutdown. It allows for a Raft election, but keeps a lost quorum from blocking the
  * shutdown.
@@ -70,14 +73,14 @@ export class UnreachableNodes {
   /** Records which nodes go silent and which return, until the signal aborts. */
   async follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.list();
+      await this.list(BACKGROUND_POLL_MS_MAX, signal);
       await pause(this.#deps.clock, POLL_INTERVAL_MS, signal);
     }
   }
 
   /** The silent nodes, sorted by id. Returns the last result while the metadata is unavailable. */
-  async list(): Promise<readonly UnreachableNode[]> {
-    const limit = limitedSignal({ afterMs: POLL_MS_MAX, clock: this.#deps.clock });
+  async list(afterMs = POLL_MS_MAX, signal?: AbortSignal): Promise<readonly UnreachableNode[]> {
+    const limit = limitedSignal({ afterMs, clock: this.#deps.clock, signal });
     try {
       await this.#poll(limit.signal);
     } catch {
@@ -162,7 +165,7 @@ export class UnreachableNodes {
 
   /**
    * Stores a node's state if it has changed, and returns whether the node is silent. If another node wrote
-   * concurrently, the next poll reads its value.
+   * concurrently, its value decides.
    */
   async #update(
     entry: KeyValue,
@@ -174,7 +177,9 @@ export class UnreachableNodes {
       { when: [unchanged(entry.key, entry)], then: [{ put: { key: entry.key, value } }] },
       { signal },
     );
-    return succeeded && sinceMs !== undefined;
+    if (succeeded || sinceMs === undefined) return sinceMs !== undefined;
+    const current = await this.#deps.meta.get(entry.key, { signal });
+    return current !== undefined && decode(current)?.silentSince !== undefined;
   }
 }
 

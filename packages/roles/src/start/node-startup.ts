@@ -312,7 +312,7 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
   releaseIdleMemory(node.clock, node.recoveryRequested);
   promoteLiveObjects();
   if (node.facts.connections !== undefined)
-    promoteNewClients(node.clock, () => node.facts.broker?.connectionCount ?? 0, node.recoveryRequested);
+    promoteNewClients(node.clock, () => node.facts.connections?.() ?? 0, node.recoveryRequested);
   adviseCores(node);
   await registerAddresses(node, registration);
   const missing = await awaitReadiness(node);

@@ -208,7 +208,8 @@ function openRemoteJournal(
       offsets: clientOf('offset'),
       findNodes,
       nodeId: config.node_id,
-      onWaiting: (error) => steps.reportWait(error && `waiting for the journal: ${error.message}. ${JOURNAL_ADVICE}`),
+      onWaiting: (error) =>
+        steps.reportWait(error && `waiting for the journal: ${error.message.replace(/\.$/, '')}. ${JOURNAL_ADVICE}`),
     },
   );
 }
