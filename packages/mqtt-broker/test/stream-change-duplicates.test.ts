@@ -165,12 +165,12 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
       expect(await receive()).toEqual(['1']);
     });
 
-    it('receives nothing from the streams that ended before it began', async () => {
+    it('starts in the streams that ended before it began, and does not repeat them', async () => {
       await start(nodes, A);
       await publish('old');
       await change(B);
       await publish('0');
-      expect(await subscribeAndLeave('$replay/earliest/logs/1')).toEqual(['0']);
+      expect(await subscribeAndLeave('$replay/earliest/logs/1')).toEqual(['old', '0']);
       await change(A);
       await publish('1');
       await crash();

@@ -1,7 +1,7 @@
 // The only reader of the process environment in the repository. All other code takes arguments, so that tests, embedded
 // brokers and several servers on one machine have no hidden settings.
 
-import { timeZoneOf } from '../time-zone.js';
+import { timeZoneOf } from './time-zone.js';
 
 export interface Environment {
   /** The ROBUSTMQ_ variables, except those in NOT_SETTINGS. */

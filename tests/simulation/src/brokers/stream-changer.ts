@@ -72,7 +72,11 @@ export class StreamChanger {
       for (const { topicFilter, sinceMs = 0 } of active) {
         const fromMs = this.#deps.world.nowMs - (life.clock.wallTime() - sinceMs) + CLOCKS_MS;
         const stored = new Set<string>();
-        for await (const { payload } of broker.consume(topicFilter, { from: 'earliest', until: 'now' }))
+        for await (const { payload } of broker.consume(topicFilter, {
+          from: 'earliest',
+          until: 'now',
+          include: 'active',
+        }))
           stored.add(String(payload));
         const isOwed = ({ topic, qos, sentMs, ackedMs, expirySeconds }: Message) =>
           qos > 0 && ackedMs !== undefined && expirySeconds === 0 && sentMs > fromMs && matches(topicFilter, topic);

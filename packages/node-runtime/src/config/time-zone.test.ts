@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
-import { applyTimeZone } from './config/environment.js';
+import { applyTimeZone } from './environment.js';
 
 const NOW_MS = Date.UTC(2025, 10, 1);
 const directory = mkdtempSync(join(tmpdir(), 'zones-'));
