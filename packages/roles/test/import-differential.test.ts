@@ -125,7 +125,7 @@ async function observe(scenario: Scenario, inject: (topics: readonly string[]) =
       if (properties?.retainAvailable !== 0) add('retains');
       add('publishes', await publish(client, topics));
       add('subscribes', await subscribe(client, filters));
-      await inject(topics.filter((topic) => !topic.startsWith('$SYS')));
+      await inject(topics.filter((topic) => /^(?:[^$]|\$app)/.test(topic)));
       add('receives', await received(client));
       add('joins', await subscribe(client, sharedFilters));
       client.link.cut();
@@ -215,7 +215,7 @@ function decisionsFor(fact: Fact): string[] {
 /** Returns the remarks for a gain that gives no access which the same credentials lacked in Mosquitto. */
 function remarksForGain(fact: Fact): string[] {
   return [
-    fact.does === 'subscribes' && 'delivers only the readable topics',
+    fact.does === 'subscribes' && 'accept any filter for readable topics',
     isAboutTopics(fact) && fact.clientId.includes('+') && 'also applies to a client whose id contains + or #',
   ].filter((remark) => remark !== false);
 }

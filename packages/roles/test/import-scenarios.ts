@@ -36,7 +36,7 @@ export interface Subject {
 }
 
 export interface Scenario {
-  /** Its listener on DIR/socket lets the user `source` publish on every topic. */
+  /** The text of mosquitto.conf. A listener on DIR/socket lets the user `source` publish on every topic. */
   readonly conf: string;
   readonly files: Readonly<Record<string, string>>;
   readonly endpoints: readonly Endpoint[];

@@ -204,6 +204,17 @@ async function openHandshakes(publisher: MqttClient) {
     expect(await late.until((all) => all.length > 0)).toEqual(['second']);
   }, 120_000);
 
+  it('asks before it delivers a retained message that Mosquitto withholds', async () => {
+    const stopMosquitto = await startMosquitto();
+    await (await connect('client', ANN)).client.publishAsync('door', 'open', { qos: 1, retain: true });
+    await stopMosquitto();
+    writeFileSync(path('acl'), 'user ann\ntopic read door\n');
+    writeFileSync(path('mosquitto.conf'), `acl_file ${path('acl')}\n`, { flag: 'a' });
+    expect((await runImport()).stderr).toMatch(/1 retained message \(such as door\).*--accept check_retain_source/);
+    expect(existsSync(path('data'))).toBe(false);
+    expect(await runImport('--dry-run', '--accept', 'check_retain_source')).toMatchObject({ code: 0 });
+  }, 60_000);
+
   it('rejects a truncated file and creates no data directory', async () => {
     const stopMosquitto = await startMosquitto();
     await (await connect('client')).client.subscribeAsync('t');

@@ -1,5 +1,7 @@
 import { quoteTopic } from '../protocol/config-entry-parser.js';
+import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
+import { OFFLINE_CLIENT } from './permission-recheck.js';
 
 type RuleFields = Pick<AclRule, 'permission' | 'action' | 'username' | 'topicFilter'>;
 
@@ -20,6 +22,15 @@ export function buildAclRule(fields: RuleFields): AclRule | undefined {
     }
   }
   return undefined;
+}
+
+/** Returns whether configured rules let a client publish on a topic. If no rule matches, they do not. */
+export function publishPermission(
+  rules: readonly string[],
+): (client: { readonly clientId: string; readonly username: string | undefined }, topicName: string) => boolean {
+  const acl = new Acl(rules.map(parseConfiguredRule), { default: 'deny' });
+  return ({ clientId, username }, topicName) =>
+    acl.mayPublish({ ...OFFLINE_CLIENT, clientId, username }, topicName) === 'allow';
 }
 
 function userField(name: string | undefined): string {

@@ -4,7 +4,7 @@
 export type { Loss } from '../losses/data-loss-record.js';
 export { LossStore } from '../losses/data-loss-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
-export { buildAclRule } from './acl-rule-builder.js';
+export { buildAclRule, publishPermission } from './acl-rule-builder.js';
 export { withoutShadowed } from './acl-rule-warnings.js';
 export type { AclOptions } from './auth-options.js';
 export { BAN_KINDS, type Ban, type BanKind } from './ban-record-codec.js';

@@ -31,8 +31,8 @@ export const DENY_STATE: Permission = {
 };
 
 /**
- * In Mosquitto, a topic that starts with $ is matched only by a filter that starts with $. In RobustMQ, `deny #` matches
- * such a topic too. So the rules for $ topics come first.
+ * In Mosquitto, a topic that starts with $ is matched only by a filter that starts with $. In RobustMQ, `deny #`
+ * matches such a topic too. So the rules for $ topics come first.
  */
 export const dollarTopicsFirst = (permissions: readonly Permission[]): Permission[] => [
   ...permissions.filter(({ topic }) => topic.startsWith('$')),

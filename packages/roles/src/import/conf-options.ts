@@ -18,13 +18,13 @@ export const SECURITY_OPTIONS: ReadonlySet<string> = new Set([
 ]);
 
 export const SERVER_OPTIONS: ReadonlySet<string> = new Set([
-  ...['clientid_prefixes', 'pid_file'],
+  ...['clientid_prefixes', 'pid_file', 'check_retain_source'],
   ...['persistence', 'persistence_location', 'persistence_file', 'persistent_client_expiration'],
   ...['max_inflight_messages', 'max_keepalive', 'max_packet_size', 'message_size_limit', 'global_max_connections'],
 ]);
 
 export const BOOLEAN_OPTIONS: ReadonlySet<string> = new Set([
-  ...['allow_anonymous', 'listener_allow_anonymous', 'per_listener_settings', 'persistence'],
+  ...['allow_anonymous', 'listener_allow_anonymous', 'per_listener_settings', 'persistence', 'check_retain_source'],
   ...['require_certificate', 'use_identity_as_username', 'use_subject_as_username', 'use_username_as_clientid'],
 ]);
 
@@ -63,7 +63,6 @@ const UNSUPPORTED: readonly (readonly [options: readonly string[], instead: stri
   [['allow_duplicate_messages'], 'overlapping subscriptions deliver a message once', FALSE],
   [['allow_zero_length_clientid'], 'not enforced; a client without an id is assigned one', TRUE],
   [['auto_id_prefix', 'listener_auto_id_prefix'], 'assigned client ids have a fixed form'],
-  [['check_retain_source'], 'a retained message stays when its publisher loses permission', FALSE],
   [['retain_available'], 'not enforced; every client that may publish can retain messages', TRUE],
   [['retain_expiry_interval'], 'expired retained messages are always removed'],
   [['max_qos', 'maximum_qos'], 'not enforced; clients can use QoS 0, 1 and 2', /^2$/],

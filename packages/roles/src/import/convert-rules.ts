@@ -1,6 +1,6 @@
-// Writes the access rules. Mosquitto can have a rule set per listener, but the rules of RobustMQ depend only on the user.
-// So each user, and the anonymous clients, get the rule set of the listeners where they can connect. If those differ,
-// the first one with rules applies, and a listener with other rules stays closed.
+// Writes the access rules. Mosquitto can have a rule set per listener, but the rules of RobustMQ depend only on the
+// user. So each user, and the anonymous clients, get the rule set of the listeners where they can connect. If those
+// differ, the first one with rules applies, and a listener with other rules stays closed.
 
 import { DENY_STATE, dollarTopicsFirst, type Permission, ruleLines, USERNAME } from './access-rules.js';
 import type { Conversion } from './conversion.js';
@@ -123,7 +123,7 @@ function reportDifferences({ listener, users, rules }: ListenerAccess, report: R
     return;
   }
   if (rules.dynamic !== undefined) {
-    differs('roles and groups become rules per user');
+    differs('roles and groups become rules per user, which accept any filter for readable topics');
     differs(
       'a shared subscription needs access to its plain filter, and a rule in mqtt.acl.share_rules; only $share/ entries and the subscribe default become such rules, # does not',
     );

@@ -23,6 +23,8 @@ export interface Converted {
    * that state.
    */
   readonly pidFile: string | undefined;
+  /** Whether Mosquitto withholds a retained message after its publisher has lost the permission. */
+  readonly checksRetainSource: boolean;
 }
 
 /** Fills the settings and the report. Errors: USAGE if mosquitto.conf cannot be read, or is another kind of file. */
@@ -44,7 +46,11 @@ export async function convert(given: Conversion): Promise<Converted> {
   );
   convertLimits(conf, conversion);
   convertExpiry(conf.options.get('persistent_client_expiration'), conversion);
+  const retainCheck = conf.options.get('check_retain_source');
+  if (isTrue(retainCheck))
+    conversion.report.add('differs', 'a retained message stays if its publisher loses permission later', retainCheck);
   return {
+    checksRetainSource: retainCheck === undefined || isTrue(retainCheck),
     bridges: bridges.map((bridge) => convertBridge(bridge, conversion)),
     database: findDatabase(conf, conversion),
     pidFile: isTrue(conf.options.get('persistence')) ? conf.options.get('pid_file')?.value : undefined,

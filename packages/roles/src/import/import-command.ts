@@ -14,7 +14,7 @@ import { type Converted, convert } from './convert.js';
 import { identifyBridges } from './convert-bridges.js';
 import { Destination, identityIn } from './destination.js';
 import { type MosquittoDb, openMosquittoDb } from './mosquitto-db.js';
-import { labelled, printable, Report } from './report.js';
+import { counted, labelled, printable, Report } from './report.js';
 import { Settings } from './settings.js';
 import { SourceFiles } from './source-files.js';
 
@@ -59,18 +59,20 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
   const converted = await convert(conversion);
   for (const obstacle of obstaclesTo(converted, dataPath)) report.add(dryRun ? 'differs' : 'errors', obstacle);
 
+  const refusal = (): RuntimeError => {
+    if (dryRun) for (const line of report.lines()) deps.print(line);
+    return new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
+  };
   const staging = mkdtempSync(join(tmpdir(), 'robustmq-import-'));
   try {
     const loaded =
       report.of('errors').length > 0
         ? undefined
         : await validate(converted, conversion, { ...deps, staging, dataPath });
-    if (loaded === undefined) {
-      if (dryRun) for (const line of report.lines()) deps.print(line);
-      throw new RuntimeError('CONFIG_INVALID', ['nothing was imported:', ...report.of('errors')].join('\n  '));
-    }
+    if (loaded === undefined) throw refusal();
     if (converted.database !== undefined) await checkDataDirectoryEmpty(loaded.config);
     using database = openDatabase(converted, loaded, conversion, flags.hostname);
+    if (report.of('errors').length > 0) throw refusal();
     const printProgress = progressPrinter(deps.print);
     const onProgress = (text: string) => {
       assertNotCancelled(deps);
@@ -154,7 +156,7 @@ async function validate(
  * settings, but its queue is still imported.
  */
 function openDatabase(
-  { database: path, bridges }: Converted,
+  { database: path, bridges, checksRetainSource }: Converted,
   { config }: LoadedConfig,
   conversion: Conversion,
   givenHostname: string | undefined,
@@ -165,6 +167,13 @@ function openDatabase(
   const database = openMosquittoDb(path, config, identify);
   for (const section of ['imported', 'differs', 'skipped'] as const)
     for (const line of database.report[section]) conversion.report.add(section, line);
+  const withheld = checksRetainSource ? database.withheldTopics() : [];
+  if (withheld.length > 0)
+    conversion.report.addMoreOpen(
+      'check_retain_source',
+      `Mosquitto withholds ${counted(withheld.length, 'retained message')} (such as ${withheld.slice(0, 3).join(', ')}) whose publisher lacks permission, and RobustMQ delivers them. Delete them in Mosquitto with mosquitto_pub -r -n`,
+      undefined,
+    );
   return database;
 }
 

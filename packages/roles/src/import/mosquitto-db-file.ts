@@ -52,6 +52,11 @@ export function openFile(path: string): ByteSource & Disposable {
 
 export const ChunkType = { settings: 1, message: 2, delivery: 3, retained: 4, subscription: 5, session: 6 } as const;
 
+export interface MosquittoMessage extends SourceMessage {
+  /** Returns the user name of the publisher. */
+  username(): string | undefined;
+}
+
 export interface Chunk {
   readonly type: number;
   readonly position: number;
@@ -131,7 +136,7 @@ export class MosquittoFile {
   }
 
   /** After 32 fixed bytes: publisher id, user name, topic, payload, properties. */
-  message(chunk: Chunk): SourceMessage {
+  message(chunk: Chunk): MosquittoMessage {
     const fixed = this.#fixed(chunk, 32);
     const idBytes = fixed.readUInt16BE(22);
     const topicAt = 32 + idBytes + fixed.readUInt16BE(24);
@@ -144,6 +149,7 @@ export class MosquittoFile {
     return {
       topicName: decodeText(this.#slice(chunk, topicAt, payloadAt - topicAt)),
       publisherId: decodeText(this.#slice(chunk, 32, idBytes)),
+      username: () => decodeText(this.#slice(chunk, 32 + idBytes, topicAt - 32 - idBytes)) || undefined,
       qos: this.#qos(chunk, fixed[30]),
       retain: fixed[31] === 1,
       expiresAtMs: this.#timeMs(chunk, fixed.subarray(8, 16)),

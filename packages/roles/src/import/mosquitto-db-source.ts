@@ -2,15 +2,9 @@
 //
 // Memory holds the sessions, the subscriptions and about 40 bytes per message. Queues and payloads are read on demand.
 
-import type {
-  ImportSource,
-  SourceDelivery,
-  SourceMessage,
-  SourceSession,
-  SourceSubscription,
-} from '@robustmq/mqtt-broker';
+import type { ImportSource, SourceDelivery, SourceSession, SourceSubscription } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { type ByteSource, ChunkType, MosquittoFile } from './mosquitto-db-file.js';
+import { type ByteSource, ChunkType, MosquittoFile, type MosquittoMessage } from './mosquitto-db-file.js';
 
 /** These bounds keep the index within the default heap of Node. */
 const MESSAGES_MAX = 100_000_000;
@@ -66,7 +60,7 @@ export class MosquittoSource implements ImportSource {
     this.unreferenced = this.#indexReferences(rest, { path: bytes.path, nowMs });
   }
 
-  message(number: number): SourceMessage {
+  message(number: number): MosquittoMessage {
     return this.#file.message(this.#file.chunkAt(this.#positions[number] ?? 0));
   }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { planImport } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { describeImport } from './mosquitto-db.js';
+import { describeImport, withheldTopics } from './mosquitto-db.js';
 import { openFile } from './mosquitto-db-file.js';
 import { MosquittoSource } from './mosquitto-db-source.js';
 
@@ -119,6 +119,13 @@ describe('mosquitto.db', () => {
       '3 queued messages (for "one", "two"): the topic is not valid UTF-8',
       expect.stringMatching(/^1 retained message \("a.*"\): the topic is not valid UTF-8/),
     ]);
+  });
+
+  it('finds the retained messages whose publisher has lost its permission', () => {
+    const source = read(concat(fileParts(AMD64)));
+    expect(withheldTopics(source, ['allow publish user=other a/#', 'allow subscribe user=me a/#'])).toEqual(['a/b']);
+    expect(withheldTopics(source, ['allow publish user=me a/#'])).toEqual([]);
+    expect(withheldTopics(source, [])).toEqual([]);
   });
 
   it.each([

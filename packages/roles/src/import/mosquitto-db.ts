@@ -1,6 +1,7 @@
 // Imports the sessions, queued messages and retained messages of mosquitto.db into an empty data directory.
 
 import { type Finding, MqttError, optionsFromSettings, type PlannedImport, planImport } from '@robustmq/mqtt-broker';
+import { publishPermission } from '@robustmq/mqtt-broker/access';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { openFile } from './mosquitto-db-file.js';
@@ -16,6 +17,8 @@ export interface MosquittoDbReport {
 
 export interface MosquittoDb extends Disposable {
   readonly report: MosquittoDbReport;
+  /** See withheldTopics(). */
+  withheldTopics(): string[];
   /** Fills the empty data directory. A node refuses to start from it unless this has succeeded. */
   write(onProgress?: (text: string) => void): Promise<void>;
 }
@@ -38,6 +41,7 @@ export function openMosquittoDb(
     const plan = planImport(source, { engine, limits, bridges: bridgesAmong(source.clientIds()), nowMs });
     return {
       report: describeImport(source, plan),
+      withheldTopics: () => withheldTopics(source, config.mqtt.acl.rules),
       write: (onProgress) => fillStores(config, (stores) => plan.write({ ...stores, onProgress })),
       [Symbol.dispose]: () => file[Symbol.dispose](),
     };
@@ -45,6 +49,24 @@ export function openMosquittoDb(
     file[Symbol.dispose]();
     throw error instanceof MqttError ? new RuntimeError('CONFIG_INVALID', error.message, { cause: error }) : error;
   }
+}
+
+/**
+ * Returns the topics of the retained messages whose publisher may not publish there under the imported rules. By
+ * default, Mosquitto stores such a message but does not deliver it.
+ */
+export function withheldTopics(source: MosquittoSource, rules: readonly string[]): string[] {
+  if (rules.length === 0) return [];
+  const mayPublish = publishPermission(rules);
+  const topics: string[] = [];
+  for (const number of source.retained()) {
+    const { topicName, publisherId: clientId, username } = source.message(number);
+    // A listener without a password file stores the name that an anonymous client has claimed.
+    const names = [username(), undefined];
+    if (clientId !== '' && !names.some((name) => mayPublish({ clientId, username: name }, topicName)))
+      topics.push(topicName);
+  }
+  return topics;
 }
 
 export function describeImport(source: MosquittoSource, { report }: Pick<PlannedImport, 'report'>): MosquittoDbReport {
