@@ -6,6 +6,7 @@ import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
+import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
 import type { Bans } from './access/ban-enforcer.js';
@@ -433,7 +434,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Applies new rules and limits, and reloads the password file and certificates. New limits apply only to new
    * connections, and no client is disconnected. The connection limit and the maximum packet size cannot be changed.
-   * Errors: INVALID_OPTION, in which case nothing has changed.
+   * A file that fails to load keeps its previous version, and `files` has the cause. Errors: INVALID_OPTION, in
+   * which case nothing has changed.
    */
   async reconfigure({ rules, limits }: Reconfiguration): Promise<void> {
     const { connects, engine } = this.#options;
@@ -450,6 +452,11 @@ export class Broker implements AsyncDisposable {
       limits: { ...connectionLimits(resolved, engine), packetBytesMax, decoder },
     };
     for (const listener of this.#listeners) await listener.renew?.();
+  }
+
+  /** The state of the TLS files, the password files and the JWT key file, which the broker reloads. */
+  get files(): readonly FileStatus[] {
+    return [...this.#listeners.flatMap(({ files }) => files ?? []), ...(this.#access?.files ?? [])];
   }
 
   /** Reports and changes the streams at runtime. */

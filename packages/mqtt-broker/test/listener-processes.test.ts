@@ -1,6 +1,7 @@
 // Both ends of a listener process, run in this process, with real sockets.
 
 import { EventEmitter, once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
@@ -13,9 +14,10 @@ import { FrameKind } from '../src/processes/ipc-frames.js';
 import { ListenerProcess } from '../src/processes/listener-process.js';
 import { ListenerProcesses } from '../src/processes/listener-process-pool.js';
 import { ProcessHandle } from '../src/processes/process-handle.js';
-import { resolveListener } from '../src/transport/listener-options.js';
+import { type ListenerOptions, resolveListener } from '../src/transport/listener-options.js';
 import type { ClientTransport } from '../src/transport/transport.js';
 import { duplexPair } from './duplex-pair.js';
+import { toFiles } from './test-certificates.js';
 
 class ImmediateClock extends ManualClock {
   override setImmediate(fire: () => void): void {
@@ -24,7 +26,7 @@ class ImmediateClock extends ManualClock {
 }
 
 /** Starts a server with one listener process, which listens on a port. */
-async function listening() {
+async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
   const clock = new ImmediateClock();
   const events = new EventEmitter();
   let kill = () => {};
@@ -36,13 +38,13 @@ async function listening() {
   };
   const logger = { ...nullLogger, info: () => void events.emit('replaced') };
   const processes = new ListenerProcesses({ count: 1, socketsMax: 9, here: 'serves only', start, clock, logger });
-  const { port } = await processes.open(resolveListener({ kind: 'tcp', host: '127.0.0.1', port: 0 }, 'listener'), {
+  const listener = await processes.open(resolveListener(options, 'listener'), {
     ...{ clock, logger, connectTimeoutMs: 60_000, packetBytes: { ofClients: 100, ofStrangers: 100 } },
     ...{ sockets: new OpenSocketLimiter(9, () => {}), refusals: { say: () => {} }, reached: { reached: () => {} } },
     accept: (transport) => void events.emit('accepted', transport),
   });
   const client = async () => {
-    const socket = connect(port, '127.0.0.1').on('error', () => {});
+    const socket = connect(listener.port, '127.0.0.1').on('error', () => {});
     const closed = new Promise((resolve) => socket.once('close', resolve));
     const [[transport]] = await Promise.all([once(events, 'accepted'), once(socket, 'connect')]);
     const heard: string[] = [];
@@ -50,7 +52,15 @@ async function listening() {
     accepted.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: (why) => void heard.push(why) });
     return { socket, closed, transport: accepted, heard };
   };
-  return { clock, events, processes, client, kill: () => kill(), [Symbol.asyncDispose]: () => processes.close() };
+  return {
+    clock,
+    events,
+    listener,
+    processes,
+    client,
+    kill: () => kill(),
+    [Symbol.asyncDispose]: () => processes.close(),
+  };
 }
 
 // Listener processes share their port, which only Linux supports.
@@ -61,6 +71,14 @@ async function listening() {
     for (const [at, { transport }] of clients.entries()) transport.write(Buffer.from(`for ${at}`));
     const received = await Promise.all(clients.map(({ socket }) => once(socket, 'data')));
     expect(received.map(String)).toEqual(['for 0', 'for 1']);
+  });
+
+  it('leaves it to the main process to report TLS files that fail to load', async () => {
+    const { pskFile } = await toFiles({ pskFile: 'pump:00' });
+    await using server = await listening({ kind: 'tls', port: 0, tls: { certificates: [], pskFile } });
+    await writeFile(pskFile, 'pump');
+    await server.listener.renew?.();
+    expect(server.listener.files?.failure).toContain(`${pskFile}:1`);
   });
 
   it('is not killed while it sends heartbeats', async () => {

@@ -14,6 +14,12 @@ import {
 } from '@peculiar/x509';
 
 const KEYS = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
+const RSA_KEYS = {
+  name: 'RSASSA-PKCS1-v1_5',
+  modulusLength: 2048,
+  publicExponent: new Uint8Array([1, 0, 1]),
+  hash: 'SHA-256',
+} as const;
 const HOUR_MS = 3_600_000;
 const crypto = webcrypto;
 cryptoProvider.set(crypto as never); // declared with DOM types, which we do not load
@@ -25,6 +31,7 @@ export interface Authority {
   issue(names: {
     readonly commonName: string;
     readonly hosts?: readonly string[];
+    readonly keyType?: 'ec' | 'rsa';
   }): Promise<{ readonly cert: string; readonly key: string }>;
 }
 
@@ -44,8 +51,8 @@ export async function newAuthority(name: string): Promise<Authority> {
   let serial = 1;
   return {
     cert: root.toString('pem'),
-    async issue({ commonName, hosts = [] }) {
-      const own = await crypto.subtle.generateKey(KEYS, true, ['sign', 'verify']);
+    async issue({ commonName, hosts = [], keyType = 'ec' }) {
+      const own = await crypto.subtle.generateKey(keyType === 'ec' ? KEYS : RSA_KEYS, true, ['sign', 'verify']);
       const leaf = await X509CertificateGenerator.create({
         serialNumber: (++serial).toString(16).padStart(2, '0'),
         subject: `CN=${commonName}`,

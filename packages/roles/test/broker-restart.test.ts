@@ -18,7 +18,8 @@ import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEYS } from '../src/broker-election/claim-record.js';
-import { reloadOnSighup } from '../src/node/config-reload.js';
+import { type Reload, reloadOnSighup } from '../src/node/config-reload.js';
+import { healthProblems } from '../src/node/health-problems.js';
 import type { Node } from '../src/node/node.js';
 import { serveClients } from '../src/start/broker-restart-loop.js';
 
@@ -34,6 +35,7 @@ const SETTINGS = ['storage.type=memory', 'mqtt.listeners.tcp.bind=127.0.0.1:0', 
 class ServingNode {
   readonly meta = createMemoryMeta({ clock });
   readonly node: Node;
+  readonly reload: Reload;
   readonly registration = { record: { addresses: {} }, update: async () => {} } as unknown as NodeRegistration;
   readonly failures: unknown[] = [];
   readonly #stop = new AbortController();
@@ -70,7 +72,7 @@ class ServingNode {
       ...{ recoveryRequested: new AbortController().signal, processId: 'one', addresses: new Map(), facts: {} },
       ...{ reloadable: [], reread: {}, exampleCommands: [], roles: new Set(loaded.config.roles) },
     } as unknown as Node; // no other member is used
-    reloadOnSighup(this.node, load);
+    this.reload = reloadOnSighup(this.node, load);
     opened.push(async () => {
       this.#stop.abort();
       await this.node.steps[Symbol.asyncDispose]();
@@ -152,6 +154,36 @@ it('reloads access rules even if a file that was read at startup is missing', as
   serving.hangUp();
   await answered;
   expect(serving.node.reread.config?.mqtt.acl.rules).toEqual(['deny all #']);
+});
+
+it.each([
+  ['mqtt.listeners.tls.psk_file', 'pump:00', 'pump:01', ['mqtt.listeners.tls.bind=127.0.0.1:0']],
+  ['mqtt.auth.password_file', '', '# no users', []],
+  ['mqtt.listeners.tcp.auth.password_file', '', '# no users', []],
+  ['mqtt.auth.jwt.key_file', 'a'.repeat(32), 'b'.repeat(32), ['mqtt.auth.jwt.algorithms=HS256']],
+])('a failed reload of %s is a health problem until the file is repaired', async (key, before, renewed, more) => {
+  const file = join(await newDirectory(), 'file');
+  await writeFile(file, before);
+  const serving = await nodeThatServes([...SETTINGS, `${key}=${file}`, ...more]);
+  const reloadWith = async (text: string) => {
+    await writeFile(file, text);
+    const { failures, say } = await serving.reload('test');
+    return { failures, say, problems: healthProblems(await serving.node.health.report()) };
+  };
+  const cause = expect.stringContaining(file);
+  expect(await reloadWith('invalid')).toEqual({ failures: [cause], say: cause, problems: [cause] });
+  const say = `configuration reloaded; new versions in use: ${file}`;
+  expect(await reloadWith(renewed)).toEqual({ failures: [], say, problems: [] });
+});
+
+it('a refused configuration is a health problem until a reload succeeds', async () => {
+  const serving = await nodeThatServes();
+  serving.set = [...SETTINGS, 'mqtt.acl.rules=["permit all #"]'];
+  await expect(serving.reload('test')).rejects.toThrow(/permit/);
+  expect(healthProblems(await serving.node.health.report())).toEqual([expect.stringMatching(/not reloaded.*permit/)]);
+  serving.set = SETTINGS;
+  await serving.reload('test');
+  expect(healthProblems(await serving.node.health.report())).toEqual([]);
 });
 
 it('uses access rules that were loaded while it started', async () => {

@@ -22,7 +22,7 @@ export interface AuthOptions {
   readonly advice?: AccessAdvice;
   /** Maps user names to `scrypt$N$r$p$salt$key` hashes from hashPassword(). Default: no users. */
   readonly users?: Readonly<Record<string, string>>;
-  /** A file of `name:hash` lines, read every 30 seconds. It takes precedence over the metadata. Default: none. */
+  /** A file of `name:hash` lines, read every 10 seconds. It takes precedence over the metadata. Default: none. */
   readonly passwordFile?: string | undefined;
   /** Maps user names to the only client id that they may connect with. Default: any id. */
   readonly clientIds?: Readonly<Record<string, string>>;

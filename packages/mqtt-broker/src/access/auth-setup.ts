@@ -5,6 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
 import { Acl } from './acl.js';
@@ -18,7 +19,7 @@ import { CertificateAuthenticator } from './certificate-authenticator.js';
 import type { EnhancedAuthenticator } from './enhanced-authenticator.js';
 import { HttpAuthenticator, type HttpAuthOptions } from './http-authenticator.js';
 import { HttpAuthorizer } from './http-authorizer.js';
-import { JwtAuthenticator } from './jwt-authenticator.js';
+import { JwtAuthenticator, type JwtOptions } from './jwt-authenticator.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
 import { RemovedUserTracker } from './removed-user-tracker.js';
@@ -50,12 +51,14 @@ export interface AuthMethods {
 export interface Access extends AuthMethods {
   /** The methods of the listeners that have their own `auth` options, by listener name. */
   readonly byListener?: ReadonlyMap<string, AuthMethods>;
+  /** The password files and the JWT key file. */
+  readonly files?: readonly FileStatus[];
   readonly removedUsers?: RemovedUserTracker;
   readonly acl: Acl;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
   /**
-   * Replaces the configured rules and rereads the password file. Errors: INVALID_OPTION, in which case nothing has
+   * Replaces the configured rules and rereads `files`. Errors: INVALID_OPTION, in which case nothing has
    * changed.
    */
   reload(rules: readonly string[]): Promise<void>;
@@ -125,7 +128,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     for (const warning of warnings) if (!logged.has(warning)) deps.logger.warn(warning);
     for (const listener of listeners) listener();
   };
-  const files: PasswordFile[] = [];
+  const files: Opening['files'] = [];
   const reload = async (given: readonly string[]): Promise<void> => {
     acl.setFirst(given.map(parseConfiguredRule));
     rulesChanged();
@@ -156,6 +159,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       authenticators,
       enhanced,
       byListener,
+      files,
       removedUsers,
       acl,
       authorizer,
@@ -239,7 +243,7 @@ interface Opening {
   readonly options: AuthOptions;
   readonly deps: AccessDeps;
   readonly closers: { close(): void }[];
-  readonly files: PasswordFile[];
+  readonly files: (FileStatus & { reload(): Promise<unknown> })[];
   readonly removedUsers: RemovedUserTracker;
   /** The methods that listeners share, with their caches and queues. */
   readonly opened: Map<string, OpenedMethod>;
@@ -267,7 +271,7 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   } = opening;
   const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
   if (method === 'certificate') return { authenticator: new CertificateAuthenticator(policy.certificate, policy.psk) };
-  if (method === 'jwt' && jwt !== undefined) return { authenticator: await JwtAuthenticator.open(jwt, clock) };
+  if (method === 'jwt' && jwt !== undefined) return { authenticator: await openJwt(jwt, opening) };
   if (method === 'http' && http !== undefined)
     return {
       authenticator: new HttpAuthenticator(withTimeout(http, { setting: 'auth.http', timeoutMsMax, logger }), clock),
@@ -279,10 +283,20 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   return { authenticator: new PasswordAuthenticator([file]) };
 }
 
+async function openJwt(jwt: JwtOptions, { deps, closers, files }: Opening): Promise<Authenticator> {
+  const authenticator = await JwtAuthenticator.open(jwt, deps.clock, deps.logger);
+  const { keyFile } = authenticator;
+  if (keyFile === undefined) return authenticator;
+  keyFile.watch();
+  closers.push(keyFile);
+  files.push(keyFile);
+  return authenticator;
+}
+
 async function openPasswordFile(path: string, { deps, closers, files }: Opening): Promise<PasswordFile> {
   const file = await PasswordFile.open(path, deps);
   closers.push(file);
-  files.push(file);
+  files.push(file.watched);
   return file;
 }
 

@@ -11,7 +11,9 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { maskUrl, withBasicAuth } from '@robustmq/stdx/url-secrets';
+import { WatchedFiles } from '@robustmq/stdx/watched-files';
 import {
   createRemoteJWKSet,
   customFetch,
@@ -26,7 +28,7 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
-import { readKeyFile } from './jwt-key-file.js';
+import { loadKeyFile } from './jwt-key-file.js';
 
 export interface JwtOptions {
   /** The URL of the issuer's keys: https, or http on loopback. Set either this or `keyFile`. */
@@ -59,19 +61,26 @@ assert(JWKS_PAUSE_MS < JWKS_AGE_MS_MAX, 'a JWKS refresh must be possible before 
 /** Allows for clock skew between the issuer and the broker. */
 const CLOCK_TOLERANCE_SECONDS = 5;
 
+type Keys = readonly JWTVerifyGetKey[];
+
 export class JwtAuthenticator implements Authenticator {
   readonly #options: JwtOptions;
   readonly #clock: Clock;
-  readonly #keys: readonly JWTVerifyGetKey[];
+  readonly #keys: { readonly value: Keys };
 
-  private constructor(options: JwtOptions, clock: Clock, keys: readonly JWTVerifyGetKey[]) {
+  private constructor(options: JwtOptions, clock: Clock, keys: { readonly value: Keys }) {
     this.#options = options;
     this.#clock = clock;
     this.#keys = keys;
   }
 
+  /** Undefined with a JWKS URL. The caller decides whether to watch the file. */
+  get keyFile(): WatchedFiles<Keys> | undefined {
+    return this.#keys instanceof WatchedFiles ? this.#keys : undefined;
+  }
+
   /** Errors: INVALID_OPTION if the algorithms and keys are incompatible. */
-  static async open(options: JwtOptions, clock: Clock): Promise<JwtAuthenticator> {
+  static async open(options: JwtOptions, clock: Clock, logger: Logger = nullLogger): Promise<JwtAuthenticator> {
     const { jwksUrl, keyFile, algorithms = [] } = options; // JavaScript callers may omit algorithms
     const wrong = algorithms.find((one) => !ALGORITHMS.test(one));
     if (wrong !== undefined || algorithms.length === 0) {
@@ -81,9 +90,10 @@ export class JwtAuthenticator implements Authenticator {
     }
     if ((jwksUrl === undefined) === (keyFile === undefined)) throw invalid('jwt needs either a jwks_url or a key_file');
     const symmetric = algorithms.filter((one) => one.startsWith('HS'));
-    if (keyFile !== undefined) return new JwtAuthenticator(options, clock, await readKeyFile(keyFile, algorithms));
+    if (keyFile !== undefined)
+      return new JwtAuthenticator(options, clock, await loadKeyFile(keyFile, { algorithms, clock, logger }));
     if (symmetric.length > 0) throw invalid(`jwt: ${symmetric[0]} needs a secret, and jwks_url serves public keys`);
-    return new JwtAuthenticator(options, clock, [remoteKeys(jwksUrl ?? '')]);
+    return new JwtAuthenticator(options, clock, { value: [remoteKeys(jwksUrl ?? '')] });
   }
 
   async authenticate({ username: claimed, password }: Credentials): Promise<Authentication> {
@@ -95,7 +105,7 @@ export class JwtAuthenticator implements Authenticator {
     const { algorithms, issuer, audience, usernameClaim = 'sub' } = this.#options;
     let payload: JWTPayload;
     try {
-      payload = await verify(token, this.#keys, {
+      payload = await verify(token, this.#keys.value, {
         algorithms: [...algorithms],
         requiredClaims: ['exp'], // tokens must expire
         clockTolerance: CLOCK_TOLERANCE_SECONDS,

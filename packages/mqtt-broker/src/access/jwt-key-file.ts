@@ -2,19 +2,41 @@
 
 import { createPublicKey } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
 import { decodePem, decodeText } from '@robustmq/stdx/text-file';
+import { type FileContents, WatchedFiles } from '@robustmq/stdx/watched-files';
 import { createLocalJWKSet, type JWTVerifyGetKey } from 'jose';
 import { MqttError } from '../protocol/errors.js';
 
 const SECRET_BYTES_MIN = 32;
 
-/** Returns the keys to try, in order. Errors: INVALID_OPTION. */
-export async function readKeyFile(file: string, algorithms: readonly string[]): Promise<readonly JWTVerifyGetKey[]> {
+/** The value is the keys to try, in order. Errors: INVALID_OPTION. */
+export async function loadKeyFile(
+  file: string,
+  {
+    algorithms,
+    clock,
+    logger,
+  }: { readonly algorithms: readonly string[]; readonly clock: Clock; readonly logger: Logger },
+): Promise<WatchedFiles<readonly JWTVerifyGetKey[]>> {
+  const read = async () => {
+    const bytes = await readFile(file).catch((error: unknown) => {
+      throw new MqttError('INVALID_OPTION', `cannot read jwt.key_file ${file}: ${errorMessage(error)}`);
+    });
+    return new Map([[file, bytes]]);
+  };
+  const parse = (contents: FileContents) => parseKeys(file, contents.get(file) ?? Buffer.alloc(0), algorithms);
+  const keys = await WatchedFiles.load({ what: 'the JWT key file', read, parse, clock, logger });
+  keys.onReload = (outcome) => {
+    if (outcome === 'replaced') logger.info({ file }, 'the JWT key file was reloaded');
+  };
+  return keys;
+}
+
+function parseKeys(file: string, bytes: Buffer, algorithms: readonly string[]): readonly JWTVerifyGetKey[] {
   const invalid = (why: string) => new MqttError('INVALID_OPTION', `jwt.key_file ${file} ${why}`);
-  const bytes = await readFile(file).catch((error: unknown) => {
-    throw new MqttError('INVALID_OPTION', `cannot read jwt.key_file ${file}: ${errorMessage(error)}`);
-  });
   const pem = decodePem(bytes);
   const isPem = pem.includes('-----BEGIN');
   const text = textOf(bytes);

@@ -6,91 +6,65 @@
 //   - A reload is atomic: if any line is invalid, the previous users stay in effect.
 //   - An invalid file at startup makes the startup fail.
 
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { readTextFile, TextError } from '@robustmq/stdx/text-file';
+import { WatchedFiles } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { UserSource } from './password-authenticator.js';
 import { type PasswordHash, parsePasswordHash } from './password-hash.js';
-
-/** The interval at which the file is reread, in milliseconds. */
-const CHECK_INTERVAL_MS = 30_000;
 
 export interface PasswordFileDeps {
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
+type Hashes = ReadonlyMap<string, PasswordHash>;
+
 export class PasswordFile implements UserSource {
-  readonly #path: string;
-  readonly #deps: PasswordFileDeps;
-  #text: string;
-  #refused: string | undefined;
-  #hashes: ReadonlyMap<string, PasswordHash>;
-  #timer: Timer | undefined;
-  #state: 'open' | 'closed' = 'open';
+  readonly watched: WatchedFiles<Hashes>;
   hasHadUsers = false;
   onRemoved: ((usernames: readonly string[]) => void) | undefined;
 
-  private constructor(path: string, deps: PasswordFileDeps, text: string) {
-    this.#path = path;
-    this.#deps = deps;
-    this.#text = text;
-    this.#hashes = parsePasswordFile(path, text);
-    this.#arm();
+  private constructor(watched: WatchedFiles<Hashes>, logger: Logger, path: string) {
+    this.watched = watched;
+    watched.onReload = (outcome, before) => {
+      if (outcome !== 'replaced') return;
+      this.hasHadUsers ||= before.size > 0;
+      logger.info({ file: path, users: this.size }, 'the password file was reloaded');
+      this.onRemoved?.([...before.keys()].filter((username) => !watched.value.has(username)));
+    };
+    watched.watch();
   }
 
   /** Errors: INVALID_OPTION, with the number of the invalid line. */
-  static async open(path: string, deps: PasswordFileDeps): Promise<PasswordFile> {
-    return new PasswordFile(path, deps, await read(path));
+  static async open(path: string, { clock, logger }: PasswordFileDeps): Promise<PasswordFile> {
+    const watched = await WatchedFiles.load({
+      what: 'the password file',
+      read: async () => new Map([[path, Buffer.from(await read(path))]]),
+      parse: (contents) => parsePasswordFile(path, String(contents.get(path))),
+      clock,
+      logger,
+    });
+    return new PasswordFile(watched, logger, path);
   }
 
   get size(): number {
-    return this.#hashes.size;
+    return this.watched.value.size;
   }
 
   hashOf(username: string): PasswordHash | undefined {
-    return this.#hashes.get(username);
+    return this.watched.value.get(username);
   }
 
   /** Rereads the file. Never rejects. */
   async reload(): Promise<void> {
-    const { logger } = this.#deps;
-    let text: string | undefined;
-    try {
-      text = await read(this.#path);
-      if (text === this.#text) return;
-      const before = this.#hashes;
-      this.#hashes = parsePasswordFile(this.#path, text);
-      this.hasHadUsers ||= before.size > 0;
-      this.#text = text;
-      this.#refused = undefined;
-      logger.info({ file: this.#path, users: this.#hashes.size }, 'the password file was reloaded');
-      this.onRemoved?.([...before.keys()].filter((username) => !this.#hashes.has(username)));
-    } catch (error) {
-      const problem = text ?? 'unreadable';
-      if (problem !== this.#refused) {
-        logger.error(
-          { error: errorMessage(error) },
-          'the password file cannot be read: the previous users remain in effect',
-        );
-      }
-      this.#refused = problem;
-    }
+    await this.watched.reload();
   }
 
   close(): void {
-    this.#state = 'closed';
-    this.#timer?.cancel();
-  }
-
-  #arm(): void {
-    this.#timer = this.#deps.clock.setTimer(CHECK_INTERVAL_MS, () => {
-      void this.reload().then(() => {
-        if (this.#state === 'open') this.#arm();
-      });
-    });
+    this.watched.close();
   }
 }
 

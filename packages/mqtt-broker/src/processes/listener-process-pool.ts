@@ -16,6 +16,7 @@ import type { Listener, OpenListenerDeps } from '../transport/listener-interface
 import type { ResolvedListener } from '../transport/listener-options.js';
 import { openListener } from '../transport/open-listener.js';
 import { boundPort, closed, listenAt } from '../transport/tcp-listener.js';
+import { TlsCredentials } from '../transport/tls-credentials.js';
 import type { ListenerAddress } from './control-messages.js';
 import { type OrderOf, ProcessHandle, type SharedListener, type StartedProcess } from './process-handle.js';
 
@@ -77,6 +78,12 @@ export class ListenerProcesses {
     const shared = { ...deps, reusePort: true, ticketKeys: this.#ticketKeys };
     const listener = { number: ++this.#lastListener, options, deps: shared };
     const here = this.#options.here === 'listens' ? await openListener(options, shared) : undefined;
+    // The main process reports the state of the TLS files, so it reads them even if it does not listen.
+    const credentials =
+      here === undefined && (options.kind === 'tls' || options.kind === 'wss')
+        ? await TlsCredentials.load(options.tls, { clock: deps.clock, logger: nullLogger })
+        : undefined;
+    credentials?.watch(() => {});
     this.#listeners.set(listener.number, listener); // also for a process that restarts meanwhile
     try {
       const places = await Promise.all(this.#slots.map((place) => place.listen(listener)));
@@ -87,16 +94,19 @@ export class ListenerProcesses {
       };
       return {
         ...first,
+        files: here?.files ?? credentials?.files,
         renew: async () => {
-          await Promise.all([here?.renew?.(), ofAll('renew')]);
+          await Promise.all([here?.renew?.(), credentials?.reload(), ofAll('renew')]);
         },
         close: async () => {
           this.#listeners.delete(listener.number);
+          credentials?.close();
           await Promise.all([here?.close(), ofAll('close')]);
         },
       };
     } catch (error) {
       this.#listeners.delete(listener.number);
+      credentials?.close();
       await here?.close();
       throw error;
     }

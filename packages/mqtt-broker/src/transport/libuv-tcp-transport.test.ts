@@ -188,3 +188,15 @@ function overfill(transport: ClientTransport): Buffer {
   await once(first.events, 'close');
   expect((await open()).log).toEqual([]);
 });
+
+it('Deno uses the fallback', async () => {
+  const server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  Reflect.set(process.versions, 'deno', '2.8.0');
+  cleanups.push(
+    () => server.close(),
+    () => Reflect.deleteProperty(process.versions, 'deno'),
+  );
+  const sockets = new OpenSocketLimiter(1, () => {});
+  expect(acceptDirectly(server, { sockets, accept: () => {}, isProxy: () => false })).toBe(false);
+});

@@ -64,7 +64,6 @@ let sharedIo: SharedIo | undefined;
 
 function openSharedIo(): SharedIo | undefined {
   if (process.platform !== 'linux' || Number.parseInt(process.versions.node, 10) > NODE_MAJOR_MAX) return undefined;
-  if ('deno' in process.versions) return undefined; // it has the binding, but accepts connections without a handle
   const getBinding: unknown = Reflect.get(process, 'binding');
   // With --pending-deprecation, Node wraps the function in one that prints a warning.
   if (typeof getBinding !== 'function' || getBinding.name === 'deprecated') return undefined;
@@ -102,6 +101,7 @@ export interface DirectAcceptDeps {
 
 /** Makes a listening server accept direct transports. Returns false, and changes nothing, where that is unsupported. */
 export function acceptDirectly(server: CountingServer, { sockets, isProxy, accept }: DirectAcceptDeps): boolean {
+  if ('deno' in process.versions) return false; // Deno has the binding, but accepts connections without a handle
   sharedIo ??= openSharedIo();
   const io = sharedIo;
   const listening: object = Object(Reflect.get(server, '_handle'));

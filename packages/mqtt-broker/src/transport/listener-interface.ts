@@ -2,6 +2,7 @@ import type { Server } from 'node:net';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import type { RefusalLog } from '../limits/refused-connection-log.js';
@@ -20,6 +21,8 @@ export interface Listener {
   readonly port: number;
   /** Reloads the certificate files immediately. Absent without TLS. */
   readonly renew?: () => Promise<unknown>;
+  /** The state of those files. */
+  readonly files?: FileStatus | undefined;
   /** Stops accepting connections and leaves existing ones open. Resolves when the address is free. */
   close(): Promise<void>;
 }

@@ -41,7 +41,7 @@ export async function openListener(options: ResolvedListener, deps: OpenListener
         refusals,
       }),
   };
-  const renewing = credentials === undefined ? {} : { renew: () => credentials.reload() };
+  const renewing = credentials === undefined ? {} : { renew: () => credentials.reload(), files: credentials.files };
   try {
     if (kind === 'tcp' || kind === 'tls') return { ...(await listenTcp(common, accept)), ...renewing };
     const path = (options.path ?? '/mqtt').replace(/^(?!\/)/, '/');

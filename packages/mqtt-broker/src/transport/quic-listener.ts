@@ -91,6 +91,7 @@ function listenerOf(
     host,
     port,
     renew: () => credentials.reload(),
+    files: credentials.files,
     close: async () => {
       credentials.close();
       // Unlike TCP connections, QUIC connections use the listening socket and cannot outlive it.

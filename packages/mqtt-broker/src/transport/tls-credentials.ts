@@ -1,9 +1,6 @@
 // Loads the certificates of a TLS listener and reloads them at runtime.
 //
 //   - Credentials are replaced atomically: all certificates, their keys, and the files for client verification.
-//   - If the new files fail to load, the current credentials stay in effect. At startup the failure is fatal.
-//   - Files are polled every 30 seconds and compared by content. Renewal tools replace files, directories or symlinks
-//     in different ways, and file system events miss some of them.
 //   - A server resets any option that a new context omits, so each context includes all options.
 //   - OpenSSL requires a revocation list for every CA in a client's chain, and Node reads only one list per buffer.
 //     Missing or expiring lists are logged early, because they cause valid clients to be refused.
@@ -11,20 +8,22 @@
 import { X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
-import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { ExpiryReport } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import { mistakeInCertificates, mistakeInPair } from '@robustmq/stdx/pem-mistakes';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
 import { readPemFile, readTextFile } from '@robustmq/stdx/text-file';
+import { type FileContents, type FileStatus, type ReloadOutcome, WatchedFiles } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
+import { defaultCertificates, type ServerCertificate, selectionWarnings } from './certificate-selection.js';
 import { keyFor, type PreSharedKeys, parsePskFile, pskContext } from './pre-shared-keys.js';
 
 export interface TlsOptions {
   /**
-   * PEM files. The first certificate is used if the client sends no server name or no certificate matches it. May be
-   * empty if `pskFile` is set.
+   * PEM files. The first certificate is used if the client sends no server name or no certificate matches it. An RSA
+   * and an ECDSA certificate for the same names are both offered. May be empty if `pskFile` is set.
    */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
   /** PEM file of the CAs that sign client certificates. Required if client certificates are requested. */
@@ -51,33 +50,26 @@ export interface TlsCredentialsDeps {
   readonly ticketKeys?: Buffer | undefined;
 }
 
-/** The polling interval for the files. It is ample, because certificates are renewed days before they expire. */
-const CHECK_INTERVAL_MS = 30_000;
-
 interface Loaded {
-  readonly files: readonly string[];
-  /** The content of each of the `files`. */
-  readonly bytes: readonly Buffer[];
+  readonly contents: FileContents;
   readonly standard: SecureContextOptions;
   readonly keys: PreSharedKeys;
-  readonly contexts: readonly { readonly certificate: X509Certificate; readonly context: SecureContext }[];
+  readonly contexts: readonly (ServerCertificate & { readonly context: SecureContext })[];
 }
 
 export class TlsCredentials {
   readonly #options: TlsOptions;
   readonly #deps: TlsCredentialsDeps;
   readonly #expiry: ExpiryReport;
-  #loaded: Loaded;
-  /** The file contents that last failed to load, so that the error is logged only once. */
-  #refused: readonly Buffer[] | undefined;
-  #timer: Timer | undefined;
+  readonly #files: WatchedFiles<Loaded>;
   #onReplaced: ((standard: SecureContextOptions) => void) | undefined;
 
-  private constructor(options: TlsOptions, deps: TlsCredentialsDeps, loaded: Loaded) {
+  private constructor(options: TlsOptions, deps: TlsCredentialsDeps, files: WatchedFiles<Loaded>) {
     this.#options = options;
     this.#deps = deps;
-    this.#loaded = loaded;
+    this.#files = files;
     this.#expiry = new ExpiryReport(deps.clock, deps.logger);
+    files.onReload = (outcome) => (outcome === 'replaced' ? this.#useReloaded() : this.#logExpiry());
     this.#report();
   }
 
@@ -89,7 +81,22 @@ export class TlsCredentials {
     if (asks && options.ca === undefined) {
       throw new MqttError('INVALID_OPTION', 'client certificates are requested, but ca is not set');
     }
-    return new TlsCredentials(options, deps, build(options, await readAll(options), deps.ticketKeys));
+    const files = await WatchedFiles.load({
+      what: 'the TLS files of a listener',
+      read: () => readAll(options),
+      parse: (contents) => build(options, contents, deps.ticketKeys),
+      clock: deps.clock,
+      logger: deps.logger,
+    });
+    return new TlsCredentials(options, deps, files);
+  }
+
+  get files(): FileStatus {
+    return this.#files;
+  }
+
+  get #loaded(): Loaded {
+    return this.#files.value;
   }
 
   /** Options for a TLS server, including certificate selection by SNI. */
@@ -109,38 +116,22 @@ export class TlsCredentials {
 
   /** Starts polling the files. After a reload, `onReplaced` receives the new default context options. */
   watch(onReplaced: (standard: SecureContextOptions) => void): void {
-    assert(this.#timer === undefined, 'credentials must be watched by only one listener');
     this.#onReplaced = onReplaced;
-    this.#arm();
+    this.#files.watch();
   }
 
   close(): void {
-    this.#timer?.cancel();
+    this.#files.close();
     this.#onReplaced = undefined;
   }
 
   /** Reloads the files immediately. Never rejects: a failure is logged and leaves the credentials unchanged. */
-  async reload(): Promise<'replaced' | 'same' | 'refused'> {
+  reload(): Promise<ReloadOutcome> {
+    return this.#files.reload();
+  }
+
+  #useReloaded(): void {
     const { logger } = this.#deps;
-    let bytes: readonly Buffer[] = [];
-    try {
-      bytes = await readAll(this.#options);
-      if (areEqual(bytes, this.#loaded.bytes)) {
-        this.#logExpiry();
-        return 'same';
-      }
-      this.#loaded = build(this.#options, bytes, this.#deps.ticketKeys);
-    } catch (error) {
-      if (this.#refused === undefined || !areEqual(bytes, this.#refused)) {
-        logger.error(
-          { error: errorMessage(error) },
-          'the new TLS files cannot be loaded: the previous ones remain in use',
-        );
-      }
-      this.#refused = bytes;
-      return 'refused';
-    }
-    this.#refused = undefined;
     this.#onReplaced?.(this.#loaded.standard);
     this.#report();
     const validTo = this.#loaded.contexts[0]?.certificate.validTo;
@@ -149,7 +140,6 @@ export class TlsCredentials {
       { files: certificates.map(({ cert }) => cert).concat(pskFile), validTo },
       'the TLS files were reloaded',
     );
-    return 'replaced';
   }
 
   /** Warns about expiring files and about CA or revocation list problems that would cause clients to be refused. */
@@ -161,8 +151,10 @@ export class TlsCredentials {
         { ciphers },
         'OpenSSL 3.2 and later refuse CCM-8 suites unless ciphers ends with :@SECLEVEL=0',
       );
+    for (const warning of selectionWarnings(this.#loaded.contexts, process.versions.node))
+      this.#deps.logger.warn(warning);
     if (ca === undefined || clientCertificate === 'none') return;
-    const pem = this.#loaded.bytes[this.#loaded.files.indexOf(ca)] ?? Buffer.alloc(0);
+    const pem = this.#loaded.contents.get(ca) ?? Buffer.alloc(0);
     const mistake = mistakeInCertificates({ file: ca, pem });
     if (mistake !== undefined)
       this.#deps.logger.warn({ file: ca }, `every client that presents a certificate is refused: ${mistake}`);
@@ -172,7 +164,7 @@ export class TlsCredentials {
       this.#deps.logger.warn({ file: ca, authority }, message);
     }
     if (crl === undefined) return;
-    const parts = this.#loaded.bytes.flatMap(partsOfPem);
+    const parts = [...this.#loaded.contents.values()].flatMap(partsOfPem);
     const listed = new Set(parts.filter(({ kind }) => kind === 'revocation list').map(({ ofWhom }) => ofWhom));
     const authorities = partsOfPem(pem);
     for (const { name, ofWhom } of authorities) {
@@ -184,21 +176,14 @@ export class TlsCredentials {
   }
 
   #logExpiry(): void {
-    const { files, bytes } = this.#loaded;
-    this.#expiry.look(files.map((file, index) => ({ file, pem: bytes[index] ?? Buffer.alloc(0) })));
+    this.#expiry.look(Array.from(this.#loaded.contents, ([file, pem]) => ({ file, pem })));
   }
 
-  #arm(): void {
-    this.#timer = this.#deps.clock.setTimer(CHECK_INTERVAL_MS, () => {
-      void this.reload().then(() => {
-        if (this.#onReplaced !== undefined) this.#arm();
-      });
-    });
-  }
-
+  /** Returns undefined to keep the default context, which may have several certificates. */
   #contextFor(name: string): SecureContext | undefined {
     const { contexts } = this.#loaded;
-    return (contexts.find(({ certificate }) => certificate.checkHost(name) !== undefined) ?? contexts[0])?.context;
+    const found = contexts.find(({ certificate }) => certificate.checkHost(name) !== undefined);
+    return found === contexts[0] ? undefined : found?.context;
   }
 }
 
@@ -207,12 +192,12 @@ const filesOf = ({ certificates, ca, crl, pskFile }: TlsOptions): readonly strin
   ...[ca, crl, pskFile].filter((one) => one !== undefined),
 ];
 
-async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
-  const contents: Buffer[] = [];
+async function readAll(options: TlsOptions): Promise<FileContents> {
+  const contents = new Map<string, Buffer>();
   // Read sequentially, so that the error names the first missing file.
   for (const file of filesOf(options)) {
     try {
-      contents.push(file === options.pskFile ? Buffer.from(await readTextFile(file)) : await readPemFile(file));
+      contents.set(file, file === options.pskFile ? Buffer.from(await readTextFile(file)) : await readPemFile(file));
     } catch (error) {
       throw new MqttError('INVALID_OPTION', `cannot read the TLS file ${file}: ${errorMessage(error)}`, {
         cause: error,
@@ -222,34 +207,43 @@ async function readAll(options: TlsOptions): Promise<readonly Buffer[]> {
   return contents;
 }
 
-function build(given: TlsOptions, bytes: readonly Buffer[], ticketKeys: Buffer | undefined): Loaded {
+function build(given: TlsOptions, contents: FileContents, ticketKeys: Buffer | undefined): Loaded {
   const { certificates, ca, crl, pskFile, ciphers, minVersion = 'TLSv1.2' } = given;
-  assert(bytes.length === filesOf(given).length, 'each configured file must have been read');
-  let next = certificates.length * 2;
+  const bytesOf = (file: string): Buffer => {
+    const bytes = contents.get(file);
+    assert(bytes !== undefined, 'each configured file must have been read');
+    return bytes;
+  };
   const common: SecureContextOptions = {
     minVersion, // a new context resets omitted options
     ...(ciphers === undefined ? {} : { ciphers: checkedCiphers(ciphers) }),
     ...(pskFile === undefined ? {} : pskContext(ciphers)),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
-    ...(ca === undefined ? {} : { ca: bytes[next++] }),
-    ...(crl === undefined ? {} : { crl: listsIn(crl, bytes[next] ?? Buffer.alloc(0)) }),
+    ...(ca === undefined ? {} : { ca: bytesOf(ca) }),
+    ...(crl === undefined ? {} : { crl: listsIn(crl, bytesOf(crl)) }),
   };
-  const each = certificates.map(({ cert, key }, index) => {
-    const options = { ...common, cert: bytes[index * 2], key: bytes[index * 2 + 1] };
+  const each = certificates.map(({ cert, key }) => {
+    const options = { ...common, cert: bytesOf(cert), key: bytesOf(key) };
     try {
-      const certificate = new X509Certificate(bytes[index * 2] ?? '');
-      return { options, certificate, context: createSecureContext(options) };
+      return {
+        file: cert,
+        options,
+        certificate: new X509Certificate(options.cert),
+        context: createSecureContext(options),
+      };
     } catch (error) {
-      const mistake = mistakeInPair(
-        { file: cert, pem: options.cert ?? Buffer.alloc(0) },
-        { file: key, pem: options.key ?? Buffer.alloc(0) },
-      );
+      const mistake = mistakeInPair({ file: cert, pem: options.cert }, { file: key, pem: options.key });
       const why = mistake ?? `${cert} and ${key} are not a matching certificate and key: ${errorMessage(error)}`;
       throw new MqttError('INVALID_OPTION', why, { cause: error });
     }
   });
-  const keys = pskFile === undefined ? new Map() : parsePskFile(String(bytes.at(-1)), pskFile);
-  return { files: filesOf(given), bytes, keys, standard: each[0]?.options ?? common, contexts: each };
+  const keys = pskFile === undefined ? new Map() : parsePskFile(String(bytesOf(pskFile)), pskFile);
+  const defaults = defaultCertificates(each).map(({ options }) => options);
+  const standard =
+    defaults.length < 2
+      ? (defaults[0] ?? common)
+      : { ...common, cert: defaults.map(({ cert }) => cert), key: defaults.map(({ key }) => key) };
+  return { contents, keys, standard, contexts: each };
 }
 
 /** Errors: INVALID_OPTION if OpenSSL rejects the list. */
@@ -293,8 +287,4 @@ function withoutIssuer(pem: Buffer): string[] {
   });
   const subjects = new Set(certificates.map(({ subject }) => subject));
   return certificates.filter(({ issuer }) => !subjects.has(issuer)).map(({ subject }) => subject);
-}
-
-function areEqual(some: readonly Buffer[], others: readonly Buffer[]): boolean {
-  return some.length === others.length && some.every((one, index) => others[index]?.equals(one) === true);
 }

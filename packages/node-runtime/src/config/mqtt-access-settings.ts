@@ -15,7 +15,7 @@ const jwt = z
     jwks_url: setting(text, 'The JWKS URL of the token issuer. It must use https, unless it is on this machine.'),
     key_file: setting(
       text,
-      'A file with the public key that verifies tokens, as PEM or JWKS, or with the secret for HS256, HS384 and HS512.',
+      'A file with the public key that verifies tokens, as PEM or JWKS, or with the secret for HS256, HS384 and HS512. It is reloaded every 10 seconds.',
     ),
     algorithms: setting(
       z.array(z.string()).prefault([]),
@@ -61,7 +61,7 @@ export const auth = z
     }),
     password_file: setting(
       text,
-      'A password file with one name:hash per line, as written by any version of mosquitto_passwd. It is reloaded every 30 seconds.',
+      'A password file with one name:hash per line, as written by any version of mosquitto_passwd. It is reloaded every 10 seconds.',
     ),
     client_ids: setting(
       z.record(z.string().min(1, 'must not be empty'), z.string().min(1, 'must not be empty')).prefault({}),

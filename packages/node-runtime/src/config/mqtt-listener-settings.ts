@@ -49,7 +49,7 @@ const pemFiles = z.array(z.string().min(1, 'must not be empty')).prefault([]);
 const tlsSettings = {
   cert: setting(
     pemFiles,
-    'PEM files, each with a certificate chain. The certificate is selected by SNI, and the first is the default. The files are reloaded every 30 seconds, and changes apply to new connections.',
+    'PEM files, each with a certificate chain. The certificate is selected by SNI, and the first is the default. The files are reloaded every 10 seconds, and changes apply to new connections.',
   ),
   key: setting(pemFiles, 'PEM files with the private keys, in the same order as cert.'),
   ca: setting(z.string().min(1).optional(), 'A PEM file with the CA certificates that verify client certificates.'),
@@ -63,7 +63,7 @@ const tlsSettings = {
   ),
   psk_file: setting(
     z.string().min(1).optional(),
-    "A TLS-PSK file in Mosquitto's format: one identity:key per line, with the key in hexadecimal. It is reloaded every 30 seconds. If it is set, cert and key are optional.",
+    "A TLS-PSK file in Mosquitto's format: one identity:key per line, with the key in hexadecimal. It is reloaded every 10 seconds. If it is set, cert and key are optional.",
   ),
   min_version: setting(z.enum(['1.2', '1.3']).prefault('1.2'), 'The minimum TLS version.'),
   ciphers: setting(z.string().min(1, 'must not be empty').optional(), {

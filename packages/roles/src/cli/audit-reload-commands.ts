@@ -35,7 +35,7 @@ export function auditReloadCommands(run: Run): Command<Promise<ExitCode>>[] {
       about: 'reload the configuration, and report which changes were applied and which require a restart',
       args: {},
       flags: CONFIG_FLAGS,
-      examples: [{ typed: 'reload', does: 'exits with 78 and changes nothing if the configuration is invalid' }],
+      examples: [{ typed: 'reload', does: 'exits with 78 if a setting or a file that it names is invalid' }],
       run: run(reload),
     }),
   ];

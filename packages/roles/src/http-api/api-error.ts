@@ -33,6 +33,8 @@ interface Details {
   /** One sentence of advice. */
   readonly todo?: string;
   readonly fields?: ApiError['fields'];
+  /** Set if the request made changes before it failed, so that it belongs in the audit log. */
+  readonly isPartlyDone?: true;
   /** Seconds after which another attempt may succeed. */
   readonly retryAfterS?: number;
   readonly headers?: Readonly<Record<string, string>>;

@@ -103,10 +103,19 @@ export function serveApi(routes: readonly ApiRoute[], deps: ApiDeps): HttpHandle
     if (!input.success) throw invalidInput(input.error);
     const caller = { ...(identity ?? ANONYMOUS), address };
     await nextTurn(deps.clock); // yield, so that a burst of requests does not delay MQTT clients
-    const body = await found.answer(input.data as never, caller, { request, response }); // see route()
+    const audit = async (): Promise<void> => {
+      const what = found.changes?.(input.data as never); // see route()
+      if (what !== undefined) await deps.recordChange({ who: caller.name, from: address, what });
+    };
+    let body: object;
+    try {
+      body = await found.answer(input.data as never, caller, { request, response }); // see route()
+    } catch (error) {
+      if (error instanceof ApiFailure && error.details.isPartlyDone) await audit();
+      throw error;
+    }
     if (found.kind === 'streams') return;
-    const what = found.changes?.(input.data as never); // see route()
-    if (what !== undefined) await deps.recordChange({ who: caller.name, from: address, what });
+    await audit();
     await send(response, { status: 200, type: 'application/json', body, headers: {} });
   };
 

@@ -9,6 +9,7 @@ it('a stream change that waits for other nodes is reported as pending, not as ap
     config,
     log: { ...createLogger({ log: config.log }), info: () => {} },
     context: { onHangUp: () => {} },
+    health: { bind: () => {} },
     reloadable: [{ settings: ['mqtt.topics.streams'], apply: async () => {} }],
     reread: {},
     facts: { broker: { streams: { status: { active: [], previousVersion: [], pending } } } },

@@ -1,15 +1,18 @@
 // Reloads the configuration on SIGHUP or a dashboard request. The whole configuration is validated first; if it is
-// invalid, nothing changes and the error is logged. Changed settings that require a restart are listed.
+// invalid, nothing changes and the error is logged. Changed settings that require a restart are listed. A failed reload
+// and a file that cannot be loaded are health problems until they are repaired.
 
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import {
   type Config,
   changedSettings,
+  type Health,
   type LoadedConfig,
   type NodeLogger,
   type RunContext,
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { describePending } from './status-descriptions.js';
 
 const STREAMS = 'mqtt.topics.streams';
@@ -23,11 +26,16 @@ export interface Reloadable {
    * Rejects if nothing was applied.
    */
   readonly apply: (config: Config) => Promise<void>;
+  /** The files that the component reloads, in `apply` and by polling. */
+  readonly files?: () => readonly FileStatus[];
+  /** The settings whose files have changed, but take effect only after a restart. */
+  readonly waiting?: () => readonly string[];
 }
 
 interface ReloadingNode {
   readonly config: Config;
   readonly log: NodeLogger;
+  readonly health: Pick<Health, 'bind'>;
   readonly context: Pick<Required<RunContext>, 'onHangUp'>;
   readonly reloadable: readonly Reloadable[];
   readonly reread: { config?: Config };
@@ -41,6 +49,8 @@ export interface Reloaded {
   readonly pending: readonly string[];
   /** Changed settings that require a restart. */
   readonly waiting: readonly string[];
+  /** Why files were not reloaded. The rest of the configuration was. */
+  readonly failures: readonly string[];
   readonly say: string;
 }
 
@@ -53,6 +63,14 @@ export type Reload = (cause: string) => Promise<Reloaded>;
  */
 export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): Reload {
   let reading: Promise<unknown> = Promise.resolve();
+  let refusal: string | undefined;
+  node.health.bind('reload', () => {
+    const [failure, ...more] = fileFailures(node);
+    if (failure !== undefined)
+      return { ok: true, degraded: true, detail: `${[failure, ...more].join('; ')}. Repair this before a restart` };
+    if (refusal === undefined) return { ok: true };
+    return { ok: true, degraded: true, detail: `${refusal}. Correct the configuration, and reload it` };
+  });
   const readOnce = async (cause: string): Promise<Reloaded> => {
     const { config } = load(); // throws before anything has changed
     for (const { apply } of node.reloadable) await apply(config);
@@ -61,17 +79,22 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     const pending = streamChange === undefined ? [] : [STREAMS];
     const applied = changedSettings(before, config).filter((key) => isReloadable(node, key) && !pending.includes(key));
     const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
+    waiting.push(...node.reloadable.flatMap((one) => one.waiting?.() ?? []));
     node.reread.config = config;
-    const say = describe(applied, waiting, streamChange);
+    refusal = undefined;
+    const files = [...new Set(filesOf(node).flatMap((one) => one.takeReloaded()))];
+    const failures = fileFailures(node);
+    const say = describe({ applied, waiting, failures }, files, streamChange);
     node.log.setLevel('info'); // the result is logged regardless of the old and new levels
-    node.log.info({ applied, pending, waiting }, `${cause}: ${say}`);
+    node.log[failures.length === 0 ? 'info' : 'error']({ applied, pending, waiting }, `${cause}: ${say}`);
     node.log.setLevel(config.log.level);
-    return { applied, pending, waiting, say };
+    return { applied, pending, waiting, failures, say };
   };
   const reload: Reload = (cause) => {
     const done = reading.then(() => readOnce(cause));
     reading = done.catch((error: unknown) => {
-      node.log.error(`${cause}: the configuration was not reloaded: ${errorMessage(error)}`);
+      refusal = `the configuration was not reloaded: ${errorMessage(error)}`;
+      node.log.error(`${cause}: ${refusal}`);
     });
     return done;
   };
@@ -86,10 +109,25 @@ function isReloadable({ reloadable }: ReloadingNode, key: string): boolean {
   );
 }
 
-function describe(applied: readonly string[], waiting: readonly string[], pending: StreamsStatus['pending']): string {
+const filesOf = ({ reloadable }: ReloadingNode): FileStatus[] => reloadable.flatMap(({ files }) => files?.() ?? []);
+
+/** Lists each failure once, because listeners often share their files. */
+function fileFailures(node: ReloadingNode): string[] {
+  return [...new Set(filesOf(node).flatMap(({ failure }) => failure ?? []))];
+}
+
+function describe(
+  { applied, waiting, failures }: Omit<Reloaded, 'say' | 'pending'>,
+  files: readonly string[],
+  pending: StreamsStatus['pending'],
+): string {
+  const isUnchanged = !pending && [...applied, ...files, ...failures].length === 0;
   return [
-    'configuration reloaded',
-    applied.length > 0 ? `applied: ${applied.join(', ')}` : !pending && 'no reloadable setting has changed',
+    failures.length === 0 ? 'configuration reloaded' : 'configuration partly reloaded',
+    ...failures,
+    isUnchanged && 'no reloadable setting has changed',
+    applied.length > 0 && `applied: ${applied.join(', ')}`,
+    files.length > 0 && `new versions in use: ${files.join(', ')}`,
     waiting.length > 0 && `restart required: ${waiting.join(', ')}`,
     pending && `pending: ${STREAMS}${describePending(pending)}`,
   ]

@@ -38,6 +38,7 @@ import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { ReplicaStatus } from './actual-replica-count.js';
 import type { BackupMonitor } from './backup-monitor.js';
 import type { BridgeReport } from './bridge-status.js';
+import { watchGrpcCertificates } from './certificate-files.js';
 import type { ClusterFanOut } from './cluster-fan-out.js';
 import type { ClusterHealth } from './cluster-health.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
@@ -247,6 +248,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   };
   registerHealthMetric(node);
   registerBackupMetric(node.metrics, node.facts);
+  using _certificates = await watchGrpcCertificates(node);
   node.facts.reload = reloadOnSighup(node, load);
   try {
     return await serveUntilStopped(app, node, { quiet, onReady: ownership.transfer });

@@ -159,7 +159,7 @@ export async function startBrokerRole(
   if (config.storage.type === 'journal') node.facts.replicas = cachedReplicaCounter(meta.client, clock);
   node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
   const apply = reconfigurer(node, broker, { claim, meta });
-  node.reloadable.push({ settings: RELOADABLE, apply });
+  node.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
   const { config: last = config } = node.reread;
   if (last !== initialConfig)
     await apply(last).catch((error: unknown) => {

@@ -28,6 +28,7 @@ import { protectedRoutes } from '../http-api/routes/protected-routes.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
+import { watchHttpCertificate } from '../node/certificate-files.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { ClusterHealth } from '../node/cluster-health.js';
 import { type Node, runsRole } from '../node/node.js';
@@ -134,16 +135,18 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     );
     return elsewhere;
   });
-  node.reloadable.push({
-    settings: [],
-    apply: async (next) => {
-      const renewed = await loadHttpTls(next.http.tls);
-      if (renewed) http.useCertificate(renewed);
-    },
+  const certificate = await watchHttpCertificate(node, http.useCertificate).catch(async (error: unknown) => {
+    await http.close();
+    throw error;
   });
   node.addresses.set('http', formatAddress(http.address));
   await writeServerFile(node);
-  return http;
+  return {
+    [Symbol.asyncDispose]: () => {
+      certificate?.[Symbol.dispose]();
+      return http.close();
+    },
+  };
 }
 
 async function statusOf(node: Node): Promise<object> {

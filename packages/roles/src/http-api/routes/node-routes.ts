@@ -50,9 +50,10 @@ export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDep
       answer: async () => {
         const read = reload();
         if (!read) throw new ApiFailure('NOT_READY', 'This node is still starting.', { retryAfterS: 2 });
-        const { applied, pending, waiting, say } = await read('dashboard').catch((error: Error) => {
+        const { applied, pending, waiting, failures, say } = await read('dashboard').catch((error: Error) => {
           throw new ApiFailure('WRONG_CONFIG', `The configuration was not reloaded: ${error.message}`);
         });
+        if (failures.length > 0) throw new ApiFailure('WRONG_CONFIG', `Node ${here}: ${say}.`, { isPartlyDone: true });
         return { applied: [...applied], pending: [...pending], waiting: [...waiting], say: `Node ${here}: ${say}.` };
       },
     }),

@@ -1,0 +1,45 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from '@jest/globals';
+import { loadConfig } from '@robustmq/node-runtime';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { watchGrpcCertificates, watchHttpCertificate } from './certificate-files.js';
+import type { Reloadable } from './config-reload.js';
+
+const directory = mkdtempSync(join(tmpdir(), 'robustmq-certificates-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+const [cert, key] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
+
+function renew(): void {
+  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node'.split(' ');
+  execFileSync('openssl', [...request, '-out', cert, '-keyout', key], { stdio: 'ignore' });
+}
+
+it('a renewed HTTP certificate is used, gRPC waits for a restart, and both report a missing key', async () => {
+  renew();
+  const set = ['http', 'grpc'].flatMap((table) => [`${table}.tls.cert=${cert}`, `${table}.tls.key=${key}`]);
+  const { config } = loadConfig({ set: [...set, `grpc.tls.ca=${cert}`] });
+  const reloadable: Reloadable[] = [];
+  const node = { config, clock: new ManualClock(), log: nullLogger, reloadable };
+  const used: Buffer[] = [];
+  using _http = await watchHttpCertificate(node, (pem) => used.push(pem.cert));
+  using _grpc = await watchGrpcCertificates(node);
+  const reload = async () => {
+    for (const { apply } of reloadable) await apply(config);
+    const files = reloadable.flatMap((one) => one.files?.() ?? []);
+    return {
+      failures: files.flatMap(({ failure }) => failure ?? []),
+      reloaded: files.flatMap((one) => one.takeReloaded()),
+      waiting: reloadable.flatMap((one) => one.waiting?.() ?? []),
+    };
+  };
+  rmSync(key);
+  const failures = [expect.stringContaining('http.tls.key'), expect.stringContaining('grpc.tls.key')];
+  expect(await reload()).toEqual({ failures, reloaded: [], waiting: [] });
+  renew();
+  expect(await reload()).toEqual({ failures: [], reloaded: [cert, key], waiting: ['grpc.tls'] });
+  expect(used).toEqual([readFileSync(cert)]);
+});

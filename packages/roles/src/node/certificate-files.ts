@@ -1,0 +1,82 @@
+// Watches the certificates of the HTTP and gRPC servers.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Config } from '@robustmq/node-runtime';
+import { loadTlsFiles } from '@robustmq/node-runtime/tls';
+import type { Clock } from '@robustmq/stdx/clock';
+import { ExpiryReport } from '@robustmq/stdx/expiry-report';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { TlsFiles, TlsPem } from '@robustmq/stdx/tls-files';
+import { WatchedFiles } from '@robustmq/stdx/watched-files';
+import type { Reloadable } from './config-reload.js';
+
+interface WatchingNode {
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly reloadable: Reloadable[];
+}
+
+/** Passes each renewed certificate to `use`. A reload can also name other files. */
+export async function watchHttpCertificate(
+  node: WatchingNode,
+  use: (pem: { readonly cert: Buffer; readonly key: Buffer }) => void,
+): Promise<Disposable | undefined> {
+  let paths = node.config.http.tls;
+  if (paths.cert === undefined) return undefined;
+  const files = await loadWatched(node, 'http.tls', () => paths);
+  const expiry = new ExpiryReport(node.clock, node.log);
+  files.onReload = (outcome) => {
+    const { cert, key } = files.value;
+    if (cert === undefined || key === undefined) return;
+    expiry.look([{ file: paths.cert ?? '', pem: cert }]);
+    if (outcome !== 'replaced') return;
+    use({ cert, key });
+    node.log.info({ file: paths.cert }, 'the HTTP certificate was reloaded');
+  };
+  node.reloadable.push({
+    settings: [],
+    apply: async ({ http: { tls } }) => {
+      if (tls.cert !== undefined) paths = tls;
+      await files.reload();
+    },
+    files: () => [files],
+  });
+  return { [Symbol.dispose]: () => files.close() };
+}
+
+/** The gRPC certificates take effect at the next start. Watching them shows earlier whether that start would fail. */
+export async function watchGrpcCertificates(node: WatchingNode): Promise<Disposable | undefined> {
+  const paths = node.config.grpc.tls;
+  if (paths.cert === undefined) return undefined;
+  const files = await loadWatched(node, 'grpc.tls', () => paths);
+  const inUse = files.value;
+  node.reloadable.push({
+    settings: [],
+    apply: async () => void (await files.reload()),
+    files: () => [{ failure: files.failure, takeReloaded: () => [] }],
+    waiting: () => (isDeepStrictEqual(files.value, inUse) ? [] : ['grpc.tls']),
+  });
+  return { [Symbol.dispose]: () => files.close() };
+}
+
+async function loadWatched(node: WatchingNode, table: string, paths: () => TlsFiles): Promise<WatchedFiles<TlsPem>> {
+  let pem: TlsPem = {};
+  const files = await WatchedFiles.load({
+    what: 'the TLS files of the server',
+    read: async () => {
+      const given = paths();
+      pem = await loadTlsFiles(given, table); // also validates them
+      return new Map(
+        (['cert', 'key', 'ca'] as const).flatMap((name) =>
+          given[name] && pem[name] ? [[given[name], pem[name]] as const] : [],
+        ),
+      );
+    },
+    parse: () => pem,
+    clock: node.clock,
+    logger: node.log,
+  });
+  files.watch();
+  return files;
+}
