@@ -7,7 +7,7 @@ import type { SilentTopics as Answer, Done } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
-import { plural } from '../format.js';
+import { plural, truncateMiddle } from '../format.js';
 
 const FORGET = {
   label: 'Forget…',
@@ -27,31 +27,36 @@ function useSilentTopics() {
 }
 
 /** The alarm or dismissal of a topic, or the number of silent topics in a branch. */
-export function TopicSilence({ name }: { name: string }): JSX.Element {
+export function TopicSilence({ name }: { name: string }): JSX.Element | null {
   const { data, button } = useSilentTopics();
   const rows = data?.items.flatMap(({ clientId, topics }) => topics.map((row) => ({ ...row, clientId }))) ?? [];
   const own = rows.find(({ topic }) => topic === name);
   const below = rows.filter(({ topic }) => topic.startsWith(`${name}/`)).length;
+  const isDismissed = data?.dismissed?.includes(name);
+  if (own === undefined && !isDismissed && below === 0) return null;
   return (
-    <div class="silence">
+    <div class="silence of-topic">
       {own && (
         <section aria-label="Alarm">
           <div class="row">
             <div>
-              <p class="st lost lost-t">This topic is {own.say}.</p>
+              <p class="st lost lost-t">This topic has been {own.say}</p>
               <p>
                 Last published {new Date(own.lastPublishedAtMs).toLocaleString()} by{' '}
-                {own.clientId === ''
-                  ? 'the HTTP API or a plug-in'
-                  : nameLink(own.clientId, 'clients', { id: own.clientId })}
-                .
+                {own.clientId === '' ? (
+                  'the HTTP API or a plug-in'
+                ) : (
+                  <a href={link('clients', { id: own.clientId })}>
+                    <bdi>{truncateMiddle(own.clientId, 100)}</bdi>
+                  </a>
+                )}
               </p>
             </div>
             {button('forget', name)}
           </div>
         </section>
       )}
-      {data?.dismissed?.includes(name) && (
+      {isDismissed && (
         <section>
           <div class="row">
             <div>This topic was forgotten, so it raises no alarm when it stops.</div>

@@ -62,6 +62,8 @@ export class TopicHistory {
   #today = 0;
   /** The longest gap of each earlier day. A bigint takes a quarter of the memory of an array. */
   #earlierDays = 0n;
+  /** The longest gap that occurred yesterday, or on two earlier days. */
+  #earlierPause = 0;
   /** The candidate for the usual interval, elected by a streaming majority vote. */
   #usual = 0;
   #votes = 0;
@@ -133,10 +135,7 @@ export class TopicHistory {
 
   /** A single pause counts only until a whole day has passed without one. */
   private hasPauses(): boolean {
-    const shortest = Math.max(PAUSE, 3 * (this.#usual + 1));
-    if (this.longest < shortest) return false;
-    const pauses = [this.#today, ...this.earlierGaps()].map((gap) => gap >= shortest);
-    return pauses.indexOf(true) < 2 || pauses.indexOf(true) < pauses.lastIndexOf(true);
+    return Math.max(this.#today, this.#earlierPause) >= Math.max(PAUSE, 3 * (this.#usual + 1));
   }
 
   private observe(gap: number): void {
@@ -158,12 +157,15 @@ export class TopicHistory {
     const all = (this.#earlierDays << GAP_BITS) | BigInt(this.#today);
     this.#earlierDays = BigInt.asUintN(WEEK_BITS, all << (GAP_BITS * BigInt(Math.min(days, 8) - 1)));
     this.#today = 0;
-    this.longest = Math.max(0, ...this.earlierGaps());
+    this.summarizeDays();
   }
 
-  /** Starting with yesterday's. */
-  private *earlierGaps(): Iterable<number> {
-    for (let rest = this.#earlierDays; rest > 0n; rest >>= GAP_BITS) yield Number(rest & BigInt(GAP_MAX));
+  private summarizeDays(): void {
+    const gaps: number[] = [];
+    for (let rest = this.#earlierDays; rest > 0n; rest >>= GAP_BITS) gaps.push(Number(rest & BigInt(GAP_MAX)));
+    const [longest = 0, second = 0] = gaps.toSorted((one, other) => other - one);
+    this.longest = Math.max(longest, this.#today);
+    this.#earlierPause = Math.max(gaps[0] ?? 0, second);
   }
 
   describe(topic: string, now: number): SilentTopic {
@@ -183,13 +185,13 @@ export class TopicHistory {
 
   /** The topic was last published before `now`, even if its stored age is 0. */
   static fromRow([client, earlierDays, ...numbers]: HistoryRow, now: number): TopicHistory {
-    const [node = 0, age = 0, span = 0, wall = 0, longest = 0, today = 0, usual = 0, votes = 0, balance = 0] = numbers;
+    const [node = 0, age = 0, span = 0, wall = 0, _longest, today = 0, usual = 0, votes = 0, balance = 0] = numbers;
     const [startBalance = 0, outageWall = 0, outageLength] = numbers.slice(9);
     const history = new TopicHistory({ client, node, now: now - age - 1, wall });
     history.first -= span;
-    history.longest = longest;
     history.#today = today;
     history.#earlierDays = BigInt(`0x${earlierDays}`);
+    history.summarizeDays();
     history.#usual = usual;
     history.#votes = votes;
     history.#balance = balance;

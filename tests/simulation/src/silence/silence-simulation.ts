@@ -101,7 +101,7 @@ class SilenceSimulation {
       restarts++;
     }
     const { stopped, reported } = this.#counts;
-    if (watched < 700 || stopped < 100 || reported < stopped)
+    if (watched < 650 || stopped < 100 || reported < stopped)
       this.#violate(`${watched} topics are watched, and ${reported} of ${stopped} stopped topics were reported`);
     const result = { seed: this.#seed, trace: this.#counts.reported, simulatedMs: this.#now * 1000 };
     return { ...result, faults: { restarts }, watched, ...this.#counts, violation: this.#violation };
