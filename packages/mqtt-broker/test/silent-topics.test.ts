@@ -265,7 +265,8 @@ describe(`downtime ${ALONE}`, () => {
   });
 
   it.each<[string, (clock: ManualClock) => void]>([
-    ['a jump of the wall clock ahead', (clock) => clock.suspend('30d')],
+    ['a suspend', (clock) => clock.suspend('30d')],
+    ['a jump of the wall clock ahead', (clock) => clock.setWallTime(clock.wallTime() + 30 * 86_400_000)],
     ['a jump of the wall clock back', (clock) => clock.setWallTime(clock.wallTime() - 3_600_000)],
     ['a process pause', (clock) => clock.standStill('1h')],
   ])('%s raises no alarm, and prevents none', async (_, disturb) => {

@@ -1,6 +1,6 @@
 // Runs the topic table on the watching broker: maintains the uptime clock, polls peers, sweeps and saves.
 
-import type { Timer } from '@robustmq/stdx/clock';
+import { type Timer, ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { EventLog } from '../diagnostics/event-log.js';
@@ -116,7 +116,7 @@ export class SilenceMonitor {
     this.#tickedAt = { nowMs, wallMs };
     const isUnknown = [...this.#polls.values()].some(({ knownUntil }) => this.#now - knownUntil > TIMES.unknown);
     if (!isUnknown) this.#uptimeMs += Math.min(nowMs - before.nowMs, 2000); // only the time in which the process ran
-    const [now, elapsedMs] = [this.#now, Math.max(nowMs - before.nowMs, wallMs - before.wallMs)];
+    const [now, elapsedMs] = [this.#now, Math.max(nowMs - before.nowMs, ageOf(clock, before.wallMs))];
     if ((isUnknown || elapsedMs > PAUSE_MS_MAX) && table.size > 0) table.interruptedAt = now + 1;
     if (++this.#ticks % TIMES.save === 0) table.isChanged ||= table.size > 0;
     nextSecond();
