@@ -45,6 +45,21 @@ describe('an outbound message', () => {
     ]);
   });
 
+  it('is dropped after max_age, which a clock step does not count toward', async () => {
+    await using two = await TwoBrokers.start();
+    const reader = await two.cloud.connect({ keepAlive: 0 });
+    await reader.subscribe('#', { qos: 1 });
+    two.isLineUp = false;
+    await two.startBridge({ out: ['x'], max_age: '1h' });
+    await two.edge.broker.publish({ topicName: 'x', payload: 'old', qos: 1 });
+    two.clock.suspend('2h');
+    await two.edge.broker.publish({ topicName: 'x', payload: 'young', qos: 1 });
+    two.clock.setWallTime(two.clock.wallTime() + 864_000_000);
+    two.isLineUp = true;
+    await two.advance(5_000);
+    expect(texts(reader)).toEqual(['young']);
+  });
+
   it('is queued even before the first connection', async () => {
     await using two = await TwoBrokers.start();
     const reader = await two.cloud.connect();
