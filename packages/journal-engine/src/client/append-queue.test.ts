@@ -103,3 +103,23 @@ it('appends queued after an append with its own producer do not fail with it', a
   expect(codes).toHaveLength(1);
   expect(connection.sent.map(({ origin }) => origin)).toEqual(['alone', 'gathered']);
 });
+
+it('appends of different producers, such as wills, are in flight together while the writer is ready', async () => {
+  const connection = new HeldConnection();
+  const { queue, clock } = queueOf(connection);
+  const append = (id: string, sequence = 0) => void queue.append([record], { producer: { id, epoch: 0, sequence } }, 13);
+  for (let will = 0; will < 100; will++) append(`will/${will}`);
+  for (const sequence of [0, 1]) append('same', sequence);
+  queue.pump();
+  await turn();
+  expect(connection.sent).toHaveLength(1);
+  queue.settled(connection.sent[0] as AppendGroup, 1, { kind: 'done', firstOffset: 0 });
+  expect(connection.sent.splice(0).map(({ producer }) => producer?.id)).toEqual([
+    ...Array.from({ length: 100 }, (_, will) => `will/${will}`),
+    'same',
+  ]);
+  queue.lost(new StorageError('NOT_LEADER', 'the shard has moved'));
+  await clock.advance(250);
+  await turn();
+  expect(connection.sent.map(({ producer }) => producer?.id)).toEqual(['will/1']);
+});

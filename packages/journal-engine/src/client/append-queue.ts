@@ -3,11 +3,13 @@
 // Invariants:
 //   - Groups are sent and settled in creation order.
 //   - A retried group has the same producer, epoch and sequence, so the journal deduplicates it. The journal remembers
-//     only five batches per producer, so fewer than five groups are in flight.
+//     only five batches per producer, so fewer than five groups of one producer are in flight.
+//   - Every will and delayed message has a producer of its own. Many of them are in flight together, so that they share
+//     a sync. This starts once the writer has stored a group, because a writer that is not ready could reorder them.
 //   - A group that times out is never resent. Later groups use a new epoch, so a delayed duplicate cannot be stored
 //     after them.
-//   - The journal starts the sequence of an epoch at the first group that it receives. So only one group is in flight
-//     until the journal has stored a group of that epoch.
+//   - The journal starts the sequence of an epoch at the first group that it receives. So only one group of a producer
+//     is in flight until the journal has stored a group of that epoch.
 //   - Conditional (`ifEnd`) appends without a producer of their own use a separate one, and each gets a new epoch. Only
 //     one of them is in flight at a time. Rejecting such an append therefore leaves no sequence gap.
 //   - Ordinary appends are gathered into groups. If such a group is rejected or times out, all later gathered groups
@@ -29,6 +31,8 @@ import { AppendGroup } from './shard-append-batch.js';
 
 /** Must be below the five batches that the journal tracks per producer. */
 const IN_FLIGHT_MAX = 4;
+/** The limit for all producers together. Far below the number of producers that the journal tracks per shard. */
+const ALL_IN_FLIGHT_MAX = 256;
 
 export interface AppendQueueDeps {
   readonly clock: Clock;
@@ -60,6 +64,8 @@ export class AppendQueue {
   /** The epoch of the next conditional (`ifEnd`) append. */
   #ifEndEpoch = 0;
   #established: 'no' | 'yes' = 'no';
+  /** Whether the current writer has stored a group. */
+  #isWriterReady = false;
   /** The error with which the in-flight appends will be rejected. */
   #refusal: StorageError | undefined;
   #lastError: StorageError | undefined;
@@ -122,29 +128,36 @@ export class AppendQueue {
    */
   #maySend(): boolean {
     const [next] = this.#waiting;
-    if (!next || this.#sent.length >= this.#inFlightMax) return false;
+    if (!next || this.#isWindowFull(next)) return false;
     if (next.attempt > 0) return true;
     if (next.ifEnd !== undefined && !next.producer && this.#sent.some(({ ifEnd }) => ifEnd !== undefined)) return false;
     return this.#refusal === undefined && !this.#sent.some(({ gap }) => gap);
   }
 
-  get #inFlightMax(): number {
-    return this.#established === 'yes' ? IN_FLIGHT_MAX : 1;
+  #isWindowFull(next: AppendGroup): boolean {
+    const limit = this.#established === 'yes' ? IN_FLIGHT_MAX : 1;
+    if (this.#sent.length < limit) return false;
+    if (!this.#isWriterReady || this.#sent.length >= ALL_IN_FLIGHT_MAX) return true;
+    const producer = this.#producerIdOf(next);
+    return this.#sent.filter((group) => this.#producerIdOf(group) === producer).length >= limit;
+  }
+
+  #producerIdOf({ producer, ifEnd }: AppendGroup): string {
+    return producer?.id ?? (ifEnd === undefined ? this.#deps.producerId : `${this.#deps.producerId}/if-end`);
   }
 
   #send(connection: AppendConnection): void {
     const group = this.#waiting.shift();
     assert(group, 'somebody waits');
     if (group.producer === undefined && group.ifEnd !== undefined) {
-      group.producer = { id: `${this.#deps.producerId}/if-end`, epoch: this.#ifEndEpoch++, sequence: 0 };
+      group.producer = { id: this.#producerIdOf(group), epoch: this.#ifEndEpoch++, sequence: 0 };
     } else if (group.producer === undefined) {
       group.producer = { id: this.#deps.producerId, epoch: this.#epoch, sequence: this.#sequence };
       this.#sequence += group.recordCount;
     }
+    assert(!this.#isWindowFull(group), 'the journal can deduplicate all in-flight groups');
     group.attempt++;
     this.#sent.push(group);
-    assert(this.#sent.length <= IN_FLIGHT_MAX, 'the journal can deduplicate all in-flight groups');
-    assert(this.#sent.length <= this.#inFlightMax, 'only one group is in flight until the epoch is established');
     connection.send(this, group);
   }
 
@@ -175,6 +188,7 @@ export class AppendQueue {
 
   #done(group: AppendGroup, firstOffset: number): void {
     if (group.origin === 'gathered') this.#established = 'yes';
+    this.#isWriterReady = true;
     this.#lastError = undefined;
     this.#deps.backoff.reset();
     this.#deps.onSettled(group.recordBytes);
@@ -216,6 +230,7 @@ export class AppendQueue {
   /** Requeues all in-flight appends, to be resent in order after a new writer lookup. */
   lost(error: StorageError): void {
     this.#lastError = error;
+    this.#isWriterReady = false;
     this.#deps.forgetWriter(this.shard);
     for (const group of this.#sent) {
       group.attempt++;
