@@ -4,6 +4,7 @@ import { expect, it, jest } from '@jest/globals';
 import { parseShardId } from '@robustmq/storage-adapter';
 import type { JournalDisk } from '../src/disk/journal-disk.js';
 import type { JournalOptions } from '../src/model/options.js';
+import { segmentFileName } from '../src/segment/segment.js';
 import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 
 jest.setTimeout(60_000); // a busy machine
@@ -137,4 +138,23 @@ it('a replica that was never listed is removed, and an earlier report from its d
     await removal.removeTombstoned();
   });
   expect(await files.list()).toEqual([]);
+});
+
+it.each(['while it runs', 'after a restart'])('a stale tombstone does not delete a listed replica, %s', async (when) => {
+  const { cluster, record, uid } = await closedSegment();
+  const holder = cluster.nodes.find(({ id }) => id === record.replicas.at(-1)?.node) ?? cluster.nodes[0];
+  const file = segmentFileName({ ...record, shardUid: uid });
+  const registry = cluster.registryOf(holder);
+  if (when === 'after a restart') {
+    holder.crash('process');
+    await cluster.pass(1_000, () => holder.start());
+  }
+  const { disks, replication } = lifeOf(holder).engine;
+  await cluster.pass(1_000, async () => {
+    await disks.flush();
+    await registry.addTombstones([{ node: holder.id, file }]);
+    await replication.removal.removeTombstoned();
+  });
+  expect(await disks.all[0]?.files.list()).toContain(file);
+  expect(await registry.tombstones()).toEqual([]);
 });
