@@ -373,6 +373,22 @@ it('A delayed will is not published when its client reconnects in time and waits
   expect(watcher.payloads).toEqual([]);
 });
 
+it('Wills reach offline sessions when a crashed or restored standalone broker starts as a cluster', async () => {
+  const cold = new Cluster({}, 'one');
+  const before = await cold.start(1);
+  const watcher = await cold.connect(before, durable('watcher'));
+  watcher.subscribe('wills', { qos: 1 });
+  const devices = Array.from({ length: 70 }, (_, n) => `device-${n}`); // more than one batch of adoptions
+  for (const id of devices) await cold.connect(before, durable(id, { will: { ...will(id), qos: 1 } }));
+  await cold.pass(100);
+  cold.kill(before);
+  cold.mode = 'many';
+  const back = await cold.connect(await cold.start(1), durable('watcher'));
+  await cold.pass(200);
+  expect(back.payloads.toSorted()).toEqual(devices.toSorted());
+  await cold.close();
+});
+
 describe('The crash of a broker', () => {
   it('loses no persistent state: sessions continue on peers with all acknowledged messages, and wills are published once', async () => {
     const device = await cluster.connect(c, durable('dev', { will: will('lost') }));

@@ -127,6 +127,8 @@ export class ClusterFacade {
   readonly #announcedEpochs = new Set<number>();
   /** `some`: this broker has not received the filters of at least one other broker, running or stopped. */
   #missingFilters: 'none' | 'some' = 'some';
+  /** Until then, the sessions of a former standalone broker may await adoption, so their filters are missing too. */
+  #isServing = false;
   /**
    * Brokers that have left the list, each with the time at which its sessions were adopted. The filters of their
    * persistent sessions stay in effect until the adopting brokers have announced those filters.
@@ -318,7 +320,8 @@ export class ClusterFacade {
    * received from peers is valid.
    */
   get certainUntilMs(): number {
-    if (this.#membership === undefined || this.#peers === undefined || this.#missingFilters === 'some') return 0;
+    if (this.#membership === undefined || this.#peers === undefined) return 0;
+    if (!this.#isServing || this.#missingFilters === 'some') return 0;
     return Math.min(this.#membership.leaseValidUntil.nowMs, this.#peers.certainUntil('nowMs'));
   }
 
@@ -393,6 +396,7 @@ export class ClusterFacade {
 
   /** Announces to the peers that this broker is serving. */
   async serve(): Promise<void> {
+    this.#isServing = true;
     await this.#joined.serve();
   }
 
