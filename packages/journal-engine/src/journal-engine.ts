@@ -284,14 +284,14 @@ export class JournalEngine {
 
   async #createOn(disk: JournalDisk, id: ShardId, { config, by }: ShardRequest): Promise<void> {
     const { registry, options } = this.#deps;
-    const { replicationFactor: replication } = options;
+    const { replicationFactor: replication, firstOffset } = options;
     const isReplicated = replication > 1;
     const own = { replicas: [disk.replica], writer: undefined };
     const { replicas, writer } = isReplicated ? await this.replication.placeFirst(disk.replica) : own;
     const epoch = 1;
-    const first: SegmentRecord = { epoch, state: 'open', base: 0, generation: 0, replicas };
+    const first: SegmentRecord = { epoch, state: 'open', base: firstOffset, generation: 0, replicas };
     const shared = writer ? { replication, writer } : {};
-    const record = { name: id, config, epoch, logStart: 0, ...shared };
+    const record = { name: id, config, epoch, logStart: firstOffset, ...shared };
     const created = await registry.createShard(record, first, by);
     // If the response was delayed, this node may have taken the shard over in the meantime.
     if (!created || this.shards.find(id)) return await this.#adopt(id, { config, by });
@@ -473,10 +473,10 @@ export class JournalEngine {
   }
 
   #addNew(created: RegisteredShard, disk: HomeDisk): ShardHandle {
-    const { name, uid, config, epoch } = created.record;
-    const segments = [new Segment({ shardUid: uid, epoch, generation: 0 }, 0)];
+    const { name, uid, config, epoch, logStart } = created.record;
+    const segments = [new Segment({ shardUid: uid, epoch, generation: 0 }, logStart)];
     const producers = new StoredProducers(this.#deps.options.producersMax);
-    const state = { id: name as ShardId, uid, config, logStart: 0, segments, producers }; // validated by createShard
+    const state = { id: name as ShardId, uid, config, logStart, segments, producers }; // validated by createShard
     return this.#add(state, created, disk);
   }
 

@@ -36,7 +36,7 @@ async function restored(config: ShardConfig, offsets: readonly number[]) {
   const damage = await lookAtJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
   expect(damage).toMatchObject([{ files: [], lost: [], isRefused: false }]);
   const journal = await world.start({ directory: '/restored' });
-  return { clock, journal, shard, end, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
+  return { clock, journal, shard, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
 }
 
 const run = (from: number, count: number, step = 1) => Array.from({ length: count }, (_, i) => from + i * step);
@@ -45,11 +45,20 @@ it.each([
   ['no records', []],
   ['consecutive offsets', run(5, 40)],
   ['the gaps of compaction', run(0, 40, 7)],
-  ['the holes of earlier restores', [...run(0, 10), ...run(2 ** 32 + 10, 10), 2 ** 34]],
+  ['the holes of earlier restores', [...run(0, 10), ...run(2 ** 32 + 10, 10), 2 ** 50]],
 ])('restores %s, and never reuses an offset', async (_, offsets) => {
-  const { journal, shard, end, expected } = await restored({ cleanup: 'delete' }, offsets);
+  const { clock, journal, shard, expected } = await restored({ cleanup: 'delete' }, offsets);
   expect(await readAll(journal, shard)).toEqual(expected);
-  expect((await journal.storage.append(shard, texts('new'))).firstOffset).toBe(end + 2 ** 32);
+  expect((await journal.storage.append(shard, texts('new'))).firstOffset).toBe(clock.wallTime() * 1000);
+});
+
+it('starts a new shard at firstOffset, and keeps it after a restart', async () => {
+  const world = new SimulatedJournal();
+  const journal = await world.start({ firstOffset: 2 ** 50 });
+  const shard = await journal.storage.createShard('s', { cleanup: 'keep' });
+  await journal.storage.append(shard, texts('new'));
+  await journal.close();
+  expect(await readAll(await world.start(), shard)).toEqual([`${2 ** 50}:new`]);
 });
 
 it('compacts a restored shard', async () => {

@@ -140,21 +140,24 @@ it('a replica that was never listed is removed, and an earlier report from its d
   expect(await files.list()).toEqual([]);
 });
 
-it.each(['while it runs', 'after a restart'])('a stale tombstone does not delete a listed replica, %s', async (when) => {
-  const { cluster, record, uid } = await closedSegment();
-  const holder = cluster.nodes.find(({ id }) => id === record.replicas.at(-1)?.node) ?? cluster.nodes[0];
-  const file = segmentFileName({ ...record, shardUid: uid });
-  const registry = cluster.registryOf(holder);
-  if (when === 'after a restart') {
-    holder.crash('process');
-    await cluster.pass(1_000, () => holder.start());
-  }
-  const { disks, replication } = lifeOf(holder).engine;
-  await cluster.pass(1_000, async () => {
-    await disks.flush();
-    await registry.addTombstones([{ node: holder.id, file }]);
-    await replication.removal.removeTombstoned();
-  });
-  expect(await disks.all[0]?.files.list()).toContain(file);
-  expect(await registry.tombstones()).toEqual([]);
-});
+it.each(['while it runs', 'after a restart'])(
+  'a stale tombstone does not delete a listed replica, %s',
+  async (when) => {
+    const { cluster, record, uid } = await closedSegment();
+    const holder = cluster.nodes.find(({ id }) => id === record.replicas.at(-1)?.node) ?? cluster.nodes[0];
+    const file = segmentFileName({ ...record, shardUid: uid });
+    const registry = cluster.registryOf(holder);
+    if (when === 'after a restart') {
+      holder.crash('process');
+      await cluster.pass(1_000, () => holder.start());
+    }
+    const { disks, replication } = lifeOf(holder).engine;
+    await cluster.pass(1_000, async () => {
+      await disks.flush();
+      await registry.addTombstones([{ node: holder.id, file }]);
+      await replication.removal.removeTombstoned();
+    });
+    expect(await disks.all[0]?.files.list()).toContain(file);
+    expect(await registry.tombstones()).toEqual([]);
+  },
+);

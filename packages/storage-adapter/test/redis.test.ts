@@ -159,6 +159,16 @@ withRedis('redis', () => {
       expect(texts(records)).toEqual(['kept', 'after']);
     });
 
+    it('continues an existing shard at firstOffset', async () => {
+      await using before = await open('restored:');
+      await before.append(await before.createShard('shard', { cleanup: 'keep' }), [record('before')]);
+      const firstOffset = parseOffset(2 ** 50);
+      const options = { url: server.url, prefix: 'restored:' };
+      await using storage = await openRedisStorage(options, { clock: systemClock, firstOffset });
+      const shard = await storage.createShard('shard', { cleanup: 'keep' });
+      expect((await storage.append(shard, [record('after')])).firstOffset).toBe(firstOffset);
+    });
+
     it('does not lower the end of a shard that another process has resumed meanwhile', async () => {
       const options = { url: server.url, prefix: 'resumed:' };
       await using faster = await openRedisStorage(options, { clock: systemClock, resumeAt: async () => 500 });

@@ -303,3 +303,16 @@ it('finds an offset by time without fetching each object that it has written', a
   expect(await storage.offsetAtTime(shard, 0)).toBe(0);
   expect(store.questions.length - before).toBeLessThan(10);
 });
+
+it('a shard that starts at firstOffset keeps it, whatever the next process is given', async () => {
+  await using store = await SmallS3.start();
+  const from = parseOffset(2 ** 50);
+  for (const [start, firstOffset] of [from, parseOffset(2 ** 51)].entries()) {
+    await using storage = await openS3Storage(store.options, { clock: systemClock, firstOffset });
+    const shard = await storage.createShard('shard', { cleanup: 'keep' });
+    await storage.claim(start + 1);
+    await storage.append(shard, [record('a')]);
+    const { records } = await storage.read(shard, { ...all, from });
+    expect(records.map(({ offset }) => offset - from)).toEqual(start === 0 ? [1] : [1, 3]); // a claim takes an offset
+  }
+});

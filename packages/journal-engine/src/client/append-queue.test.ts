@@ -107,7 +107,8 @@ it('appends queued after an append with its own producer do not fail with it', a
 it('appends of different producers, such as wills, are in flight together while the writer is ready', async () => {
   const connection = new HeldConnection();
   const { queue, clock } = queueOf(connection);
-  const append = (id: string, sequence = 0) => void queue.append([record], { producer: { id, epoch: 0, sequence } }, 13);
+  const append = (id: string, sequence = 0) =>
+    void queue.append([record], { producer: { id, epoch: 0, sequence } }, 13);
   for (let will = 0; will < 100; will++) append(`will/${will}`);
   for (const sequence of [0, 1]) append('same', sequence);
   queue.pump();

@@ -14,6 +14,7 @@ export {
   type JournalRestoreOptions,
   restoreJournal,
 } from '../lost-nodes/restore-journal.js';
+export { firstOffsetAt } from '../lost-nodes/restored-offset.js';
 export { decodeSegment, decodeShard, JOURNAL_KEYS, type LostRange } from '../model/meta-records.js';
 export { countGoingOnAlone, plannedCopies } from '../model/replica-placement.js';
 export {

@@ -34,6 +34,7 @@ import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { BackupSegmentWriter } from './backup-segment-writer.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
 import { batchesOfAny, type OldDirectories, OldJournal } from './offline-journal-reader.js';
+import { restoredOffset } from './restored-offset.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
 
 export interface JournalRestoreOptions {
@@ -118,8 +119,8 @@ export async function restoreJournal(
 }
 
 async function clearNodeRecords(meta: MetaClient): Promise<void> {
-  const { nodes, live, auditor, givenUp, lost, segments, recovered } = JOURNAL_KEYS;
-  const prefixes = [nodes, live, givenUp, lost, segments, 'journal/take-overs/', 'journal/tombstones/'];
+  const { nodes, live, unreached, auditor, givenUp, lost, segments, recovered } = JOURNAL_KEYS;
+  const prefixes = [nodes, live, unreached, givenUp, lost, segments, 'journal/take-overs/', 'journal/tombstones/'];
   const then: Operation[] = [auditor, recovered].map((key) => ({ delete: { key } }));
   then.push(...prefixes.map((prefix) => ({ delete: { prefix } })));
   await withMetaErrors(() => meta.transact({ when: [], then }));
@@ -226,7 +227,8 @@ class ShardRestorer {
     const knownEnd = Math.max(foundEnd, ...known.map((segment) => segment.end ?? segment.base));
     recordLost(foundEnd, knownEnd);
     const lastEpoch = Math.max(old.epoch, ...chain.map(({ segment }) => segment.name.epoch));
-    return this.#reopen({ ...old, epoch: lastEpoch }, segments, knownEnd);
+    const base = restoredOffset(knownEnd, { backupMs: this.#atMs, nowMs: this.#atMs });
+    return this.#reopen({ ...old, epoch: lastEpoch }, segments, base);
   }
 
   /** Restores one shard from a backup. */
@@ -246,17 +248,13 @@ class ShardRestorer {
     const segments = await builder.finish();
     const knownEnd = known.reduce((most, segment) => Math.max(most, segment.end ?? segment.base), end);
     const pauses = withPause(old.pauses ?? [], pause);
-    return this.#reopen({ ...old, epoch: old.epoch + segments.length, pauses }, segments, knownEnd);
+    const base = restoredOffset(knownEnd, { backupMs: pause.fromMs, nowMs: pause.toMs });
+    return this.#reopen({ ...old, epoch: old.epoch + segments.length, pauses }, segments, base);
   }
 
-  /** Appends a hole and an open segment, above all offsets that the old cluster may have assigned. */
-  #reopen(
-    { name, uid, config, pauses, ...old }: ShardRecord,
-    segments: SegmentRecord[],
-    knownEnd: number,
-  ): RestoredShard {
+  /** Appends a hole, and an open segment that starts at `base`. */
+  #reopen({ name, uid, config, pauses, ...old }: ShardRecord, segments: SegmentRecord[], base: number): RestoredShard {
     const foundEnd = segments.at(-1)?.end ?? old.logStart;
-    const base = knownEnd + OFFSETS_OF_SEGMENT_MAX;
     const holeEpoch = old.epoch + 1;
     const epoch = holeEpoch + 1;
     assert(

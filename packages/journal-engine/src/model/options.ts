@@ -194,6 +194,8 @@ export interface JournalOptions {
   readonly scrubBytesPerSecond?: number;
   /** Maximum producers tracked per shard. The least recently seen producer is evicted first. Default: 10,000. */
   readonly producersMax?: number;
+  /** The offset at which new shards start, so that a restored cluster reuses no offset. Default: 0. */
+  readonly firstOffset?: number;
 }
 
 export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory'>> & {
@@ -250,6 +252,7 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   scrubIntervalMs: { standard: 14 * DAY_MS, low: 1, high: 24 * DAY_MS },
   scrubBytesPerSecond: { standard: 5 * MiB, low: 1 * KiB, high: 16 * 1024 * MiB },
   producersMax: { standard: 10_000, low: 1, high: 10_000_000 },
+  firstOffset: { standard: 0, low: 0, high: Number.MAX_SAFE_INTEGER },
 };
 
 // The defaults must be consistent with each other.

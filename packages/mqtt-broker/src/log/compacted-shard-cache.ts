@@ -106,12 +106,13 @@ export class CompactedShardCache<C> {
   /** Reads the shard into the mirror. Errors: StorageError. */
   async load(): Promise<void> {
     const { logStart, end } = this.#location;
+    const progress = scanProgress(logStart, end);
     for (let from = logStart; from < end; ) {
       const { records, next } = await readRecords(this.#deps, this.id, { from, ...LOAD_PAGE });
       this.#onRead(records);
       from = next;
       const { recordsAre } = this.#options;
-      this.#deps.onProgress?.(`reading the ${recordsAre}, ${scanProgress(logStart, from, end)} so far`);
+      this.#deps.onProgress?.(`reading the ${recordsAre}, ${progress(records.length, from)} so far`);
     }
   }
 

@@ -1,6 +1,9 @@
 // A restore or a recovery continues each journal shard far above its old end, so that no offset is reused.
 
-/** The minimum size of such a gap (journal-engine/src/lost-nodes/node-loss-plan.ts). */
+/**
+ * The size of the gap after a recovery (journal-engine/src/lost-nodes). That of a restore is larger, unless the original
+ * was itself restored within the last 72 minutes.
+ */
 const GAP_OFFSETS = 2 ** 32;
 
 /** Returns whether a restore or a recovery may have happened between two offsets of a shard. */
@@ -8,8 +11,11 @@ export function spansGap(from: number, to: number): boolean {
   return to - from >= GAP_OFFSETS;
 }
 
-/** Formats the progress of a scan as `3 of 10`, without the offsets in gaps. */
-export function scanProgress(start: number, next: number, end: number): string {
-  const total = (end - start) % GAP_OFFSETS;
-  return `${Math.min((next - start) % GAP_OFFSETS, total)} of ${total}`;
+/** Returns a function that formats the progress after each page as `3 of 10`. The total is unknown across a gap. */
+export function scanProgress(start: number, end: number): (records: number, next: number) => string {
+  let count = 0;
+  return (records, next) => {
+    count += records;
+    return spansGap(start, end) ? String(count) : `${Math.min(next, end) - start} of ${end - start}`;
+  };
 }

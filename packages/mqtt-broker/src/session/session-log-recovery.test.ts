@@ -32,8 +32,8 @@ it('A message that reuses a packet id is resent after the messages that were sen
 
 it('The progress excludes the offsets that a restore has skipped', async () => {
   const reported: string[] = [];
-  await recover([stepOf({ kind: 'sent', packetId: 1, offset: 0 })], 2 ** 32, (text) => reported.push(text));
-  expect(reported).toEqual(['reading the session log, 1 of 1 entries so far']);
+  await recover([stepOf({ kind: 'sent', packetId: 1, offset: 0 })], 2 ** 50 + 7, (text) => reported.push(text));
+  expect(reported).toEqual(['reading the session log, 1 entries so far']);
 });
 
 it('A client may have received more messages since the last snapshot than a function call accepts as arguments', async () => {

@@ -94,6 +94,7 @@ class Recovery {
   async readLog(id: ShardId): Promise<void> {
     const { logStart, end } = await this.#deps.storage.describeShard(id);
     this.#snapshotAt = logStart;
+    const progress = scanProgress(logStart, end);
     for (let from = logStart; from < end; ) {
       const { records, next } = await readRecords(this.#deps, id, { from, ...PAGE });
       for (const { offset, payload } of records) {
@@ -102,7 +103,7 @@ class Recovery {
         if (entry !== undefined) this.#apply(entry);
       }
       from = next;
-      this.#deps.onProgress?.(`reading the session log, ${scanProgress(logStart, from, end)} entries so far`);
+      this.#deps.onProgress?.(`reading the session log, ${progress(records.length, from)} entries so far`);
     }
   }
 
@@ -110,12 +111,13 @@ class Recovery {
     const { logStart, end } = await this.#deps.storage.describeShard(id);
     const known = shard === DELAYED_SHARD ? this.#delayedEnd : (this.#ends[shard] ?? 0);
     const start = Math.min(Math.max(known, logStart), end) as Offset; // between two offsets
+    const progress = scanProgress(start, end);
     let until = end;
     for (let from = start; from < until; ) {
       const { records, next } = await readRecords(this.#deps, id, { from, ...PAGE });
       for (const { offset, payload } of records) this.#applyMessage({ shard, offset }, payload);
       from = next;
-      this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${scanProgress(start, from, until)} messages so far`);
+      this.#deps.onProgress?.(`scanning ${id} for QoS 2 state, ${progress(records.length, from)} messages so far`);
       // If a delayed message is published during the scan, its marker is appended after the original log end. So scan
       // that part too.
       if (shard === DELAYED_SHARD && from >= until) until = (await this.#deps.storage.describeShard(id)).end;

@@ -40,6 +40,11 @@ export interface ExternalStorageDeps {
    * this callback to skip the offsets of lost records.
    */
   readonly resumeAt?: (shard: ShardId, end: number) => Promise<number>;
+  /**
+   * The lowest offset for new records, so that a restored cluster reuses no offset. S3 applies it only to the shards
+   * that it creates. Default: 0.
+   */
+  readonly firstOffset?: Offset;
 }
 
 /** The default dependencies. */
@@ -61,6 +66,7 @@ export class ExternalShardStorage extends ShardStorage {
   #pendingBytes = 0;
   readonly #detector: RollbackDetector | undefined;
   readonly #resumeAt: ExternalStorageDeps['resumeAt'];
+  readonly #firstOffset: number;
   #rollback: RollbackError | undefined;
   /** Repeats this instance's claim, if it has one. */
   #claimAgain: (() => Promise<void>) | undefined;
@@ -91,6 +97,7 @@ export class ExternalShardStorage extends ShardStorage {
       onPolled: (shard, end) => this.#detector?.recordEnd(shard, end),
     });
     this.#resumeAt = deps.resumeAt;
+    this.#firstOffset = deps.firstOffset ?? 0;
     this.#detector =
       engine.rollbacks &&
       new RollbackDetector({
@@ -149,9 +156,9 @@ export class ExternalShardStorage extends ShardStorage {
   protected override async _createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     await this.#engine.createShard(shard, config);
     const { rollbacks } = this.#engine;
-    if (rollbacks === undefined || this.#resumeAt === undefined) return;
+    if (rollbacks === undefined || (this.#resumeAt === undefined && this.#firstOffset === 0)) return;
     const { end } = await this.#engine.describeShard(shard);
-    const resumeAt = await this.#resumeAt(shard, end);
+    const resumeAt = Math.max(this.#firstOffset, (await this.#resumeAt?.(shard, end)) ?? 0);
     if (resumeAt > end) await rollbacks.advanceEnd(shard, resumeAt);
     this.#detector?.recordEnd(shard, Math.max(end, resumeAt));
   }

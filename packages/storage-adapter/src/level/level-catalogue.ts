@@ -25,10 +25,12 @@ const NOTHING = Buffer.alloc(0);
 export class LevelCatalogue {
   readonly #database: LevelDatabase;
   readonly #shards = new Map<ShardId, LevelShard>();
+  readonly #firstOffset: number;
   #nextNumber = 1;
 
-  constructor(database: LevelDatabase) {
+  constructor(database: LevelDatabase, firstOffset = 0) {
     this.#database = database;
+    this.#firstOffset = firstOffset;
   }
 
   get shards(): ReadonlyMap<ShardId, LevelShard> {
@@ -69,16 +71,17 @@ export class LevelCatalogue {
       return;
     }
     const number = this.#nextNumber;
+    const head = { ...EMPTY_HEAD, logStart: this.#firstOffset, end: this.#firstOffset };
     this.#nextNumber = number + 1; // incremented first, because a failed write may still have been applied
     await this.#database.write(
       [
         { type: 'put', key: NEXT_SHARD_KEY, value: encodeNumber(number + 1) }, // numbers are never reused
         { type: 'put', key: shardKey(name), value: encodeShard({ number, config }) },
-        { type: 'put', key: headKey(number), value: encodeHead(EMPTY_HEAD) },
+        { type: 'put', key: headKey(number), value: encodeHead(head) },
       ],
       'durable',
     );
-    this.#add(name, { number, config }, EMPTY_HEAD);
+    this.#add(name, { number, config }, head);
   }
 
   /**

@@ -42,6 +42,8 @@ import { decodeNewest, encodeRecord } from './level-values.js';
 export interface LevelStorageDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
+  /** The offset at which new shards start. Default: 0. */
+  readonly firstOffset?: Offset;
   /** The LevelDB class, by default from the `level` package. Tests pass one that injects faults. */
   readonly level?: typeof Level;
 }
@@ -78,7 +80,7 @@ export class LevelShardStorage extends ShardStorage {
     const options = resolveLevelStorageOptions(given);
     const database = await LevelDatabase.open(options, deps.clock, deps.level);
     try {
-      const catalogue = new LevelCatalogue(database);
+      const catalogue = new LevelCatalogue(database, deps.firstOffset);
       await catalogue.load();
       const generations = await LevelGroups.load(database);
       return new LevelShardStorage({ options, deps, database, catalogue, generations });

@@ -27,7 +27,7 @@ import {
 } from './s3-log-object.js';
 import type { S3ObjectCache } from './s3-object-cache.js';
 import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producer-snapshot.js';
-import { TRUST_MS } from './s3-shard-meta.js';
+import { type ShardMeta, TRUST_MS } from './s3-shard-meta.js';
 import type { S3Claim } from './s3-writer-fencing.js';
 
 /** A read may miss appends that other processes made within this time. Polling would not find them sooner. */
@@ -52,17 +52,23 @@ export class S3ShardLog {
   readonly #prefix: string;
   readonly #producersPrefix: string;
   readonly #summaries = new Map<number, LogObjectSummary>();
-  #end = 0;
+  #end: number;
   #lastTimestampMs = 0;
   readonly #producers = new ProducerTable(PRODUCERS_KEPT, CLAIMANT);
   /** The offset of the latest stored producer snapshot. */
-  #producersSnapshotAt = 0;
+  #producersSnapshotAt: number;
   #seenAt = LONG_AGO;
   #own: { readonly writer: string; readonly sequence: number; readonly outcomes: readonly AppendOutcome[] } | undefined;
   #tail: Promise<unknown> = Promise.resolve();
 
-  constructor(shard: ShardId, incarnation: number, deps: S3LogDeps) {
+  constructor(
+    shard: ShardId,
+    { incarnation, firstOffset }: Pick<ShardMeta, 'incarnation' | 'firstOffset'>,
+    deps: S3LogDeps,
+  ) {
     this.incarnation = incarnation;
+    this.#end = firstOffset ?? 0;
+    this.#producersSnapshotAt = this.#end;
     this.#shard = shard;
     this.#deps = deps;
     this.#prefix = deps.keys.log(shard, incarnation);

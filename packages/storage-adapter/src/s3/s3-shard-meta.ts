@@ -17,6 +17,8 @@ export interface ShardMeta {
   readonly incarnation: number;
   readonly config: ShardConfig;
   readonly logStart: Offset;
+  /** The offset of the log's first object. Absent if it is 0. */
+  readonly firstOffset?: Offset;
   /** The highest claimed epoch. Lower epochs cannot write further versions. 0 or absent without a claim. */
   readonly claimed?: number;
 }

@@ -47,7 +47,7 @@ export async function openS3Storage(
     bucket.close();
     throw error;
   }
-  return new ExternalShardStorage(new S3Engine(bucket, keysBelow(options.prefix), deps.clock), options, deps);
+  return new ExternalShardStorage(new S3Engine(bucket, keysBelow(options.prefix), deps), options, deps);
 }
 
 interface OpenShard {
@@ -66,11 +66,13 @@ class S3Engine implements ExternalEngine {
   readonly #bucket: S3Bucket;
   readonly #keys: S3Keys;
   readonly #clock: Clock;
+  readonly #firstOffset: Offset | undefined;
   readonly #cache: S3ObjectCache;
   readonly #claim: S3Claim;
   readonly #shards = new Map<ShardId, OpenShard>();
 
-  constructor(bucket: S3Bucket, keys: S3Keys, clock: Clock) {
+  constructor(bucket: S3Bucket, keys: S3Keys, { clock, firstOffset }: ExternalStorageDeps) {
+    this.#firstOffset = firstOffset;
     this.#bucket = bucket;
     this.#keys = keys;
     this.#clock = clock;
@@ -94,8 +96,12 @@ class S3Engine implements ExternalEngine {
   async createShard(shard: ShardId, config: ShardConfig): Promise<void> {
     await this.#claim.check();
     await this.#open(shard).meta.update((newest, version) => {
-      // A valid offset.
-      if (newest?.meta.state !== 'live') return { state: 'live', incarnation: version, config, logStart: 0 as Offset };
+      if (newest?.meta.state !== 'live') {
+        const created = { state: 'live', incarnation: version, config, logStart: 0 as Offset } as const; // a valid offset
+        return this.#firstOffset
+          ? { ...created, logStart: this.#firstOffset, firstOffset: this.#firstOffset }
+          : created;
+      }
       return configChange(shard, newest.meta.config, config) === 'none' ? undefined : { ...newest.meta, config };
     });
     await this.#bucket.put(this.#keys.name(shard), Buffer.alloc(0));
@@ -303,10 +309,11 @@ class S3Engine implements ExternalEngine {
 
   async #log(shard: ShardId) {
     const open = this.#open(shard);
-    const { incarnation, config, logStart, claimed } = await open.meta.live();
+    const meta = await open.meta.live();
+    const { incarnation, config, logStart, claimed } = meta;
     if (open.log?.incarnation !== incarnation) {
       const shared = { bucket: this.#bucket, keys: this.#keys, clock: this.#clock, claim: this.#claim };
-      open.log = new S3ShardLog(shard, incarnation, { ...shared, cache: this.#cache });
+      open.log = new S3ShardLog(shard, meta, { ...shared, cache: this.#cache });
       open.compacted = undefined;
     }
     return { config, logStart, claimed, log: open.log };
