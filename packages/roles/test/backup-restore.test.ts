@@ -1,6 +1,7 @@
 // Restores backups from real directories. `backup-format-1` was written by version 0.2.0 and must never change: every
 // later version has to restore it.
 
+import { once } from 'node:events';
 import {
   chown,
   cp,
@@ -15,15 +16,17 @@ import {
   symlink,
   writeFile,
 } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { startJournal } from '@robustmq/journal-engine';
 import { snapshotChanges } from '@robustmq/meta-raft';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
-import { loadConfig } from '@robustmq/node-runtime';
+import { loadConfig, printConfig } from '@robustmq/node-runtime';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk } from '@robustmq/wal';
 import { isBackupSource, openSource, openTarget } from '../src/backup/backup-location.js';
@@ -32,8 +35,9 @@ import { checkBackup } from '../src/backup/check-backup.js';
 import { DirectoryStore } from '../src/backup/directory-store.js';
 import { listCommand } from '../src/backup/read-commands.js';
 import { restoreBackup } from '../src/backup/restore-backup.js';
+import { differingSettings } from '../src/backup/settings-difference.js';
 import { BACKUP_KEYS } from '../src/node/backup-status.js';
-import { readTierPrefix } from '../src/node/tier-prefix.js';
+import { readTierPrefix } from '../src/node/restore-record.js';
 import { readRequest } from '../src/recovery/recovery-request.js';
 import { openStandalone } from '../src/recovery/standalone-metadata.js';
 
@@ -102,6 +106,25 @@ describe('a restore', () => {
     }
     expect(prefixes[0]).toBe('site/robustmq/journal/');
     for (const prefix of prefixes) expect(prefixes.filter((other) => other.startsWith(prefix))).toEqual([prefix]);
+  });
+
+  it('is refused while another node of meta.peers responds', async () => {
+    await using peer = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    await once(peer, 'listening');
+    const peers = ['meta.peers.5=127.0.0.1:1228', `meta.peers.2=127.0.0.1:${(peer.address() as AddressInfo).port}`];
+    await expect(restore(FORMAT_1, ...peers)).rejects.toThrow('node 2 of meta.peers is running');
+    expect(await readdir(directory)).toEqual([]);
+  });
+
+  it('lists the settings that differ, without secrets', async () => {
+    const loaded = configWith('mqtt.topics.streams=a a/#', 'storage.redis.url=redis://u:hunter2@127.0.0.1:1');
+    const backup = await readFile(join(FORMAT_1, 'files/2026-12-26T03-18-29Z-5f3a9c1e-settings.toml'), 'utf8');
+    expect(differingSettings({ backup, here: printConfig(loaded) })).toEqual([
+      '  node_id: 1 in the backup, 5 here',
+      expect.stringMatching(/^ {2}data_path: /),
+      '  mqtt.topics.streams: [] in the backup, ["a a/#"] here',
+      '  storage.redis.url: not set in the backup, "********" here',
+    ]);
   });
 
   it('of a damaged backup leaves a directory that cannot start, and can be repeated', async () => {
@@ -249,6 +272,31 @@ describe('a backup directory', () => {
     for (const inside of ['data', 'data/..backup', 'link/a/b', 'other/backup'])
       expect(() => openTarget(join(directory, inside), loaded, signal)).toThrow('is inside the data directory');
     expect(openTarget(join(directory, 'data-backup'), loaded, signal).location).toBe(join(directory, 'data-backup'));
+  });
+
+  it.each(['-', 'backup@host:/srv', 'host:srv', 'user@host:2024', 'file:/srv', '~/backup', 'backup.tar.gz'])(
+    'is not created for the location %s',
+    (to) => {
+      expect(() => openTarget(to, configWith(), signal)).toThrow(expect.objectContaining({ code: 'USAGE' }));
+    },
+  );
+
+  it.each(['./-', './host:srv', 'backup-2026-01-01T03:00', '/srv/a@b:c'])('may be named %s', (to) => {
+    expect(openTarget(to, configWith(), signal)).toBeInstanceOf(DirectoryStore);
+  });
+
+  it('is recognized in an archive, and by a renamed manifest', async () => {
+    const manifest = await readFile(join(FORMAT_1, '2026-12-26T03-18-29Z-5f3a9c1e.json'));
+    for (const [content, advice] of [
+      [gzipSync(manifest), 'Unpack it'],
+      [`${'\0'.repeat(257)}ustar`, 'Unpack it'],
+      [manifest, 'copy the manifest to 2026-12-26T03-18-29Z-5f3a9c1e.json'],
+    ] as const) {
+      const file = join(directory, 'monday');
+      await writeFile(file, content);
+      expect(() => isBackupSource(file)).toThrow(advice);
+      expect(() => openSource(file, configWith(), signal)).toThrow(advice);
+    }
   });
 
   it('is distinguished from a snapshot file, and selects a backup by its manifest', () => {

@@ -1,12 +1,12 @@
 // Resolves the arguments of `--to` and `--from`.
 
-import { existsSync, realpathSync, statfsSync, statSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { BackupStore } from './backup-store.js';
 import { DirectoryStore } from './directory-store.js';
-import { MANIFEST_NAME } from './manifest.js';
+import { MANIFEST_NAME, renamedManifestAdvice, snapshotWriterIn } from './manifest.js';
 import { S3Store } from './s3-store.js';
 
 export interface BackupSource {
@@ -28,6 +28,11 @@ const RESERVE_FACTOR = 2;
 export function openTarget(to: string, loaded: LoadedConfig, stop: AbortSignal): BackupStore {
   const store = openStore(to, loaded, stop);
   if (store.isRemote) return store;
+  if (FILE_EXTENSION.test(to) && !isDirectory(to))
+    throw new RuntimeError(
+      'USAGE',
+      `${to} looks like a file, but a backup is a directory. Back up to a directory, and then archive it`,
+    );
   const { config } = loaded;
   const target = realPath(to);
   const dataPaths = [config.data_path, ...config.journal.data_dirs];
@@ -46,7 +51,13 @@ export function openTarget(to: string, loaded: LoadedConfig, stop: AbortSignal):
 
 /** `from` is a location, or the manifest of a backup in it, with or without `.json`. */
 export function openSource(from: string, loaded: LoadedConfig, stop: AbortSignal): BackupSource {
+  assertNotArchive(from);
   const name = namedBackup(from);
+  if (name === undefined && isUrl(from) && from.endsWith('.json'))
+    throw new RuntimeError(
+      'USAGE',
+      'a manifest must have its original name, which is its `name` field followed by .json. Copy it to that name',
+    );
   return { store: openStore(name === undefined ? from : dirname(from), loaded, stop), name };
 }
 
@@ -55,11 +66,45 @@ export function openSource(from: string, loaded: LoadedConfig, stop: AbortSignal
  * counts as a backup, so that the restore reports it as missing before touching the data directory.
  */
 export function isBackupSource(from: string): boolean {
+  assertNotArchive(from);
   return !existsSync(from) || namedBackup(from) !== undefined || isDirectory(from);
 }
 
+/** Explains a file that may hold an intact backup, but cannot be read in this form. Errors: BACKUP_REFUSED. */
+export function assertNotArchive(from: string): void {
+  const head = namedBackup(from) === undefined ? headOf(from) : '';
+  const backup = snapshotWriterIn(head);
+  if (backup !== undefined) throw new RuntimeError('BACKUP_REFUSED', renamedManifestAdvice(from, backup));
+  if (ARCHIVE_MAGIC.some((magic) => head.startsWith(magic)) || head.startsWith('ustar', TAR_MAGIC_AT))
+    throw new RuntimeError('BACKUP_REFUSED', `${from} is an archive. Unpack it, and pass the result to --from`);
+}
+
+/** gzip, zip, zstd, xz and bzip2. */
+const ARCHIVE_MAGIC = ['\x1f\x8b', 'PK\x03\x04', '\x28\xb5\x2f\xfd', '\xfd7zXZ', 'BZh'];
+const TAR_MAGIC_AT = 257;
+const HEAD_BYTES = 4096;
+const FILE_EXTENSION = /\.(tar|tgz|gz|zip|zst|xz|bz2|json)$/i;
+
+/** Returns the first bytes of a regular file. The caller's later read reports any error. */
+function headOf(path: string): string {
+  try {
+    if (!statSync(path).isFile()) return '';
+    const [file, head] = [openSync(path, 'r'), Buffer.alloc(HEAD_BYTES)];
+    try {
+      return head.toString('latin1', 0, readSync(file, head));
+    } finally {
+      closeSync(file);
+    }
+  } catch {
+    return '';
+  }
+}
+
 function openStore(location: string, { config, given }: LoadedConfig, stop: AbortSignal): BackupStore {
-  if (location !== '' && !isUrl(location)) return new DirectoryStore(location);
+  if (location !== '' && !isUrl(location)) {
+    assertLocal(location);
+    return new DirectoryStore(location);
+  }
   const [, bucket, path = ''] = S3_URL.exec(location) ?? [];
   // The message omits the location, which may contain a password.
   if (bucket === undefined || path.split('/').some((segment) => segment === '.' || segment === '..'))
@@ -75,6 +120,23 @@ function openStore(location: string, { config, given }: LoadedConfig, stop: Abor
     ...(accessKeyId && secretAccessKey && { credentials: { accessKeyId, secretAccessKey } }),
   };
   return new S3Store(options, { clock: systemClock, stop });
+}
+
+/** What other tools read as something other than a local directory. A colon before a digit is a time of day. */
+const NOT_DIRECTORIES: readonly (readonly [RegExp, string])[] = [
+  [/^-$/, 'a backup is a directory, and cannot go through a pipe. Use a directory, and archive or unpack it with tar'],
+  [
+    /^([^/\\]{2,}:(?!\d)|[^/]*@[^/]*:)/,
+    'a backup location cannot be on another host. Mount it, or use s3://BUCKET/PREFIX',
+  ],
+  [/^~/, 'the shell has not expanded the ~ in the backup location. Write the full path'],
+];
+
+/** The message omits the location, which may contain a password. */
+function assertLocal(location: string): void {
+  const [, why] = NOT_DIRECTORIES.find(([pattern]) => pattern.test(location)) ?? [];
+  if (why !== undefined)
+    throw new RuntimeError('USAGE', `${why}. For a local directory with this name, prefix it with ./`);
 }
 
 const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])((?:\/[^/?#\p{Cc}]+)*)\/*$/u;

@@ -32,8 +32,8 @@ export interface BackupStore {
   delete(name: string): Promise<void>;
 }
 
-/** The names that a store accepts and lists. */
-export const SAFE_NAME = /^(files\/)?\w[\w.-]*$/;
+/** The names that a store accepts and lists. A user may give a manifest any name. */
+export const SAFE_NAME = /^(files\/\w[\w.-]*|(?!\.\.?$)[^/\\\p{Cc}]+)$/u;
 
 export interface BackupFile extends StoreEntry {
   readonly sha256: string;

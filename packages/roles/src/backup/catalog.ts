@@ -1,10 +1,23 @@
 // Finds the backups in a store, and deletes old backups and unused files.
 
+import { text } from 'node:stream/consumers';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { formatContent } from './backup-output.js';
 import { type BackupStore, damaged, type StoreEntry } from './backup-store.js';
-import { clusterIdOf, decodeManifest, filesOf, MANIFEST_NAME, type Manifest, writerOf } from './manifest.js';
+import {
+  clusterIdOf,
+  decodeManifest,
+  filesNamedIn,
+  filesOf,
+  MANIFEST_NAME,
+  type Manifest,
+  markerOf,
+  renamedManifestAdvice,
+  snapshotOf,
+  snapshotWriterIn,
+  writerOf,
+} from './manifest.js';
 
 /** Enough for 200,000 files. */
 const MANIFEST_BYTES_MAX = 64 * MiB;
@@ -23,9 +36,18 @@ export async function* listBackups(store: BackupStore, entries?: readonly StoreE
   for (const name of backupNames(sizes)) yield await inspect(store, name, sizes);
 }
 
-/** Returns the files of one cluster, each with the name of the backup that wrote it. */
-export async function listOwnFiles(store: BackupStore, clusterId: string) {
-  return (await store.list()).flatMap((entry) => {
+interface OwnFile extends StoreEntry {
+  /** The name of the backup that wrote the file. */
+  readonly writer: string;
+}
+
+/** Returns the files of one cluster. */
+export async function listOwnFiles(store: BackupStore, clusterId: string): Promise<OwnFile[]> {
+  return ownFiles(await store.list(), clusterId);
+}
+
+function ownFiles(entries: readonly StoreEntry[], clusterId: string): OwnFile[] {
+  return entries.flatMap((entry) => {
     const writer = writerOf(entry.name);
     return writer !== undefined && clusterIdOf(writer) === clusterId ? [{ ...entry, writer }] : [];
   });
@@ -50,7 +72,11 @@ export async function openBackup(store: BackupStore, name?: string): Promise<Man
   const newest = newestOfEachCluster(entries);
   if (name === undefined && newest.length > 1) throw await severalClusters(store, newest, sizes);
   const chosen = name ?? newest[0];
-  if (chosen === undefined) throw noBackup(store, entries);
+  if (chosen === undefined) throw await noBackup(store, entries);
+  const renamed = await renamedBackups(store, entries);
+  const hidden = renamed.find((one) => (name === undefined ? one.name > chosen : one.name === name));
+  if (hidden)
+    throw new RuntimeError('BACKUP_REFUSED', `${hidden.advice}. For another backup, pass its manifest to --from`);
   if (!names.includes(chosen))
     throw new RuntimeError('BACKUP_REFUSED', `${store.location} has no backup ${chosen}. See \`backup list\``);
   const { manifest, problem } = await inspect(store, chosen, sizes);
@@ -70,11 +96,17 @@ async function severalClusters(store: BackupStore, newest: readonly string[], si
   return new RuntimeError('BACKUP_REFUSED', lines.join('\n'));
 }
 
-export function noBackup({ location }: BackupStore, entries: readonly StoreEntry[]): RuntimeError {
-  const why = entries.some(({ name }) => writerOf(name) !== undefined)
-    ? 'it has files but no manifest, so `backup create` did not finish'
-    : 'specify the location that was passed to `backup create --to`';
-  return new RuntimeError('BACKUP_REFUSED', `${location} contains no backup: ${why}`);
+export async function noBackup(store: BackupStore, entries: readonly StoreEntry[]): Promise<RuntimeError> {
+  const [renamed] = await renamedBackups(store, entries);
+  if (renamed) return new RuntimeError('BACKUP_REFUSED', renamed.advice);
+  const sizes = sizesOf(entries);
+  const writers = entries.flatMap(({ name }) => writerOf(name) ?? []);
+  const finished = writers.find((writer) => sizes.has(snapshotOf(writer)) && !sizes.has(markerOf(writer)));
+  let why = 'specify the location that was passed to `backup create --to`, and unpack an archive first';
+  if (finished !== undefined)
+    why = `it has files but no manifest. If ${finished}.json was moved or renamed, put it back`;
+  else if (writers.length > 0) why = 'it has files but no manifest, so `backup create` did not finish';
+  return new RuntimeError('BACKUP_REFUSED', `${store.location} contains no backup: ${why}`);
 }
 
 /** Throws BACKUP_DAMAGED unless every file that the manifest lists is in the store and has the listed size. */
@@ -92,38 +124,59 @@ export interface PruneOptions {
   readonly confirm: () => Promise<void>;
 }
 
+export interface Pruned {
+  /** The names of the deleted backups. */
+  readonly deleted: readonly string[];
+  /** A line for each reason to retain files that no backup in the store lists. */
+  readonly retained: readonly string[];
+}
+
 /**
- * Deletes the backups that are older than the newest `keep` complete ones, then the files that no manifest lists.
- * Returns the names of the deleted backups. A manifest that cannot be read is never deleted.
+ * Deletes the backups that are older than the newest `keep` complete ones, then the files that provably no manifest
+ * lists. A backup exists as long as its metadata snapshot does, unless its marker shows that it never finished: its
+ * manifest may have been renamed or moved. A manifest that cannot be read is never deleted.
  *
  * The store is listed once, and the lock is confirmed after that. So no other backup was running at the time of the
  * listing. If this process stalls and another backup starts, the new files are not in the listing and are not deleted.
  */
-export async function prune(store: BackupStore, options: PruneOptions): Promise<string[]> {
+export async function prune(store: BackupStore, options: PruneOptions): Promise<Pruned> {
   const { run, keep = Number.POSITIVE_INFINITY, confirm } = options;
-  const files = await listOwnFiles(store, clusterIdOf(run));
+  const entries = await store.list();
+  const files = ownFiles(entries, clusterIdOf(run));
+  const sizes = sizesOf(files);
+  const renamed = await findRenamed(store, entries);
+  const used = new Set(renamed.flatMap((manifest) => manifest.files ?? []));
   const expired: string[] = [];
-  const used = new Set<string>();
-  /**
-   * The newest backup with an unreadable manifest. Complete files from this backup and older ones are retained, because
-   * the manifest may list them.
-   */
-  let unreadable = '';
+  const retained: string[] = [];
+  /** The newest backup whose files are unknown. It may list any complete file of its own or of an older backup. */
+  let unknown = '';
   let kept = 0;
   for await (const { name, manifest, problem } of listBackups(store, files)) {
-    if (!manifest) unreadable ||= name;
+    if (!manifest) unknown ||= name;
     else if (kept >= keep) expired.push(name);
     else for (const file of filesOf(manifest)) used.add(file.name);
     if (!problem && name <= run) kept++;
   }
+  const isUnfinished = (writer: string) => sizes.has(markerOf(writer)) && !sizes.has(`${writer}.json`);
+  for (const { name, writer } of files) {
+    if (name !== snapshotOf(writer) || used.has(name) || sizes.has(`${writer}.json`) || isUnfinished(writer)) continue;
+    if (writer > unknown) unknown = writer;
+    retained.push(`the manifest of ${writer} is missing, so its files are retained. To delete them, delete ${name}`);
+  }
+  for (const { file } of renamed.filter(({ files }) => files === undefined)) {
+    unknown = run;
+    retained.push(`${file} cannot be read and may be a manifest, so the files of deleted backups are retained`);
+  }
+  const snapshots = expired.map(snapshotOf).filter((name) => !used.has(name) && unknown !== run);
   const unused = files.filter(({ name, writer }) => {
-    if (writer > run || MANIFEST_NAME.test(name)) return false;
-    return name.endsWith('.tmp') || (writer > unreadable && !used.has(name));
+    if (writer > run || MANIFEST_NAME.test(name) || used.has(name) || snapshots.includes(name)) return false;
+    return name.endsWith('.tmp') || writer > unknown || isUnfinished(writer);
   });
   if (expired.length + unused.length > 0) await confirm();
-  for (const name of expired) await store.delete(`${name}.json`);
-  for (const { name } of unused) await store.delete(name);
-  return expired;
+  // In this order, the next run can complete an interrupted deletion.
+  for (const name of [...snapshots, ...expired.map((one) => `${one}.json`)]) await store.delete(name);
+  await deleteMarkersLast(store, unused);
+  return { deleted: expired, retained };
 }
 
 /**
@@ -132,7 +185,46 @@ export async function prune(store: BackupStore, options: PruneOptions): Promise<
  */
 export async function discardRun(store: BackupStore, run: string): Promise<void> {
   const files = (await listOwnFiles(store, clusterIdOf(run))).filter(({ writer }) => writer === run);
-  if (!files.some(({ name }) => MANIFEST_NAME.test(name))) for (const { name } of files) await store.delete(name);
+  if (!files.some(({ name }) => MANIFEST_NAME.test(name))) await deleteMarkersLast(store, files);
+}
+
+async function deleteMarkersLast(store: BackupStore, files: readonly OwnFile[]): Promise<void> {
+  const isMarker = ({ name, writer }: OwnFile) => Number(name === markerOf(writer));
+  for (const { name } of files.toSorted((a, b) => isMarker(a) - isMarker(b))) await store.delete(name);
+}
+
+interface RenamedManifest {
+  readonly file: string;
+  /** The backup's name and files. Undefined if the file cannot be read. */
+  readonly name?: string;
+  readonly files?: readonly string[];
+}
+
+/** Finds the manifests that a user has renamed or copied, among the files that have `.json` in their names. */
+async function findRenamed(store: BackupStore, entries: readonly StoreEntry[]): Promise<RenamedManifest[]> {
+  const found: RenamedManifest[] = [];
+  for (const { name: file, bytes } of entries) {
+    if (writerOf(file) !== undefined || !/\.json/i.test(file) || bytes > MANIFEST_BYTES_MAX) continue;
+    try {
+      const content = await text(store.get(file));
+      const name = snapshotWriterIn(content);
+      if (name !== undefined) found.push({ file, name, files: filesNamedIn(content) });
+    } catch (error) {
+      if (!(error instanceof RuntimeError) || error.code !== 'BACKUP_FAILED') throw error;
+      found.push({ file });
+    }
+  }
+  return found;
+}
+
+/** Returns the backups that have only a renamed manifest, each with advice. */
+export async function renamedBackups(store: BackupStore, entries: readonly StoreEntry[]) {
+  const sizes = sizesOf(entries);
+  return (await findRenamed(store, entries)).flatMap(({ file, name }) =>
+    name === undefined || sizes.has(`${name}.json`)
+      ? []
+      : [{ name, advice: renamedManifestAdvice(`${store.location}/${file}`, name) }],
+  );
 }
 
 type Sizes = ReadonlyMap<string, number>;

@@ -236,7 +236,12 @@ describe('a backup of a serving cluster', () => {
     await expect(cluster.backup({}, { confirm: () => Promise.reject(new Error('lost')) })).rejects.toThrow('lost');
     expect(await cluster.store.list()).toEqual([]);
     cluster.store.files.set('files/2026-01-01T00-00-00Z-0000000a-000008.records', Buffer.alloc(1));
-    await expect(cluster.check()).rejects.toThrow('it has files but no manifest');
+    for (const name of [
+      'files/2026-01-01T00-00-00Z-0000000a-metadata.snapshot',
+      '2026-01-01T00-00-00Z-0000000a.json.tmp',
+    ])
+      cluster.store.files.set(name, Buffer.alloc(0));
+    await expect(cluster.check()).rejects.toThrow('did not finish');
     cluster.store.files.set('files/2026-01-01T00-00-00Z-0000000a-000009.records.tmp', Buffer.alloc(1));
     cluster.store.files.set('files/notes.txt', Buffer.alloc(1));
     cluster.clock.advance('1h');
@@ -263,6 +268,55 @@ describe('several backups in one store', () => {
     expect(manifest.counts.messages).toBe(3);
     expect(await cluster.payloads(MESSAGES)).toEqual(['b', 'c', 'd']);
     expect(cluster.store.files.size).toBe(filesOf(manifest).length + 1);
+  });
+
+  it.each([
+    ['renamed', 'before upgrade.json.bak', true],
+    ['compressed or moved away', undefined, true],
+    ['copied', 'before-upgrade.json', false],
+  ])('keep their files if their manifest is %s', async (_, newName, isRemoved) => {
+    const { cluster } = await withClosedSegment();
+    const { files } = cluster.store;
+    const { name } = (await cluster.backup({ keep: 1 })).manifest; // lists a file of the first backup
+    const manifest = files.get(`${name}.json`) ?? Buffer.alloc(0);
+    if (newName !== undefined) files.set(newName, manifest);
+    if (isRemoved) files.delete(`${name}.json`);
+    await cluster.storage.trim(MESSAGES, parseOffset(4));
+    await cluster.backup({ keep: 1 });
+    const { deleted, retained } = await cluster.backup({ keep: 1 });
+    expect([...files.keys()].filter((file) => file.includes(deleted[0] ?? ''))).toEqual([]);
+    expect(retained).toEqual(newName === undefined ? [expect.stringContaining(`manifest of ${name} is missing`)] : []);
+    files.set(`${name}.json`, manifest);
+    expect(await cluster.check(name)).toMatchObject({ messages: 4 });
+  });
+
+  it('lose their files when both the manifest and the metadata snapshot are deleted', async () => {
+    const cluster = await Cluster.with('a');
+    const { name, metadata } = (await cluster.backup()).manifest;
+    for (const file of [`${name}.json`, metadata.name]) cluster.store.files.delete(file);
+    const { manifest } = await cluster.backup();
+    expect(cluster.store.files.size).toBe(filesOf(manifest).length + 1);
+  });
+
+  it('are not passed over for an older one if their manifest is renamed', async () => {
+    const cluster = await Cluster.with('a');
+    const { files } = cluster.store;
+    const older = (await cluster.backup()).manifest.name;
+    const { name } = (await cluster.backup()).manifest;
+    files.set('monday.json', files.get(`${name}.json`) ?? Buffer.alloc(0)).delete(`${name}.json`);
+    await expect(cluster.check()).rejects.toThrow(`copy the manifest to ${name}.json`);
+    expect(await cluster.check(older)).toMatchObject({ messages: 1 });
+    files.delete(`${older}.json`);
+    await expect(cluster.check()).rejects.toThrow('memory/monday.json is the renamed manifest');
+  });
+
+  it('mark a run as unfinished until its manifest is written', async () => {
+    const cluster = await Cluster.with('a');
+    const markers = () => [...cluster.store.files.keys()].filter((name) => name.endsWith('.json.tmp'));
+    let during: string[] = [];
+    cluster.beforeRead = () => (during = markers());
+    const { name } = (await cluster.backup()).manifest;
+    expect([during, markers()]).toEqual([[`${name}.json.tmp`], []]);
   });
 
   it('do not share a damaged file', async () => {

@@ -17,7 +17,7 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type BackupFile, putFile, readFile } from './backup-store.js';
-import { assertComplete, discardRun, listBackups, listOwnFiles, prune } from './catalog.js';
+import { assertComplete, discardRun, listBackups, listOwnFiles, type Pruned, prune } from './catalog.js';
 import { type SnapshotDecoder, takeInventory } from './inventory.js';
 import {
   type BackupShard,
@@ -25,6 +25,8 @@ import {
   encodeManifest,
   filesOf,
   type Manifest,
+  markerOf,
+  snapshotOf,
   timeOfBackupName,
 } from './manifest.js';
 import { ShardCopier, type ShardCopierDeps } from './shard-copier.js';
@@ -49,12 +51,10 @@ export interface BackupDeps extends ShardCopierDeps {
   readonly confirm?: () => Promise<void>;
 }
 
-export interface CreatedBackup {
+export interface CreatedBackup extends Pruned {
   readonly manifest: Manifest;
   /** The size of the files that are not shared with earlier backups. */
   readonly newBytes: number;
-  /** The names of the backups that `keep` has deleted. */
-  readonly deleted: readonly string[];
 }
 
 /** The metadata snapshot is repeated if a broker stops during it. This many attempts allow for a rolling restart. */
@@ -69,22 +69,26 @@ export async function createBackup(options: BackupOptions, deps: BackupDeps): Pr
   const pruning = { run: name, keep: options.keep, confirm };
   // Prune before copying too. This deletes the files of an interrupted run. If the disk is full, the operator can also
   // free space for this backup by lowering `keep`.
-  const deletedBefore = await prune(store, pruning);
+  const before = await prune(store, pruning);
   let manifest: Manifest;
   try {
+    await store.put(markerOf(name), []);
     manifest = await copyCluster({ ...options, name, previous }, deps);
     await confirm();
     await assertComplete(store, manifest);
+    await store.delete(markerOf(name)); // first, so that no finished backup has a marker
     await store.put(`${name}.json`, [encodeManifest(manifest)]);
   } catch (error) {
     await discardRun(store, name).catch(() => {}); // the next run deletes the files
     throw error;
   }
   const own = filesOf(manifest).filter((file) => file.name.startsWith(`files/${name}`));
+  const { deleted, retained } = await prune(store, pruning);
   return {
     manifest,
     newBytes: own.reduce((sum, { bytes }) => sum + bytes, 0),
-    deleted: [...(await prune(store, pruning)), ...deletedBefore],
+    deleted: [...deleted, ...before.deleted],
+    retained,
   };
 }
 
@@ -130,7 +134,7 @@ async function copySessions(name: string, copier: ShardCopier, deps: BackupDeps)
   const { store, storage } = deps;
   for (let attempt = 1; attempt <= SNAPSHOT_ATTEMPTS_MAX; attempt++) {
     const before = await storage.listShards();
-    const metadata = await putFile(store, `files/${name}-metadata.snapshot`, deps.metadata.snapshot());
+    const metadata = await putFile(store, snapshotOf(name), deps.metadata.snapshot());
     const all = await storage.listShards();
     const logs: (BackupShard | undefined)[] = [];
     for (const shard of new Set([...before, ...all]))

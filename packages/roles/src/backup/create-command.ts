@@ -67,7 +67,7 @@ export async function createCommand(
   await connect(async (meta, config) => {
     const { cluster_name: clusterName, backup } = config;
     const lockDeps = { meta, clock, self: { host: hostScope(), pid: process.pid }, isAlive };
-    const { manifest, newBytes, deleted } = await withBackupLock(lockDeps, async ({ lost, confirm }) => {
+    const { manifest, newBytes, deleted, retained } = await withBackupLock(lockDeps, async ({ lost, confirm }) => {
       await using storage = await openJournal(meta, config);
       const clusterId = await ensureClusterId(meta);
       const options = { clusterName, clusterId, version, settings: printConfig(loaded), pace: backup.pace, keep };
@@ -81,6 +81,7 @@ export async function createCommand(
     print(`${formatBytes(bytesOf(manifest))}, of which ${formatBytes(newBytes)} are new`);
     for (const line of omissionsOf(manifest)) print(line);
     if (deleted.length > 0) print(`deleted ${counted(deleted.length, 'old backup')}: ${deleted.join(', ')}`);
+    for (const line of retained) print(line);
     print(`done: ${path}, in ${Math.ceil((clock.now() - startMs) / 1000)} s`);
     return `created the backup ${path}`;
   });

@@ -1,6 +1,7 @@
 // The backup format, version 1. A backup location contains:
 //
 //   <name>.json                      the manifest. It is written last; without it there is no backup
+//   <name>.json.tmp                  exists while the backup runs, and proves that its files are in no manifest
 //   files/<name>-metadata.snapshot   the metadata (meta-raft/src/storage/snapshot-file.ts)
 //   files/<name>-settings.toml       the settings of the command, as from `config print`; for reference only
 //   files/<name>-<number>.records    an offset range of one shard (record-file.ts)
@@ -87,8 +88,26 @@ export function clusterIdOf(name: string): string {
 
 /** Returns the name of the backup that wrote a complete or unfinished file, or undefined for a foreign file. */
 export function writerOf(file: string): string | undefined {
-  const name = file.replace(/\.tmp$/, '');
+  const name = file.replace(/(\.tmp)+$/, '');
   return (MANIFEST_NAME.exec(name) ?? FILE_NAME.exec(name))?.[1];
+}
+
+export const markerOf = (name: string): string => `${name}.json.tmp`;
+export const snapshotOf = (name: string): string => `files/${name}-metadata.snapshot`;
+
+/** Returns the files that a text mentions. This works for a manifest that is damaged or has a newer format, too. */
+export function filesNamedIn(text: string): string[] {
+  return text.match(new RegExp(FILE, 'g')) ?? [];
+}
+
+/** Returns the name of the backup if the text is a manifest or its beginning. */
+export function snapshotWriterIn(text: string): string | undefined {
+  const isManifest = /^\s*\{/.test(text) && text.includes(TYPE);
+  return isManifest ? new RegExp(String.raw`files/(${NAME})-metadata\.snapshot`).exec(text)?.[1] : undefined;
+}
+
+export function renamedManifestAdvice(path: string, name: string): string {
+  return `${path} is the renamed manifest of a backup. To use that backup, copy the manifest to ${name}.json, beside the backup's files directory`;
 }
 
 export function filesOf({ metadata, settings, shards }: Manifest): BackupFile[] {

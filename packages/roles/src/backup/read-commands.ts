@@ -1,7 +1,7 @@
 // The commands that read a backup: `backup list`, `backup check` and `restore --from`. None needs a running cluster.
 
 import { snapshotChanges } from '@robustmq/meta-raft';
-import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { EXIT_CODES, type ExitCode, type LoadedConfig, printConfig, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { openSource } from './backup-location.js';
 import {
@@ -14,23 +14,34 @@ import {
   progressReporter,
 } from './backup-output.js';
 import type { BackupStore } from './backup-store.js';
-import { type ListedBackup, listBackups, newestOfEachCluster, noBackup, openBackup } from './catalog.js';
+import {
+  type ListedBackup,
+  listBackups,
+  newestOfEachCluster,
+  noBackup,
+  openBackup,
+  renamedBackups,
+} from './catalog.js';
 import { checkBackup } from './check-backup.js';
 import { bytesOf, clusterIdOf, type Manifest } from './manifest.js';
 import { restoreBackup } from './restore-backup.js';
 import { nextSteps } from './restore-node.js';
+import { differingSettings } from './settings-difference.js';
 
 export async function listCommand(
   loaded: LoadedConfig,
   { from, json }: { readonly from: string; readonly json?: boolean | undefined },
-  { print, stop }: BackupTerminal,
+  { print, remark, stop }: BackupTerminal,
 ): Promise<undefined> {
   const { store, name } = openSource(from, loaded, stop);
+  const entries = await store.list();
   const rows: BackupRow[] = [];
-  for await (const backup of listBackups(store)) if ((name ?? backup.name) === backup.name) rows.push(rowOf(backup));
+  for await (const backup of listBackups(store, entries))
+    if ((name ?? backup.name) === backup.name) rows.push(rowOf(backup));
   if (json) print(JSON.stringify(rows, undefined, 2));
-  else if (rows.length === 0) throw noBackup(store, await store.list());
+  else if (rows.length === 0) throw await noBackup(store, entries);
   else for (const line of formatRows(rows)) print(line);
+  for (const { advice } of name === undefined ? await renamedBackups(store, entries) : []) remark(advice);
 }
 
 /** Groups the backups by cluster if there are several. */
@@ -67,7 +78,7 @@ export async function checkCommand(
   const { store, name } = openSource(from, loaded, terminal.stop);
   const entries = await store.list();
   const names = name === undefined ? newestOfEachCluster(entries) : [name];
-  if (names.length === 0) throw noBackup(store, entries);
+  if (names.length === 0) throw await noBackup(store, entries);
   for (const one of names) await checkOne(loaded, { store, name: one, restore }, terminal);
 }
 
@@ -93,13 +104,18 @@ async function checkOne(
   terminal.print(`${manifest.name} is valid: all files are intact, and every cursor is within the copied messages`);
 }
 
-export async function restoreCommand(loaded: LoadedConfig, from: string, terminal: BackupTerminal): Promise<ExitCode> {
+export async function restoreCommand(
+  loaded: LoadedConfig,
+  { from, takeOver }: { readonly from: string; readonly takeOver: boolean },
+  terminal: BackupTerminal,
+): Promise<ExitCode> {
   const { store, name } = openSource(from, loaded, terminal.stop);
   const manifest = await openBackup(store, name);
   const restoring = withProgress('restoring', { store, manifest }, terminal);
-  const restored = await restoreBackup(loaded, manifest, { store: restoring, clock });
+  const restored = await restoreBackup(loaded, manifest, { store: restoring, clock, takeOver });
   const { counts, settings } = restored;
-  const { bridges, cluster_name: cluster } = loaded.config;
+  const { cluster_name: cluster } = loaded.config;
+  const differences = differingSettings({ backup: settings, here: printConfig(loaded) });
   const lines = [
     `${formatContent({ ...manifest.counts, ...counts })}: as of ${manifest.name}`,
     ...omissionsOf(manifest),
@@ -107,8 +123,9 @@ export async function restoreCommand(loaded: LoadedConfig, from: string, termina
       `expired by their Message Expiry Interval and not delivered: ${counted(counts.expired, 'message')}`,
     ...restored.ageWarnings,
     cluster !== manifest.cluster && `the backup is of the cluster ${manifest.cluster}; it is restored as ${cluster}`,
-    (Object.keys(bridges).length > 0 || /^\[bridges\./m.test(settings)) &&
-      'if the original cluster still runs, start this one without [bridges]: both would forward the same messages',
+    differences.length > 0 &&
+      `settings that differ from those of the backup, ${store.location}/${manifest.settings.name} (secrets are not compared):`,
+    ...differences,
     /^\[journal\.tier\]\nbucket =/m.test(settings) &&
       'this cluster neither uses nor deletes the objects of the original cluster in tiered storage (docs/backup.md)',
     ...nextSteps(loaded, restored),

@@ -19,11 +19,14 @@ import { type BackupStore, readFile } from './backup-store.js';
 import { type BackupShard, type Manifest, successOf } from './manifest.js';
 import { readShard } from './record-file.js';
 import { type RestoredNode, restoreNode } from './restore-node.js';
+import { assertMayRestore } from './separate-cluster.js';
 import { MessageCounter, type MessageCounts } from './shard-kinds.js';
 
 export interface RestoreBackupDeps {
   readonly store: BackupStore;
   readonly clock: Clock;
+  /** See SeparationOptions. Default: false. */
+  readonly takeOver?: boolean | undefined;
 }
 
 export interface RestoredBackup extends RestoredNode {
@@ -41,13 +44,14 @@ const CLOCK_SKEW_MS_MAX = 300_000;
 export async function restoreBackup(
   loaded: LoadedConfig,
   manifest: Manifest,
-  { store, clock }: RestoreBackupDeps,
+  { store, clock, takeOver = false }: RestoreBackupDeps,
 ): Promise<RestoredBackup> {
   const { config } = loaded;
   assertBuiltInStores(config);
   const settings = await text(readFile(store, manifest.settings));
   const nowMs = Math.floor(clock.wallTime());
   assertClockIsAfter(manifest, nowMs);
+  await assertMayRestore(config, nowMs);
   const counter = new MessageCounter(nowMs, config.mqtt.limits.retained_max_age_seconds * 1000);
   async function* countedPages(shard: BackupShard): AsyncGenerator<readonly StoredRecord[]> {
     for await (const records of readShard(store, shard)) {
@@ -73,7 +77,8 @@ export async function restoreBackup(
     const file = join(config.data_path, 'restore.snapshot');
     try {
       await writeFile(file, readFile(store, manifest.metadata), { mode: 0o600 });
-      const source = { snapshot: { file, groups: config.meta.groups }, messages: { from: [], backup }, finish };
+      const snapshot = { file, groups: config.meta.groups };
+      const source = { snapshot, messages: { from: [], backup }, takeOver, clock, finish };
       const restored = await restoreNode(loaded, directories, source);
       return { ...restored, counts: counter.counts, ageWarnings: ageWarningsOf(config, counter), settings };
     } finally {

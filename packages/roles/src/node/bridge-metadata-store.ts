@@ -10,6 +10,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { BRIDGE_QUEUES_PREFIX as QUEUES } from '@robustmq/mqtt-broker/client';
 
 const NODES = 'mqtt/bridges/nodes/';
+const CLUSTER_ID = 'mqtt/bridges-id';
 const ASSIGNED = 'mqtt/bridges/assigned/';
 const RETAINED = 'mqtt/bridges/retained/';
 
@@ -73,6 +74,16 @@ export class BridgeMetadataStore implements QueueRecords {
     await (names.length === 0 ? this.#meta.delete({ key }) : this.#meta.put(key, Buffer.from(value)));
     for (const name of (await this.assignments()).keys())
       if (names.includes(name)) await this.#meta.delete({ key: `${ASSIGNED}${name}` });
+  }
+
+  /**
+   * Forgets which nodes have bridges, and the cluster id from which bridges derive their client ids and checkpoints
+   * (mqtt-broker/src/metadata/cluster-id.ts). Returns the names of all known bridges.
+   */
+  async disown(): Promise<string[]> {
+    const names = [...(await this.configured()).values(), await this.names()].flat();
+    await this.#meta.transact({ when: [], then: [{ delete: { prefix: NODES } }, { delete: { key: CLUSTER_ID } }] });
+    return names;
   }
 
   async #readPrefix(prefix: string): Promise<ReadonlyMap<string, string>> {

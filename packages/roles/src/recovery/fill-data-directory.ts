@@ -22,7 +22,7 @@ export interface EmptyDirectories {
 export async function fillDataDirectory<Result>(
   config: Config,
   fill: (directories: EmptyDirectories) => Promise<Result>,
-  { isImported = false } = {},
+  { isImported = false, isMetadataOnly = false } = {},
 ): Promise<Result> {
   const { node_id: nodeId, cluster_name: clusterName, data_path: path } = config;
   const disk = nodeDisk();
@@ -31,7 +31,8 @@ export async function fillDataDirectory<Result>(
   await using data = await openDataDirectory(options, { disk });
   const journalDirectory = config.journal.data_dirs[0] ?? data.within('journal');
   const metaDirectory = data.within('meta');
-  for (const directory of [journalDirectory, metaDirectory]) await assertEmpty(disk, directory);
+  const filled = isMetadataOnly ? [metaDirectory] : [journalDirectory, metaDirectory];
+  for (const directory of filled) await assertEmpty(disk, directory);
   await writeRequest(disk, path, 'restoring');
   let result: Result;
   try {
@@ -40,7 +41,7 @@ export async function fillDataDirectory<Result>(
   } catch (error) {
     // Ignore cleanup errors, because the original error matters more. If files remain, the next attempt reports that
     // the directory is not empty.
-    for (const directory of [journalDirectory, metaDirectory]) await clear(disk, directory).catch(() => {});
+    for (const directory of filled) await clear(disk, directory).catch(() => {});
     throw error;
   }
   await removeRequest(disk, path);

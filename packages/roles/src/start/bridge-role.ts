@@ -10,6 +10,7 @@ import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { bridgeReports, lagMsOf } from '../node/bridge-status.js';
 import type { Node } from '../node/node.js';
 import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
+import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
 
 const hasBridges = ({ bridges }: Config): boolean => Object.keys(bridges).length > 0;
 
@@ -57,6 +58,7 @@ export async function prepareBridges(node: BridgeNode, broker: RunningBroker, me
   const { config, clock, prng, log } = node;
   const records = new BridgeMetadataStore(meta);
   await checkBridges(config);
+  if (hasBridges(config)) assertOwnBridges(config, await readRestoreRecord(meta));
   const names = Object.keys(config.bridges);
   // A failure is tolerated, so that a node with a full disk can start read-only.
   await records

@@ -8,6 +8,7 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { checkJournal } from '../health/journal-health.js';
 import { replicationFactorForNewShards } from '../node/actual-replica-count.js';
 import { type Node, pathOf } from '../node/node.js';
+import { readRestoreRecord } from '../node/restore-record.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import { LostRecords } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
@@ -47,6 +48,7 @@ export async function startJournalRole(
     tailCacheBytes: config.journal.tail_cache_bytes,
     diskReserveBytes: config.journal.disk_reserve_bytes,
     replicationFactor,
+    firstOffset: (await readRestoreRecord(meta.client)).firstOffset,
     leftAlone,
     tierAfterMs: config.journal.tier.after_ms,
     tierIntervalMs: config.journal.tier.interval_ms,

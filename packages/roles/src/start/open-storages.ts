@@ -22,6 +22,7 @@ import type { BrokerClaim } from '../broker-election/active-broker-election.js';
 import { cachedProbe } from '../health/cached-probe.js';
 import { StorageHealth } from '../health/storage-health.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
+import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import type { MetaRole } from './meta-role.js';
@@ -147,13 +148,17 @@ async function openStorage(
   { meta, offsets }: Pick<StorageRoleDeps, 'meta'> & { readonly offsets: StorageOffsets | undefined },
 ): Promise<ShardStorage> {
   const { clock, log, config } = node;
-  const { storage, cluster_name: cluster } = config;
-  const deps = { clock, logger: log.child({ part: 'storage' }), ...(offsets && { resumeAt: offsets.resumeAt }) };
+  if (type === 'journal') return await openRemoteJournal(node, meta);
+  if (type === 'memory') return volatileStorage(node);
+  const { storage } = config;
+  const restore = await readRestoreRecord(meta.client);
+  const namespaces = storageNamespaces(config, restore);
+  const logger = log.child({ part: 'storage' });
+  if (restore.storageId !== undefined && type !== 'level')
+    logger.info(`this restored cluster stores its messages in ${type} under "${namespaces[type]}"`);
+  const firstOffset = parseOffset(restore.firstOffset);
+  const deps = { clock, logger, firstOffset, ...(offsets && { resumeAt: offsets.resumeAt }) };
   switch (type) {
-    case 'journal':
-      return await openRemoteJournal(node, meta);
-    case 'memory':
-      return volatileStorage(node);
     case 'level': {
       const directory = pathOf(node, 'level');
       // Earlier versions left the directory, and so all messages, world-readable.
@@ -161,17 +166,17 @@ async function openStorage(
       return await LevelShardStorage.open({ directory }, deps);
     }
     case 'redis': {
-      const { url = '', prefix, settings_check: settingsCheck } = storage.redis; // validation requires a url
+      const { url = '', settings_check: settingsCheck } = storage.redis; // validation requires a url
       const { sentinels: addresses, sentinel_username: username, sentinel_password: password } = storage.redis;
       const sentinel = addresses.length === 0 ? undefined : { addresses, username, password };
-      return await openRedisStorage({ url, sentinel, prefix: `${prefix}${cluster}:`, settingsCheck }, deps);
+      return await openRedisStorage({ url, sentinel, prefix: namespaces.redis, settingsCheck }, deps);
     }
     case 's3': {
       // validation requires a bucket
-      const { bucket = '', endpoint, region, prefix, access_key_id: id, secret_access_key: secret } = storage.s3;
+      const { bucket = '', endpoint, region, access_key_id: id, secret_access_key: secret } = storage.s3;
       const credentials =
         id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
-      const location = { bucket, prefix: `${prefix}${cluster}/`, ...credentials };
+      const location = { bucket, prefix: namespaces.s3, ...credentials };
       const givenRegion = node.loaded.given.has('storage.s3.region') && { region }; // otherwise the SDK resolves it
       return await openS3Storage(
         { ...location, ...(endpoint === undefined ? {} : { endpoint }), ...givenRegion },
@@ -179,8 +184,8 @@ async function openStorage(
       );
     }
     case 'postgres': {
-      const { url = '', schema } = storage.postgres; // validation requires a url
-      return await openPostgresStorage({ url, schema }, deps);
+      const { url = '' } = storage.postgres; // validation requires a url
+      return await openPostgresStorage({ url, schema: namespaces.postgres }, deps);
     }
     default:
       return unreachable(type);

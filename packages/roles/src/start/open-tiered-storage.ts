@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { S3Objects } from '@robustmq/storage-adapter/external';
 import type { Node } from '../node/node.js';
-import { readTierPrefix } from '../node/tier-prefix.js';
+import { readTierPrefix } from '../node/restore-record.js';
 import { withSetting } from './open-storages.js';
 
 /** How long startup waits for the object store. A healthy store responds within a second. */

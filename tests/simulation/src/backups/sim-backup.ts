@@ -168,7 +168,7 @@ function storeOf(files: Map<string, Buffer>, onPut = async () => {}): BackupStor
     location: 'the simulated store',
     put: async (name, chunks) => {
       files.set(name, await concat(chunks));
-      await onPut();
+      if (!name.endsWith('.tmp')) await onPut();
     },
     get: async function* (name) {
       yield files.get(name) ?? Buffer.alloc(0);

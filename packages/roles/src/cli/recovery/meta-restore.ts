@@ -1,41 +1,43 @@
 // `meta restore`: creates a new cluster from a metadata snapshot after all disks are lost.
 
-import { type MetaError, restoreSnapshot } from '@robustmq/meta-raft';
-import { type Config, EXIT_CODES, type ExitCode, openDataDirectory, RuntimeError } from '@robustmq/node-runtime';
+import { restoreSnapshot } from '@robustmq/meta-raft';
+import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
-import { CodedError } from '@robustmq/stdx/coded-error';
 import { createPrng } from '@robustmq/stdx/prng';
-import { nodeDisk } from '@robustmq/wal';
-import { preserveOwnership } from '../../data-directory/file-ownership.js';
+import { assertNotArchive } from '../../backup/backup-location.js';
+import { assertMayRestore, separateCluster } from '../../backup/separate-cluster.js';
+import { type EmptyDirectories, fillDataDirectory } from '../../recovery/fill-data-directory.js';
+import { metaDirectoryError } from '../../recovery/meta-directory-error.js';
+import { openStandalone } from '../../recovery/standalone-metadata.js';
 import { randomSeed } from '../../rpc-clients/random-seed.js';
 import type { RestoreFlags } from './recovery-flags.js';
 
 /** Restores the metadata into an empty data directory. See docs/recovery.md. */
 export async function restoreMeta(
   config: Config,
-  { from }: RestoreFlags,
+  { from: file, takeOver = false }: RestoreFlags,
   print: (line: string) => unknown,
 ): Promise<ExitCode> {
   const { node_id: nodeId, cluster_name: clusterName } = config;
-  const disk = nodeDisk();
-  using _ownership = preserveOwnership(config);
-  await using directory = await openDataDirectory(
-    { path: config.data_path, clusterName, nodeId, metadata: config.meta.backend },
-    { disk, clock: systemClock },
-  );
-  try {
-    const { keys, revision } = await restoreSnapshot(
-      { file: from, directory: directory.within('meta'), clusterName, nodeId },
-      { disk, prng: createPrng(randomSeed()) },
+  const nowMs = systemClock.wallTime();
+  assertNotArchive(file);
+  await assertMayRestore(config, nowMs);
+  const fill = async ({ disk, metaDirectory: directory }: EmptyDirectories) => {
+    const options = { file, directory, clusterName, nodeId, groups: config.meta.groups };
+    const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
+    await using standalone = await openStandalone(config, { directory, disk });
+    await separateCluster(config, standalone.meta.client, { takeOver, hasTieredSegments: true, nowMs });
+    return state;
+  };
+  const { keys, revision } = await fillDataDirectory(config, fill, { isMetadataOnly: true }).catch((error: unknown) => {
+    throw metaDirectoryError(error);
+  });
+  // The settings of this node may not show which storage the brokers use.
+  if (!takeOver)
+    print(
+      "this cluster does not use the original's messages in Redis, PostgreSQL, S3 or tiered storage, nor its bridges. If the original is lost, restore with --take-over instead",
     );
-    print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`);
-    print('start it, then add nodes: each with meta.join = true, an empty directory, and a unique id');
-    return EXIT_CODES.ok;
-  } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    const { code, message } = error as MetaError; // the only coded errors of a restore
-    throw new RuntimeError(code === 'DIRECTORY_MISMATCH' ? 'DATA_PATH_MISMATCH' : 'DATA_PATH_CORRUPT', message, {
-      cause: error,
-    });
-  }
+  print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`);
+  print('start it, then add nodes: each with meta.join = true, an empty directory, and a unique id');
+  return EXIT_CODES.ok;
 }

@@ -59,6 +59,7 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
       flags: CLUSTER_RESTORE_FLAGS,
       examples: [
         { typed: 'restore --from /backup', does: 'the newest backup, into an empty data directory' },
+        { typed: 'restore --from /backup --take-over', does: 'and inherit the external storage and bridges' },
         { typed: 'restore --from snapshot.db --journal /mnt/old/journal', does: 'into an empty data directory' },
       ],
       run: on.restore,

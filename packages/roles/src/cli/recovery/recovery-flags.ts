@@ -47,15 +47,22 @@ export const REPAIR_FLAGS = {
 
 export interface RestoreFlags {
   readonly from: string;
+  readonly takeOver?: boolean | undefined;
 }
+
+const TAKE_OVER_FLAG = {
+  type: 'boolean',
+  describe:
+    'replace a lost cluster: use its Redis, PostgreSQL or S3 storage and run its bridges. By default, the new cluster shares nothing with the original',
+} as const;
 
 export const RESTORE_FLAGS = {
   ...CONFIG_FLAGS,
   from: { type: 'string', demandOption: true, describe: 'the snapshot file written by etcdctl snapshot save' },
+  'take-over': TAKE_OVER_FLAG,
 } as const;
 
-export interface RestoreClusterFlags {
-  readonly from: string;
+export interface RestoreClusterFlags extends RestoreFlags {
   readonly journal?: readonly string[] | undefined;
 }
 
@@ -73,4 +80,5 @@ export const CLUSTER_RESTORE_FLAGS = {
     nargs: 1,
     describe: 'a journal directory of an old node, or a copy of it; can be repeated. It is not modified',
   },
+  'take-over': TAKE_OVER_FLAG,
 } as const;

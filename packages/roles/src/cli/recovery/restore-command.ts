@@ -3,26 +3,29 @@
 import { cp, lstat, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock as clock } from '@robustmq/stdx/clock';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
 import { isBackupSource } from '../../backup/backup-location.js';
 import type { BackupTerminal } from '../../backup/backup-output.js';
 import { restoreCommand } from '../../backup/read-commands.js';
 import { nextSteps, type RestoredNode, restoreNode } from '../../backup/restore-node.js';
+import { assertMayRestore } from '../../backup/separate-cluster.js';
 import { fillDataDirectory } from '../../recovery/fill-data-directory.js';
 import type { RestoreClusterFlags } from './recovery-flags.js';
 
 export async function restoreCluster(
   loaded: LoadedConfig,
-  { from, journal = [] }: RestoreClusterFlags,
+  { from, journal = [], takeOver = false }: RestoreClusterFlags,
   terminal: BackupTerminal,
 ): Promise<ExitCode> {
   if (isBackupSource(from)) {
-    if (journal.length === 0) return await restoreCommand(loaded, from, terminal);
+    if (journal.length === 0) return await restoreCommand(loaded, { from, takeOver }, terminal);
     throw new RuntimeError(
       'USAGE',
       `${from} is not a snapshot file, which --journal requires. A backup needs no --journal`,
     );
   }
+  await assertMayRestore(loaded.config, clock.wallTime());
   for (const directory of journal) await assertLeftOver(nodeDisk(), directory);
   const restored = await fillDataDirectory(loaded.config, async (directories) => {
     const walCopyOf = (at: number) => join(loaded.config.data_path, `restore-${at}`);
@@ -34,7 +37,8 @@ export async function restoreCluster(
           filter: async (file) => !(await lstat(file)).isSocket(),
         });
       const old = journal.map((directory, at) => ({ segments: join(directory, 'segments'), wal: walCopyOf(at) }));
-      return await restoreNode(loaded, directories, { snapshot: { file: from }, messages: { from: old } });
+      const source = { snapshot: { file: from }, messages: { from: old }, takeOver, clock };
+      return await restoreNode(loaded, directories, source);
     } finally {
       for (const at of journal.keys()) await rm(walCopyOf(at), { recursive: true, force: true });
     }

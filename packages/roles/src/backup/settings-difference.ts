@@ -1,0 +1,44 @@
+// Compares two outputs of printConfig(), in which secrets are already masked. Pure.
+
+import { withVisibleMarks } from '@robustmq/node-runtime';
+
+interface PrintedSetting {
+  readonly value: string;
+  readonly isDefault: boolean;
+}
+
+/** A secret or a computed default is commented out. The origin follows the first `#` outside a string. */
+const SETTING = /^(?:# )?([\w-]+) = ((?:"(?:[^"\\]|\\.)*"|[^"#])*?) {2}# (.*)$/s;
+const TABLE = /^\[(.+)\]$/;
+/** A list of access rules may have thousands of entries. */
+const VALUE_LENGTH_MAX = 160;
+
+/**
+ * Returns a line for each setting that differs. Settings that both sides leave at their default are omitted, because
+ * defaults depend on the version and the machine.
+ */
+export function differingSettings({ backup, here }: { readonly backup: string; readonly here: string }): string[] {
+  const [before, after] = [parse(backup), parse(here)];
+  return [...new Set([...before.keys(), ...after.keys()])].flatMap((key) => {
+    const [old, now] = [before.get(key), after.get(key)];
+    if (old?.value === now?.value || (old?.isDefault !== false && now?.isDefault !== false)) return [];
+    return withVisibleMarks(`  ${key}: ${shown(old)} in the backup, ${shown(now)} here`);
+  });
+}
+
+function parse(printed: string): ReadonlyMap<string, PrintedSetting> {
+  const settings = new Map<string, PrintedSetting>();
+  let prefix = '';
+  for (const line of printed.split('\n')) {
+    const table = TABLE.exec(line)?.[1];
+    if (table !== undefined) prefix = `${table}.`;
+    const [, name, value, origin] = SETTING.exec(line) ?? [];
+    if (value !== undefined) settings.set(prefix + name, { value, isDefault: origin === 'default' });
+  }
+  return settings;
+}
+
+function shown(setting: PrintedSetting | undefined): string {
+  const { value = 'not set' } = setting ?? {};
+  return value.length > VALUE_LENGTH_MAX ? `${value.slice(0, VALUE_LENGTH_MAX)}…` : value;
+}

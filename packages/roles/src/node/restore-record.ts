@@ -1,0 +1,62 @@
+// What separates a restored cluster from the original and from other restores. They may all run at once, with the
+// same settings.
+//
+//   restore/id       the suffix of the prefix in tiered storage: random hexadecimal digits. A cluster deletes every
+//                    object under its prefix that its metadata does not refer to
+//   restore/record   RestoreRecord as JSON. Absent if the cluster was restored by an earlier version
+//
+// A cluster that was never restored has neither key.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import { type Config, RuntimeError } from '@robustmq/node-runtime';
+import * as z from 'zod';
+
+export const RESTORE_KEYS = { tierId: 'restore/id', record: 'restore/record' } as const;
+
+const recordSchema = z.object({
+  /** The offset at which new shards start, in every storage. */
+  firstOffset: z.int().min(0).default(0),
+  /** The suffix of this cluster's namespace in Redis, PostgreSQL and S3. */
+  storageId: z.string().optional(),
+  /** The names of the bridges that belong to the original cluster. */
+  foreignBridges: z.array(z.string()).default([]),
+});
+
+export type RestoreRecord = z.output<typeof recordSchema>;
+
+const POSTGRES_NAME_MAX = 63;
+
+/** Errors: MetaError. */
+export async function readRestoreRecord(meta: MetaClient): Promise<RestoreRecord> {
+  return recordSchema.parse(JSON.parse((await meta.get(RESTORE_KEYS.record))?.value.toString() ?? '{}'));
+}
+
+/** Returns the prefix of this cluster's objects in tiered storage. Errors: MetaError. */
+export async function readTierPrefix(meta: MetaClient, { journal, cluster_name: cluster }: Config): Promise<string> {
+  const id = (await meta.get(RESTORE_KEYS.tierId))?.value.toString();
+  return `${journal.tier.prefix}${cluster}/journal${id === undefined ? '' : `-${id}`}/`;
+}
+
+/** Returns this cluster's prefix in Redis and S3, and its schema in PostgreSQL. */
+export function storageNamespaces({ storage, cluster_name: name }: Config, { storageId }: RestoreRecord) {
+  const cluster = storageId === undefined ? name : `${name}-${storageId}`;
+  const suffix = storageId === undefined ? '' : `_${storageId}`;
+  return {
+    redis: `${storage.redis.prefix}${cluster}:`,
+    postgres: storage.postgres.schema.slice(0, POSTGRES_NAME_MAX - suffix.length) + suffix,
+    s3: `${storage.s3.prefix}${cluster}/`,
+  };
+}
+
+/**
+ * Throws CONFIG_INVALID if a bridge of the original cluster is configured. It would forward the same messages again,
+ * and could take the original's session at the remote broker.
+ */
+export function assertOwnBridges({ bridges }: Pick<Config, 'bridges'>, { foreignBridges }: RestoreRecord): void {
+  const foreign = foreignBridges.filter((name) => Object.hasOwn(bridges, name)).map((name) => `bridges.${name}`);
+  if (foreign.length > 0)
+    throw new RuntimeError(
+      'CONFIG_INVALID',
+      `${foreign.join(', ')}: a restored copy may not run the bridges of the original cluster, because both would forward the same messages. Remove them, or rename them and give them their own target. If the original is lost, restore with --take-over`,
+    );
+}
