@@ -162,12 +162,12 @@ export class Broker implements AsyncDisposable {
   }
 
   #attachAedes(aedes: BrokerAedes<Broker>): BrokerAedes<Broker> {
-    const { extension, authenticate, permission, rights } = this.#connectionDeps;
+    const { extension, rights } = this.#connectionDeps;
     this.#aedes = aedes;
-    extension.current = aedes.attach(this, { authenticate, permission, timeoutMs: this.#hooks.timeoutMs });
+    extension.current = aedes.attach(this, { connections: this.#connectionDeps, timeoutMs: this.#hooks.timeoutMs });
     if (!aedes.isStandalone) rights?.add(aedes.authorizer);
     for (const connection of this.#connections) connection.joinExtension();
-    if (this.#state === 'closed') aedes.onBrokerClosed();
+    if (this.#state === 'closed') void aedes.onBrokerClosed();
     return aedes;
   }
 
@@ -548,7 +548,7 @@ export class Broker implements AsyncDisposable {
     if (this.#connections.size > 0) await emptied;
     this.#sockets.close();
     await Promise.all(listeners);
-    this.#aedes?.onBrokerClosed();
+    if (this.#aedes !== undefined) await this.#aedes.onBrokerClosed();
     assert(this.#connections.size === 0, 'a closed broker must have no connections');
     assert(this.#refusing === 0, 'a closed broker must have no refused clients');
     this.#connectionDeps.wheel.close();

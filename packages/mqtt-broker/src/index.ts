@@ -5,6 +5,7 @@ export { hashPassword } from './access/password-hash.js';
 export { AccessStore } from './access/user-and-acl-store.js';
 export type { RewindOptions, RewindResult } from './admin/rewind-client.js';
 export { installPlugins } from './aedes/plugin-chaining.js';
+export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';

@@ -39,6 +39,13 @@ const allOf = (...clients: readonly ScriptedClient[]) =>
   clients.flatMap(({ payloads }) => payloads).sort((one, other) => Number(one) - Number(other));
 
 describe('Each message reaches one member of the whole cluster', () => {
+  it('unless a hook withholds it from all of them, which does not block the group', async () => {
+    const only = (rest: number) => ({ maySend: ({ payload }: { payload: Buffer }) => Number(payload) % 4 === rest });
+    const members = [await member(a, 'm1', only(0)), await member(b, 'm2', only(1)), await member(c, 'm3', only(2))];
+    await publish(a, numbers(0, 12));
+    expect(members.map((one) => allOf(one).join())).toEqual(['0,4,8', '1,5,9', '2,6,10']);
+  });
+
   it.each([0, 1, 2] as const)('at QoS %i, from any publisher', async (qos) => {
     const members = [
       await member(a, 'm1', {}, qos),

@@ -3,31 +3,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Authenticator } from '../src/access/authenticator.js';
-import { type Broker, installPlugins } from '../src/index.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
-import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
+import { TestBroker } from '../src/testing/index.js';
+import { type Aedes, assigning, type Plugin, start } from './plugin-fixture.js';
 
-type Aedes = Broker['aedes'];
-type Plugin = (aedes: Aedes) => unknown;
-
-async function start(plugins: readonly Plugin[], options: Partial<TestBrokerOptions> = {}): Promise<TestBroker> {
-  const broker = await TestBroker.start({
-    meta: createMemoryMeta(),
-    limits: { permissionTimeoutMs: 1000 },
-    ...options,
-  });
-  const { aedes } = broker.broker;
-  await installPlugins(
-    aedes,
-    plugins.map((plugin) => async () => void (await plugin(aedes))),
-  );
-  return broker;
-}
-
-const assigning =
-  (handlers: Partial<Aedes>): Plugin =>
-  (aedes) =>
-    Object.assign(aedes, handlers);
 const remote = { address: '192.0.2.7', port: 4711, scope: 'remote' } as const;
 const fail = (): never => {
   throw new TypeError('a bug');

@@ -32,6 +32,7 @@ export interface Received {
 }
 
 export interface ClientOptions {
+  readonly maySend?: SessionPort['maySend'];
   readonly clientId: string;
   readonly version?: 3 | 4 | 5;
   readonly cleanStart?: boolean;
@@ -113,7 +114,7 @@ export class ScriptedClient {
       },
     );
     this.#port = {
-      maySend: undefined,
+      maySend: options.maySend,
       tolerates: () => false,
       clientId: options.clientId,
       version,

@@ -1,5 +1,6 @@
 import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
+import { runAsPlugin } from '@robustmq/mqtt-broker';
 import { formatDiagnosis } from '../src/cli/diagnostic-commands.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
@@ -68,6 +69,31 @@ it('the events of all nodes are listed, newest first', async () => {
     expect([name, data.items.length]).toEqual(['events', 4]);
     break;
   }
+});
+
+it('the "why" route names a plug-in that refuses, and its error', async () => {
+  await using api = await DashboardFixture.start({ nodes: 1 });
+  await api.logIn();
+  const [node] = api.brokers;
+  const { aedes } = Object(node).broker;
+  runAsPlugin('./json.mjs', () => {
+    aedes.authorizePublish = (_client: unknown, { topic }: { topic: string }, done: (error?: Error) => void) =>
+      done(topic === 'bad' ? new Error('not JSON') : undefined);
+    aedes.authorizeForward = () => null;
+  });
+  const why = async (does: string, topic: string) =>
+    (await api.ask('/why', { body: { client: 'esp', does, topic } })).body;
+  const client = await node?.connect({ clientId: 'esp' });
+  await client?.subscribe('good');
+  await api.ask('/topics'); // starts counting messages
+  for (const topicName of ['bad', 'good']) client?.publish({ topicName, payload: '' });
+  await node?.idle();
+  expect(await why('publish', 'bad')).toMatchObject({
+    say: 'A message from esp to bad was refused by plug-in ./json.mjs: authorizePublish refused it: not JSON.',
+    steps: [{ outcome: 'yes' }, { outcome: 'no', what: 'Plug-ins' }],
+  });
+  expect((await why('publish', 'good')).say).toBe('esp may publish to good, unless plug-in ./json.mjs refuses it.');
+  expect((await why('get', 'good')).say).toMatch(/^A message to good was withheld from esp by plug-in \.\/json\.mjs/);
 });
 
 it('the "why" route names the reason and a remedy', async () => {

@@ -172,6 +172,64 @@ it('broker-only loads every kind of module, survives their errors, and installs 
   expect((await first.waitFor((line) => 'waiting' in line && 'applied' in line))['waiting']).toEqual(['mqtt.plugins']);
 }, 180_000);
 
+const NODES = [process.execPath, ...(existsSync(NODE_24) ? [NODE_24] : [])];
+
+it.each(NODES)(
+  'unhandled errors are logged with the name of their plug-in, but those of the broker are fatal: %s',
+  async (node) => {
+    const port = await freePort();
+    const config = await write({
+      ...listing('./plugins/first.mjs', './plugins/second.mjs'),
+      'store/pool/index.js': `module.exports = () => {
+      const pool = new (require('node:events'))();
+      setTimeout(() => pool.emit('error', new Error('in a pool')));
+    };`,
+      'plugins/first.mjs': `import pool from 'pool';
+      import { connect, createServer } from 'node:net';
+      pool();
+      export default (aedes) => {
+        connect(${port}, '127.0.0.1');
+        const server = createServer((socket) => socket.write('hello')).listen(0, '127.0.0.1', () => {
+          const peer = connect(server.address().port, '127.0.0.1').on('data', () => peer.resetAndDestroy());
+        });
+        aedes.on('client', () => void Promise.reject('a string'));
+        queueMicrotask(() => { throw new Error('without a context'); });
+      };`,
+      'plugins/second.mjs': `import { promisify } from 'node:util';
+      export default (aedes) => {
+        void promisify(aedes.publish.bind(aedes))({ topic: '#' });
+        aedes.authenticate = (client, username, password, done) => {
+          fetch('http://127.0.0.1:${port}/');
+          setTimeout(() => { throw null; });
+          done(null, true);
+        };
+        aedes.subscribe('fatal', () => {
+          // The broker schedules its work for this call with the replaced function.
+          const original = globalThis.setTimeout;
+          globalThis.setTimeout = () => (Promise.reject('the broker failed'), original(() => {}));
+          aedes.close();
+          globalThis.setTimeout = original;
+        });
+      };`,
+    });
+    await mkdir(join(dirname(config), 'node_modules'));
+    await symlink('../store/pool', join(dirname(config), 'node_modules/pool'));
+    const server = start(config, { env: { ROBUSTMQ_NODE: node } });
+    const client = await connect(`mqtt://${(await server.ready()).mqtt}`, ONCE);
+    const expected = {
+      './plugins/first.mjs': ['in a pool', 'ECONNREFUSED', 'ECONNRESET', 'a string', 'without a context'],
+      './plugins/second.mjs': ['wildcard', 'ECONNREFUSED', 'null'],
+    };
+    for (const [plugin, messages] of Object.entries(expected))
+      for (const message of messages)
+        await server.waitFor((line) => line['plugin'] === plugin && JSON.stringify(line['err']).includes(message));
+    client.on('error', () => {}).publish('fatal', '');
+    expect((await server.exited).code).toBe(70);
+    expect(server.text).toContain('the broker failed');
+  },
+  60_000,
+);
+
 it('both kinds of instance extend the class of the aedes library', async () => {
   const outfile = join(dirname(await write({})), 'program.cjs');
   const contents = `

@@ -15,9 +15,25 @@ export interface DeniedRequest {
 
 export class DenialCause {
   readonly #acl: Acl | undefined;
+  /** The reasons that handlers have given, until the denial is reported. */
+  readonly #explained = new WeakMap<ClientIdentity, Map<string, string>>();
 
   constructor(acl: Acl | undefined) {
     this.#acl = acl;
+  }
+
+  /** Records why a handler is denying a request. */
+  explain(client: ClientIdentity, { action, topic }: DeniedRequest, why: string): void {
+    const reasons = this.#explained.get(client) ?? new Map<string, string>();
+    this.#explained.set(client, reasons.set(`${action} ${topic}`, why));
+  }
+
+  /** Returns and forgets the reason that a handler has given. */
+  takeExplanation(client: ClientIdentity, { action, topic }: DeniedRequest): string | undefined {
+    const reasons = this.#explained.get(client);
+    const why = reasons?.get(`${action} ${topic}`);
+    reasons?.delete(`${action} ${topic}`);
+    return why;
   }
 
   of(client: ClientIdentity, { action, topic: requested }: DeniedRequest): string {

@@ -27,12 +27,32 @@ import type { PublishPacket } from '../protocol/packets.js';
 import { transportOf } from '../transport/duplex-stream-adapter.js';
 import type { ClientTransport, PeerAddress } from '../transport/transport.js';
 import { authorizerFor } from './authorize-hooks.js';
-import { Client, type ClientOwner, type Done } from './client.js';
-import { type ExtensionDeps, extensionFor } from './connection-adapter.js';
-import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, handlersOfHooks } from './default-handlers.js';
+import { Client, type ClientOwner } from './client.js';
+import { ConnectionAdapter, type ExtensionDeps } from './connection-adapter.js';
+import {
+  asError,
+  callHandler,
+  DEFAULT_HANDLERS,
+  type Done,
+  type Handlers,
+  handlersOfHooks,
+} from './default-handlers.js';
 import type { AedesEvents } from './events.js';
 import { asMessage, fromAedesPublish, type PublishInput } from './packet-conversion.js';
 import { peerOfRequest } from './placeholder-socket.js';
+import { boundBroker, boundHandler, served } from './plugin-bindings.js';
+import {
+  currentChain,
+  currentPlugin,
+  inChain,
+  naming,
+  passedErrors,
+  pluginOf,
+  recordPlugin,
+  runAsBroker,
+  runAsPlugin,
+} from './plugin-context.js';
+import { type Operation, PluginScheduler } from './plugin-scheduler.js';
 import { WillClientTracker } from './will-client-tracker.js';
 
 type Deliver = (packet: AedesPublishPacket, done: () => void) => void;
@@ -78,6 +98,11 @@ interface LibraryMembers extends EventEmitter<AedesEvents>, Handlers {
 const Library = LibraryAedes as unknown as new (options: AedesOptions) => LibraryMembers; // see above
 
 const HEARTBEAT_MS = 60_000;
+/** How long a shutdown waits for the `closed` listeners of plug-ins. */
+const SHUTDOWN_MS = 5_000;
+/** A warning is repeated at most once in this time. */
+const WARNING_MS = 60_000;
+const WARNINGS_MAX = 100;
 
 /** Creates `broker.aedes`. The host enforces its own limit for client ids. */
 export function hostedAedes<Host extends AedesHost>({ hooks, clock, logger }: HookRunnerDeps): BrokerAedes<Host> {
@@ -100,7 +125,15 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   readonly authorizer: Authorizer = authorizerFor(this, (identity) => this.#byConnection.get(identity), this.#wills);
   #broker: Host | undefined;
   #timeoutMs = 0;
-  #observesMessages = false;
+  /** Set if the instance hosts plug-ins. */
+  #plugins: { readonly scheduler: PluginScheduler; readonly broker: Host } | undefined;
+  /** When each recent warning was logged. */
+  readonly #warnedMs = new Map<string, number>();
+  #closing: Promise<void> | undefined;
+  // Messages and deliveries stay on the fast path until a handler or listener needs to see them.
+  checksMessages = false;
+  observesMessages = false;
+  observesAcks = false;
   #heartbeat: Timer | undefined;
 
   constructor(options: AedesOptions, deps: BrokerAedesDeps) {
@@ -114,32 +147,60 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     this.#heartbeatMs = options.heartbeatInterval ?? HEARTBEAT_MS;
     this.isStandalone = deps.role === 'standalone';
     this.admitsAnonymous = deps.role === 'hooks';
-    // Messages and deliveries stay on the fast path until a handler or listener needs to see them.
-    this.#onAssignment('published', () => this.#observeMessages());
-    this.#onAssignment('authorizeForward', () => {
-      if (this.hasHandler('authorizeForward'))
-        for (const one of Object.values(this.clients)) one.installForwardHandler();
+    for (const name of Object.keys(DEFAULT_HANDLERS) as (keyof Handlers)[]) this.#watchHandler(name); // keys() says string
+    this.#onHandlersChanged();
+    (this as EventEmitter).on('newListener', (event, listener) => {
+      // the event is untyped
+      recordPlugin(event, listener);
+      if (event === 'publish') this.#observeMessages();
+      if (event === 'ack') this.observesAcks = true;
     });
-    (this as EventEmitter).on('newListener', (event) => event === 'publish' && this.#observeMessages()); // untyped
   }
 
-  #onAssignment(name: keyof Handlers, assigned: () => void): void {
-    let handler = this[name];
-    const set = (next: typeof handler) => {
-      handler = next;
-      assigned();
+  #watchHandler<Name extends keyof Handlers>(name: Name): void {
+    let current: Handlers[Name] = this[name];
+    const set = (handler: Handlers[Name]) => {
+      const plugin = currentPlugin();
+      const isNew = plugin !== undefined && handler !== DEFAULT_HANDLERS[name] && !pluginOf.has(handler);
+      current = isNew ? boundHandler(this, { plugin, name, handler }) : handler;
+      this.#onHandlersChanged();
     };
-    Object.defineProperty(this, name, { get: () => handler, set, enumerable: true, configurable: true });
+    Object.defineProperty(this, name, { get: () => current, set, enumerable: true, configurable: true });
+  }
+
+  #onHandlersChanged(): void {
+    this.checksMessages = this.hasHandler('authorizePublish') || this.hasHandler('published');
+    if (this.hasHandler('published')) this.#observeMessages();
+    if (this.hasHandler('authorizeForward')) for (const one of Object.values(this.clients)) one.installForwardHandler();
+  }
+
+  get seesPublish(): boolean {
+    return this.checksMessages || this.observesMessages || this.isStandalone;
   }
 
   /** Called by the broker, once. */
-  attach(broker: Host, deps: Pick<ExtensionDeps, 'authenticate' | 'permission' | 'timeoutMs'>): Extension {
+  attach(broker: Host, { connections, timeoutMs }: Pick<ExtensionDeps, 'connections' | 'timeoutMs'>): Extension {
+    const { clock, logger } = this.#deps;
     this.#broker = broker;
-    this.#timeoutMs = deps.timeoutMs;
+    this.#timeoutMs = timeoutMs;
     this.closed = false;
     if (this.hasHandler('published') || this.listenerCount('publish') > 0) this.#observeMessages();
     this.#scheduleHeartbeat();
-    return extensionFor(this, { ...this.#deps, ...deps, handled: this.#handled, clients: this.#byConnection });
+    const [handled, clients] = [this.#handled, this.#byConnection];
+    return new ConnectionAdapter(this, { clock, logger, timeoutMs, connections, handled, clients });
+  }
+
+  /** Called before plug-ins are installed. From then on, calls are scheduled and `closed` listeners are awaited. */
+  hostPlugins(): void {
+    const host = this.#host;
+    const publish: Operation<unknown> = (message, done) => void host.publish(Object(message)).then(() => done(), done);
+    this.#plugins ??= {
+      scheduler: new PluginScheduler(this.#deps.clock, this.#failures),
+      broker: boundBroker(host, {
+        publish: (message, done) => this.perform(message, publish, done),
+        listener: (listener) => this.#guarded(listener, 'a subscriber failed'),
+      }),
+    };
   }
 
   /** The broker is running already. */
@@ -156,6 +217,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   /** The underlying broker. Use it for features that the aedes API lacks: streams, statistics and addresses. */
   get broker(): Host {
+    return this.#plugins?.broker ?? this.#host;
+  }
+
+  get #host(): Host {
     if (this.#broker === undefined)
       throw new MqttError('ENGINE_CLOSED', 'listen() has not resolved: there is no broker yet');
     return this.#broker;
@@ -163,6 +228,12 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   /** Serves a client on a stream: `createServer(aedes.handle)`. Pass the HTTP request of a WebSocket too. */
   readonly handle = (stream: Duplex, request?: IncomingMessage): Client => {
+    if (typeof stream?.pipe !== 'function')
+      throw new MqttError('INVALID_OPTION', 'handle() takes a socket or a stream');
+    return runAsBroker(() => this.#handle(this.#plugins === undefined ? stream : served(stream), request));
+  };
+
+  #handle(stream: Duplex, request: IncomingMessage | undefined): Client {
     const client = new Client(this, stream, request);
     if (this.closed) {
       client.end();
@@ -171,78 +242,110 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     }
     const transport = transportOf(stream, peerOfRequest(request));
     this.#handled.set(transport.peer, client);
-    this.broker.accept(transport);
+    this.#host.accept(transport);
     stream.resume(); // a caller that has inspected the first bytes may have paused it
     return client;
-  };
+  }
 
   publish(packet: PublishInput, done?: Done): void;
   publish(packet: PublishInput, client: Client | null, done?: Done): void;
   publish(packet: PublishInput, second?: Client | Done | null, third?: Done): void {
-    const done = this.guarded(typeof second === 'function' ? second : third);
-    this.#publish(packet, typeof second === 'function' ? null : (second ?? null)).then(
-      () => done(),
-      (error: unknown) => done(asError(error)),
-    );
+    const [client, callback] = typeof second === 'function' ? [null, second] : [second ?? null, third];
+    const publish: Operation<PublishInput> = (given, done) =>
+      void this.#publish(given, client).then(
+        () => done(),
+        (error: unknown) => done(asError(error)),
+      );
+    this.perform(packet, publish, callback);
   }
 
   async #publish(packet: PublishInput, client: Client | null): Promise<void> {
+    const chain = currentChain();
     const message = fromAedesPublish(packet);
-    await this.broker.publish(message);
-    await this.#onPublished({ ...message, properties: message.properties, publisherId: client?.id }, client);
+    await this.#host.publish(message);
+    const published = { ...message, properties: message.properties, publisherId: client?.id };
+    await inChain(chain, () => this.#onPublished(published, client));
   }
 
   /** Calls `deliver` with every matching message, and `callback` when the subscription is active. */
-  subscribe(topic: string, deliver: Deliver, callback: Done = () => {}): void {
+  subscribe(topic: string, deliver: Deliver, callback?: Done): void {
     const filters = this.#subscriptions.get(deliver) ?? new Map<string, () => void>();
+    const listener = this.#guarded(
+      (message: DeliveredMessage) => deliver(this.numbered(message), () => {}),
+      'a subscriber failed',
+    );
     try {
-      const end = this.broker.subscribe(topic, (message) => deliver(this.numbered(message), () => {}));
+      const end = runAsBroker(() => this.#host.subscribe(topic, listener));
       filters.get(topic)?.();
       this.#subscriptions.set(deliver, filters.set(topic, end));
     } catch (error) {
-      callback(asError(error));
+      this.#callback(callback)(asError(error));
       return;
     }
-    callback();
+    if (typeof callback === 'function') callback();
   }
 
-  unsubscribe(topic: string, deliver: Deliver, callback: Done = () => {}): void {
+  unsubscribe(topic: string, deliver: Deliver, callback?: Done): void {
     const filters = this.#subscriptions.get(deliver);
-    filters?.get(topic)?.();
+    runAsBroker(() => filters?.get(topic)?.());
     filters?.delete(topic);
     if (filters?.size === 0) this.#subscriptions.delete(deliver);
-    callback();
+    if (typeof callback === 'function') callback();
   }
 
   /** Disconnects all clients. The host broker keeps running, and the handlers stay in force. */
-  close(callback: Done = () => {}): void {
+  close(callback?: Done): void {
     for (const client of Object.values(this.clients)) client.close();
-    this.onBrokerClosed();
-    callback();
+    void runAsBroker(() => this.onBrokerClosed());
+    if (typeof callback === 'function') callback();
   }
 
-  /** Called by the broker when its last client has gone. */
-  onBrokerClosed(): void {
+  /** Called by the broker when its last client has gone. Resolves when the plug-ins have shut down. Never rejects. */
+  async onBrokerClosed(): Promise<void> {
     const wasOpen = !this.closed;
     this.closed = true;
     this.#heartbeat?.cancel();
-    if (wasOpen && !this.isStandalone) this.tell('closed');
+    if (wasOpen && this.#plugins !== undefined) this.#closing = this.#closePlugins(this.#plugins.scheduler);
+    else if (wasOpen && !this.isStandalone) this.tell('closed');
+    await this.#closing;
+  }
+
+  /** Waits for the `closed` listeners, which run concurrently, and for the messages that they publish. */
+  async #closePlugins(scheduler: PluginScheduler): Promise<void> {
+    const listeners = this.rawListeners('closed');
+    const pending = new Set(listeners);
+    const closed = listeners.map(async (listener) => {
+      const plugin = pluginOfListener(listener);
+      try {
+        await runAsPlugin(plugin, () => Reflect.apply(listener, this, []));
+      } catch (error) {
+        this.logFailure(plugin, 'a listener of closed failed', error);
+      }
+      pending.delete(listener);
+    });
+    const failed = (): void => {
+      const late = `did not finish within ${SHUTDOWN_MS / 1000} s: the shutdown continues`;
+      for (const listener of pending) this.warn(pluginOfListener(listener), `a listener of closed ${late}`);
+      if (pending.size === 0) this.warn(undefined, `the messages that plug-ins have published ${late}`);
+    };
+    const finished = Promise.all(closed).then(() => scheduler.idle());
+    await settleWithTimeout(finished, { clock: this.#deps.clock, timeoutMs: SHUTDOWN_MS }, { read: () => {}, failed });
   }
 
   /**
    * Observes the messages that this broker's clients publish. Messages passed to publish() are reported by that method.
    */
   #observeMessages(): void {
-    if (this.#broker === undefined || this.#observesMessages) return;
-    this.#observesMessages = true;
+    if (this.#broker === undefined || this.observesMessages) return;
+    this.observesMessages = true;
     const listener = (message: DeliveredMessage) => {
       const { publisherId = '' } = message;
       const client = this.clients[publisherId] ?? this.#wills.take(publisherId, message.topicName) ?? null;
       // In a cluster, the publisher's node reports the message.
-      const isLocal = client !== null || this.broker.cluster === undefined;
+      const isLocal = client !== null || this.#host.cluster === undefined;
       return isLocal && publisherId !== '' ? this.#onPublished(message, client) : undefined;
     };
-    this.#broker.subscribe('#', listener, 'this broker');
+    runAsBroker(() => this.#host.subscribe('#', listener, 'this broker'));
   }
 
   /** Resolves when the published handler has called back. The client's next message waits for that. */
@@ -258,7 +361,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
         },
       );
       const bounded = handled === undefined || this.isStandalone ? handled : this.#bounded(handled);
-      if (bounded !== undefined) client?.wait(bounded);
+      if (bounded !== undefined) client?.wait?.(bounded);
       return bounded;
     } finally {
       this.tell('publish', packet, client);
@@ -271,7 +374,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
    */
   #bounded(published: Promise<void>): Promise<void> {
     const failed = (error: unknown) =>
-      this.#failures.say({ error: errorMessage(error) }, 'the published handler failed');
+      this.#failures.say(
+        { error: asError(error).message },
+        naming(pluginOf.get(this.published), 'the published handler failed'),
+      );
     return settleWithTimeout(published, { ...this.#deps, timeoutMs: this.#timeoutMs / 2 }, { read: () => {}, failed });
   }
 
@@ -298,10 +404,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     void this.announce('disconnect/clients', client.id);
   }
 
-  /** Reports messages on topics that begin with `$`, which the subscription to `#` does not match. */
-  onAllowed(client: Client | undefined, packet: PublishPacket): void {
-    if (!this.#observesMessages || client === undefined || !packet.topicName.startsWith('$')) return;
-    this.guarded(() => this.#onPublished({ ...packet, publisherId: client.id }, client))();
+  onUnobserved(client: Client | undefined, packet: PublishPacket): void {
+    if (client === undefined) return;
+    const failed = (error: unknown) => this.logFailure(undefined, 'the published handler failed', error);
+    notify(() => this.#onPublished({ ...packet, publisherId: client.id }, client), failed);
   }
 
   tell(event: string, ...values: readonly unknown[]): void {
@@ -309,16 +415,54 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void {
-    for (const listener of emitter.rawListeners(event))
+    for (const listener of emitter.rawListeners(event)) {
+      const plugin = pluginOfListener(listener);
       notify(
-        () => Reflect.apply(listener, emitter, values),
-        (err) => this.#failures.say({ event, err }, 'an aedes event listener failed'),
+        () => runAsPlugin(plugin, () => Reflect.apply(listener, emitter, values)),
+        (err) => this.#failures.say({ event, err: asError(err) }, naming(plugin, 'an aedes event listener failed')),
       );
+    }
   }
 
-  guarded(callback: Done | undefined): Done {
-    const failed = (err: unknown) => this.#failures.say({ err }, 'an aedes callback failed');
-    return (...error) => notify(() => callback?.(...error), failed);
+  perform<Input>(input: Input, operation: Operation<Input>, callback: Done | undefined): void {
+    const done = this.#callback(callback);
+    if (this.#plugins === undefined) operation(input, done);
+    else this.#plugins.scheduler.run(input, operation, done);
+  }
+
+  /** Wraps a callback of the program. If a plug-in has passed none, an error is logged instead. */
+  #callback(callback: Done | undefined): Done {
+    const plugin = currentPlugin();
+    const done = this.#guarded(typeof callback === 'function' ? callback : () => {}, 'an aedes callback failed');
+    return (...error) => {
+      if (error[0] !== undefined) passedErrors.add(error[0]);
+      if (error[0] !== undefined && callback === undefined && plugin !== undefined)
+        this.warn(plugin, `a call without a callback failed: ${error[0].message}`);
+      done(...error);
+    };
+  }
+
+  /** Wraps a function of the program, so that it runs as the calling plug-in and its failure is logged. */
+  #guarded<Values extends unknown[]>(call: (...values: Values) => unknown, what: string): (...values: Values) => void {
+    const plugin = currentPlugin();
+    const failed = (error: unknown) => this.logFailure(plugin, what, error);
+    return (...values) => notify(() => runAsPlugin(plugin, () => call(...values)), failed);
+  }
+
+  logFailure(plugin: string | undefined, what: string, error: unknown): void {
+    runAsBroker(() => this.#failures.say({ err: asError(error) }, naming(plugin, what)));
+  }
+
+  warn(plugin: string | undefined, message: string): void {
+    const text = naming(plugin, message);
+    const nowMs = this.#deps.clock.now();
+    if (nowMs - (this.#warnedMs.get(text) ?? Number.NEGATIVE_INFINITY) < WARNING_MS) return;
+    if (this.#warnedMs.size >= WARNINGS_MAX) {
+      for (const [old, atMs] of this.#warnedMs) if (nowMs - atMs >= WARNING_MS) this.#warnedMs.delete(old);
+      if (this.#warnedMs.size >= WARNINGS_MAX) return;
+    }
+    this.#warnedMs.set(text, nowMs);
+    runAsBroker(() => this.#deps.logger.warn(text));
   }
 
   /**
@@ -337,3 +481,6 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     return asMessage(message, { brokerId: this.id, brokerCounter: this.counter });
   }
 }
+
+/** once() wraps its listener. */
+const pluginOfListener = (listener: object): string | undefined => pluginOf.get(Object(listener).listener ?? listener);

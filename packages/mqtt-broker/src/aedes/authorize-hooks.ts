@@ -1,19 +1,21 @@
 // Calls authorizePublish, authorizeSubscribe and authorizeForward. They run as hooks (connection/hook-runner.ts), so
 // they have a timeout, and a failing handler cannot cause the loss of an acknowledged message.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Subscription } from 'aedes';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
+import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import { isThenable, notify } from '../access/safe-callbacks.js';
-import type { Authorize, Checked } from '../connection/aedes-extension-point.js';
-import type { BrokerHooks, DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
-import { changedDelivery, changedPacket } from '../connection/hook-result-validation.js';
+import type { DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
 import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Client, ClientOwner } from './client.js';
-import { asError, callHandler, DEFAULT_HANDLERS, resumed } from './default-handlers.js';
-import { asPublish, asSubscription, changeOf, fromAedesSubscription } from './packet-conversion.js';
+import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, resumed } from './default-handlers.js';
+import { forwardChange, grantedRequest, type Ignore, publishChange } from './handler-changes.js';
+import { asPublish, asSubscription, REFUSED } from './packet-conversion.js';
+import { naming, pluginOf } from './plugin-context.js';
 import type { WillClientTracker } from './will-client-tracker.js';
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
@@ -21,76 +23,74 @@ type FindClient = (identity: ClientIdentity) => Client | undefined;
 /** Like access rules, the handlers of a host broker do not apply to its bridges. */
 export const isExempt = (owner: ClientOwner, clientId: string): boolean => !owner.isStandalone && isBridge(clientId);
 
-/** Passes the request to `next`, unless it was refused. */
-export function andThen<Request extends object>(checked: Checked<Request>, next: Authorize<Request>): Checked<Request> {
-  if (checked instanceof Promise) return checked.then((settled) => andThen(settled, next));
-  return typeof checked === 'string' ? checked : next(checked);
+/** Returns a function that warns about a change that has no effect. */
+export const ignoring =
+  (owner: ClientOwner, handler: keyof Handlers): Ignore =>
+  (change) =>
+    owner.warn(pluginOf.get(owner[handler]), `${handler} cannot ${change}: this change is ignored`);
+
+/** Returns the error for a handler's invalid result, and records it as the reason why the request is undecided. */
+export function invalidResult(client: Client, handler: keyof Handlers, error: unknown): TypeError {
+  const plugin = pluginOf.get(client.broker[handler]);
+  const failure = naming(plugin, `${handler} left an invalid result: ${asError(error).message}`);
+  if (plugin !== undefined) client.lastCall = { plugin, failure };
+  return new TypeError(failure);
 }
 
-/** Authorizes the request and then calls the handler. If the handler modifies the request, authorizes it again. */
-export function betweenRules<Request extends object>(
-  request: Request,
-  authorize: Authorize<Request>,
-  handler: Authorize<Request>,
-): Checked<Request> {
-  const isSame = (result: Request) =>
-    Object.entries(result).every(([key, value]) => Reflect.get(request, key) === value);
-  const recheck = (result: Request) => (isSame(result) ? result : authorize(result));
-  return andThen(andThen(authorize(request), handler), recheck);
-}
-
-export function hooksFor(owner: ClientOwner, find: FindClient): BrokerHooks {
-  return {
-    onPublish: (packet, identity) => {
-      const client = find(identity);
-      if (client === undefined) return 'deny';
-      return client.publishing?.then(() => checkPublish(client, packet)) ?? checkPublish(client, packet);
-    },
-    onSubscribe: (request, identity) => {
-      const client = find(identity);
-      return client === undefined ? 'deny' : checkSubscribe(client, request);
-    },
-    onDeliver: (message, identity, delivery) => checkForward(owner, find(identity), message, delivery?.retain === true),
-  };
+/** Explains a refusal by the handler that has just called back. */
+function whyRefused(client: Client, handler: keyof Handlers, error: unknown): string {
+  const plugin = pluginOf.has(client.broker[handler]) ? client.lastCall?.plugin : undefined;
+  return naming(plugin, `${handler} refused it${error ? `: ${asError(error).message}` : ''}`);
 }
 
 /**
- * A standalone instance closes the connection, as aedes does. A host broker refuses only this request, as it does when
- * an access rule denies it.
+ * A standalone instance closes the connection for an error, as aedes does. A host broker refuses only this request, as
+ * it does when an access rule denies it.
  */
-function refuse(client: Client, error: unknown): 'deny' {
-  if (client.broker.isStandalone) client.fail(asError(error));
+function refuse(client: Client, request: DeniedRequest, error: unknown): 'deny' {
+  const handler = request.action === 'publish' ? 'authorizePublish' : 'authorizeSubscribe';
+  client.explainDenial(request, whyRefused(client, handler, error));
+  if (error && client.broker.isStandalone) client.fail(asError(error));
   return 'deny';
 }
 
-function checkPublish(client: Client, packet: PublishPacket): PublishAnswer | Promise<PublishAnswer> {
+export function checkPublish(client: Client, packet: PublishPacket): PublishAnswer | Promise<PublishAnswer> {
   const given = asPublish(packet);
   return callHandler<[(Error | null)?], PublishAnswer>(
     (done) => client.broker.authorizePublish(client, given, done),
     (error) => {
-      if (error) return refuse(client, error);
-      if (given.qos !== 0 && given.qos !== 1 && given.qos !== 2) return 'deny';
-      const change = changeOf(packet, given);
-      // Throw instead of refusing, because a refused message is acknowledged and dropped.
-      if (change && !changedPacket(packet, change)) throw new TypeError(`authorizePublish ${INVALID_CHANGE}`);
-      return change ?? 'allow';
+      if (error) return refuse(client, { action: 'publish', topic: packet.topicName }, error);
+      try {
+        const change = publishChange(packet, given, ignoring(client.broker, 'authorizePublish'));
+        const isQoS = given.qos === 0 || given.qos === 1 || given.qos === 2;
+        return isQoS || !client.broker.isStandalone ? (change ?? 'allow') : 'deny';
+      } catch (invalid) {
+        // Throw instead of refusing, because a refused message is acknowledged and dropped.
+        throw invalidResult(client, 'authorizePublish', invalid);
+      }
     },
   );
 }
 
-const INVALID_CHANGE = 'must leave a valid topic name, a string or Buffer as payload, and a boolean as retain';
-
 /** On a host broker, the handler sees the filter without a prefix such as `$share/NAME/`, as access rules do. */
-function checkSubscribe(client: Client, request: SubscriptionRequest): SubscribeAnswer | Promise<SubscribeAnswer> {
+export function checkSubscribe(
+  client: Client,
+  request: SubscriptionRequest,
+): SubscribeAnswer | Promise<SubscribeAnswer> {
   const filter = client.broker.isStandalone ? request.topicFilter : withoutPrefix(request.topicFilter);
   const prefix = request.topicFilter.slice(0, request.topicFilter.length - filter.length);
   const asked = asSubscription({ ...request, topicFilter: filter }, client.version);
+  const denied = { action: 'subscribe', topic: request.topicFilter } as const;
   return callSubscribe<SubscribeAnswer>(client, asked, (error, granted) => {
-    if (error) return refuse(client, error);
-    if (!isSubscription(granted)) return 'deny';
-    const { topicFilter, qos } = fromAedesSubscription(granted);
-    if (topicFilter === filter && qos === request.qos) return 'allow';
-    return { topicFilter: typeof topicFilter === 'string' ? prefix + topicFilter : topicFilter, qos };
+    if (error || !isSubscription(granted) || Number(granted.qos) === REFUSED) return refuse(client, denied, error);
+    if (isDeepStrictEqual(granted, asSubscription({ ...request, topicFilter: filter }, client.version))) return 'allow';
+    try {
+      const topic = typeof granted.topic === 'string' ? prefix + granted.topic : granted.topic;
+      return grantedRequest(request, { ...granted, topic }, ignoring(client.broker, 'authorizeSubscribe'));
+    } catch (invalid) {
+      client.explainDenial(denied, invalidResult(client, 'authorizeSubscribe', invalid).message);
+      return 'deny';
+    }
   });
 }
 
@@ -105,26 +105,34 @@ function callSubscribe<Answer>(
 const isSubscription = (granted: unknown): granted is Subscription => typeof granted === 'object' && granted !== null;
 
 /** As in aedes, the handler sees `retain` as the client receives it, not as the message was published. */
-function checkForward(
+export function checkForward(
   owner: ClientOwner,
   client: Client | undefined,
   message: DeliveredMessage,
   retain: boolean,
 ): DeliveryAnswer {
   if (client === undefined) return 'drop';
-  const { publishedAtMs = 0, topicName, payload } = message;
+  const { publishedAtMs = 0 } = message;
   if (publishedAtMs > 0 && publishedAtMs < client.emptiedAtMs && !retain) return 'drop';
   if (owner.authorizeForward === DEFAULT_HANDLERS.authorizeForward || isExempt(owner, client.id)) return 'send';
-  const result = owner.authorizeForward(client, { ...owner.numbered(message), retain });
-  if (!result) return 'drop';
-  // Throw on an invalid result instead of dropping the message, so that a persistent session keeps it.
-  if (typeof result !== 'object' || isThenable(result)) {
-    notify(() => result, Boolean); // ignores a rejection
-    throw new TypeError('authorizeForward must return a packet or null, and cannot be async');
+  const packet = owner.numbered(message);
+  packet.retain = retain;
+  packet.payload = Buffer.from(message.payload); // a change in place must not reach other subscribers
+  const given = owner.authorizeForward(client, packet);
+  if (!given) {
+    if (pluginOf.has(owner.authorizeForward))
+      client.reportWithheld(message.topicName, whyRefused(client, 'authorizeForward', undefined));
+    return 'drop';
   }
-  const change = changeOf({ topicName, payload, retain }, result);
-  if (change && !changedDelivery(message, change)) throw new TypeError(`authorizeForward ${INVALID_CHANGE}`);
-  return change ?? 'send';
+  // Throw on an invalid result instead of dropping the message, so that a persistent session keeps it.
+  try {
+    if (typeof given === 'object' && !isThenable(given))
+      return forwardChange(message, { given, retain }, ignoring(owner, 'authorizeForward')) ?? 'send';
+    notify(() => given, Boolean); // ignores a rejection
+    throw new TypeError('it must return a packet or null, and cannot be async');
+  } catch (invalid) {
+    throw invalidResult(client, 'authorizeForward', invalid);
+  }
 }
 
 /**

@@ -1,19 +1,22 @@
 // Follows one client from CONNECT until it disconnects. Calls preConnect and authenticate, and emits the connection's
 // events.
 
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Authentication, type Authenticator, credentialsOf } from '../access/authenticator.js';
 import type { AuthenticatedIdentity, ExtendedConnection, TrackedClient } from '../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket } from '../protocol/packets.js';
 import { connectReturnCode, ReasonCode, reasonOfReturnCode } from '../protocol/reason-codes.js';
-import { isExempt } from './authorize-hooks.js';
+import { ignoring, invalidResult, isExempt } from './authorize-hooks.js';
 import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, unverified } from './default-handlers.js';
-import { asConnect, changedConnect } from './packet-conversion.js';
+import { changedConnect, withSession } from './handler-changes.js';
+import { asConnect } from './packet-conversion.js';
+import { naming, pluginOf } from './plugin-context.js';
 
 type Refusal = Extract<Authentication, { kind: 'refused' }>;
+
+type ConnectHandler = 'preConnect' | 'authenticate';
 
 export class ClientLifecycle implements TrackedClient {
   readonly #client: Client;
@@ -40,19 +43,31 @@ export class ClientLifecycle implements TrackedClient {
       (await resultOf((done) => owner.preConnect(client, packet, done)).catch(asError));
     const why = 'refused by the preConnect handler';
     // aedes emits no error for a plain `false`
-    if (answer !== true) return { result: answer === undefined ? refusal(why) : this.#refuse(answer, why) };
-    const modified = changedConnect(asked, packet);
-    const connect = modified ?? asked;
+    if (answer === undefined) return { result: refusal(this.#naming('preConnect', why)) };
+    if (answer !== true) return { result: this.#refuseBy('preConnect', answer, why) };
+    let connect: ConnectPacket;
+    try {
+      const assigned = owner.isStandalone ? asked : withSession(asked, { clientId: client.id, clean: client.clean });
+      if (packet.clientId === asked.clientId) packet.clientId = assigned.clientId;
+      if (packet.clean === asked.cleanStart) packet.clean = assigned.cleanStart;
+      connect = changedConnect(asked, packet, ignoring(owner, 'preConnect'));
+    } catch (error) {
+      return { result: this.#refuseInvalid('preConnect', error) };
+    }
     const limit = exceededLimit(connect, owner);
-    if (limit !== undefined) return { result: this.#refuse(undefined, limit.why, limit.reasonCode), modified };
     client.begin(connect);
-    const result = await (owner.isStandalone
-      ? this.#handlerFirst(connect, proved)
-      : this.#handlerLast(connect, proved));
-    // Set the user name before the client joins, because the handlers need it to check the will and resumed
-    // subscriptions.
-    if (result.kind === 'accepted' && result.username !== undefined) client.username ??= result.username;
-    return { result, modified };
+    let result: Authentication;
+    if (limit !== undefined) result = this.#refuse(undefined, limit.why, limit.reasonCode);
+    else result = await (owner.isStandalone ? this.#handlerFirst(connect, proved) : this.#handlerLast(connect, proved));
+    try {
+      if (result.kind === 'accepted') connect = withSession(connect, { clientId: client.id, clean: client.clean });
+    } catch (error) {
+      result = this.#refuseInvalid('authenticate', error);
+    }
+    // The handlers need the identity before the client joins, to check the will and resumed subscriptions.
+    client.begin(connect);
+    client.identify(result.kind === 'accepted' ? result.username : client.username);
+    return { result, modified: connect === asked ? undefined : connect };
   }
 
   /** Both the handler and the broker's own authentication must accept the client. */
@@ -74,9 +89,13 @@ export class ClientLifecycle implements TrackedClient {
       knowsNobody: true, // an unverified client is treated as if there were no handler
       authenticate: async ({ username }) => {
         const answer = await this.#callAuthenticate(connect);
-        if (answer !== true) return this.#refuse(answer, 'refused by the authenticate handler');
+        if (answer !== true) return this.#refuseBy('authenticate', answer, 'refused by the authenticate handler');
         const isVerified = !unverified.has(client) && (username !== undefined || client.broker.admitsAnonymous);
-        return isVerified ? { kind: 'accepted', username } : { kind: 'unknown' };
+        if (!isVerified) return { kind: 'unknown' };
+        const { username: assigned = username } = client;
+        if (assigned === username || (typeof assigned === 'string' && assigned !== ''))
+          return { kind: 'accepted', username: assigned };
+        return this.#refuseInvalid('authenticate', new TypeError('client.username must be a non-empty string'));
       },
     };
     return await this.#builtIn(credentialsOf(connect, this.#connection.peer), handler);
@@ -86,9 +105,23 @@ export class ClientLifecycle implements TrackedClient {
     return resultOf((done) => this.#client.broker.authenticate(this.#client, username, password, done));
   }
 
+  #naming(handler: ConnectHandler, why: string): string {
+    const { broker, lastCall } = this.#client;
+    return pluginOf.has(broker[handler]) && why !== lastCall?.failure ? naming(lastCall?.plugin, why) : why;
+  }
+
+  #refuseBy(handler: ConnectHandler, error: unknown, otherwise: string): Refusal {
+    const { why, reasonCode } = this.#refuse(error, otherwise);
+    return refusal(this.#naming(handler, why), reasonCode);
+  }
+
+  #refuseInvalid(handler: ConnectHandler, error: unknown): Refusal {
+    return this.#refuse(invalidResult(this.#client, handler, error), '');
+  }
+
   #refuse(error: unknown, otherwise: string, reasonCode: ReasonCode = codeOf(error)): Refusal {
     const errorCode = connectReturnCode(reasonCode);
-    const why = (error === undefined ? '' : errorMessage(error)) || (DEFAULT_MESSAGES[errorCode] ?? otherwise);
+    const why = (error === undefined ? '' : asError(error).message) || (DEFAULT_MESSAGES[errorCode] ?? otherwise);
     const failure = error instanceof Error ? error : new Error(why);
     if (failure.message === '') failure.message = why;
     this.#client.failure ??= Object.assign(failure, { errorCode });

@@ -9,16 +9,19 @@ import { at } from '@robustmq/stdx/at';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { AedesPublishPacket, Subscription } from 'aedes';
 import type { Decision } from '../access/authorizer.js';
+import type { DeniedRequest } from '../access/denial-cause.js';
 import type { ExtendedConnection } from '../connection/aedes-extension-point.js';
 import type { ClientObserver } from '../delivery/client-event-callbacks.js';
 import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import { type LinkToSession, NO_PACKET } from '../engine-api/engine-contract.js';
-import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
+import type { ConnectPacket, PublishPacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
-import { asError, callHandler, type Handlers } from './default-handlers.js';
-import { asSubscription, fromAedesPublish, fromAedesSubscription, type PublishInput } from './packet-conversion.js';
-
-export type Done = (error?: Error) => void;
+import { asError, callHandler, type Done, type Handlers } from './default-handlers.js';
+import { checkedMessage } from './handler-changes.js';
+import { asSubscription, fromAedesSubscription, type PublishInput, REFUSED } from './packet-conversion.js';
+import type { HandlerCall } from './plugin-bindings.js';
+import { currentPlugin, recordPlugin, runAsBroker } from './plugin-context.js';
+import type { Operation } from './plugin-scheduler.js';
 
 /** The members of the aedes instance that its clients use. */
 export interface ClientOwner extends Handlers {
@@ -34,15 +37,26 @@ export interface ClientOwner extends Handlers {
   readonly admitsAnonymous: boolean;
   /** Whether the program has replaced the default handler. */
   hasHandler(name: keyof Handlers): boolean;
-  onAllowed(client: Client | undefined, packet: PublishPacket): void;
+  /** Whether authorizePublish or published is set. */
+  readonly checksMessages: boolean;
+  /** Whether published or a listener of `publish` is set. */
+  readonly observesMessages: boolean;
+  /** Whether any handler or listener needs to see a PUBLISH. */
+  readonly seesPublish: boolean;
+  /** Whether the event `ack` has had a listener. */
+  readonly observesAcks: boolean;
+  /** Reports a message on a topic that begins with `$`, which the subscription to `#` does not match. */
+  onUnobserved(client: Client | undefined, packet: PublishPacket): void;
+  /** Runs a call of the program. The calls of plug-ins may be delayed or refused (plugin-scheduler.ts). */
+  perform<Input>(input: Input, operation: Operation<Input>, callback: Done | undefined): void;
+  /** Logs a warning. Repetitions are suppressed. */
+  warn(plugin: string | undefined, message: string): void;
   onJoined(client: Client): void;
   onLeft(client: Client): void;
   /** Emits an event of the instance. */
   tell(event: string, ...values: readonly unknown[]): void;
   /** Calls every listener; one that throws or rejects is logged. */
   emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void;
-  /** Wraps a callback of the program so that its failure is logged. */
-  guarded(callback: Done | undefined): Done;
   /** Publishes below `$SYS/<id>/`. */
   announce(name: string, payload: string): void;
   numbered(message: DeliveredMessage): AedesPublishPacket;
@@ -50,13 +64,28 @@ export interface ClientOwner extends Handlers {
 
 /** The maximum number of calls that are queued until the client is connected. */
 const WAITING_MAX = 1000;
-/** The MQTT 3 return code of a refused subscription. */
-const REFUSED = 128;
 
 interface WillSettings {
-  readonly topicName: string;
+  topicName: string;
   readonly delaySeconds: number;
 }
+
+/** The fields of a client on which the broker depends. */
+interface Identity {
+  id: string;
+  clean: boolean;
+  version: number;
+  username: string | undefined;
+}
+
+const IN_AUTHENTICATE = 'assign it in authenticate, before the callback';
+const ADVICE = {
+  id: IN_AUTHENTICATE,
+  clean: IN_AUTHENTICATE,
+  username: 'assign it in authenticate, for a client that sends a user name and is no built-in user',
+  version: 'the client chooses it',
+  will: 'change packet.will in preConnect',
+} as const;
 
 interface Waiting {
   readonly act: (link: LinkToSession) => void;
@@ -77,6 +106,22 @@ export type UnsubscribeInput =
   | { readonly unsubscriptions: readonly Filter[]; readonly messageId?: number };
 
 export class Client extends EventEmitter implements ClientObserver {
+  /** Own properties, so that they are enumerable like those of aedes. */
+  static readonly #ACCESSORS: PropertyDescriptorMap = Object.fromEntries(
+    (['id', 'clean', 'version', 'username', 'will'] as const).map((field) => {
+      const accessor = {
+        enumerable: field !== 'will',
+        get(this: Client): unknown {
+          return Reflect.get(this.#identity, field);
+        },
+        set(this: Client, value: unknown): void {
+          this.#assign(field, value);
+        },
+      };
+      return [field, accessor];
+    }),
+  );
+
   readonly broker: ClientOwner;
   readonly conn: Duplex;
   /** The request of a WebSocket. */
@@ -84,11 +129,11 @@ export class Client extends EventEmitter implements ClientObserver {
   /** The client's address, from a server factory or from the broker's listener. */
   readonly connDetails: unknown;
   /** Null until CONNECT is accepted by the preConnect handler. */
-  id = null as unknown as string; // as the types of aedes have it
+  declare id: string;
   /** The user name, once it is authenticated. */
   declare username?: string | undefined;
-  clean = true;
-  version = null as unknown as number; // as the types of aedes have it
+  declare clean: boolean;
+  declare version: number;
   connecting = false;
   connected = false;
   connackSent = false;
@@ -109,8 +154,17 @@ export class Client extends EventEmitter implements ClientObserver {
   installForwardHandler: () => void = () => {};
   /** Applies the access rules of a host broker to subscribe(). */
   maySubscribe: (request: SubscriptionRequest) => Decision | Promise<Decision> = () => 'allow';
+  /** Records why a handler has refused a request, for the log and the events. */
+  explainDenial: (request: DeniedRequest, why: string) => void = () => {};
+  /** The most recent call of a plug-in's handler for this client. */
+  lastCall: HandlerCall | undefined;
+  /** Adds an event for a message that a plug-in has withheld from the client. */
+  reportWithheld: (topic: string, why: string) => void = () => {};
   /** Whether `conn` stands in for a socket that the broker owns. */
   hasPlaceholder = false;
+  // The types of aedes omit null.
+  readonly #identity = { id: null, clean: true, version: null, username: undefined } as unknown as Identity;
+  #isIdentified = false;
   #link: LinkToSession | undefined;
   #waiting: Waiting[] = [];
   /** QoS 1 packets in flight, for the event `ack`. */
@@ -120,6 +174,8 @@ export class Client extends EventEmitter implements ClientObserver {
 
   constructor(broker: ClientOwner, conn: Duplex, req?: IncomingMessage) {
     super();
+    Object.defineProperties(this, Client.#ACCESSORS);
+    this.on('newListener', recordPlugin);
     this.broker = broker;
     this.conn = conn;
     if (req !== undefined) this.req = req;
@@ -130,19 +186,35 @@ export class Client extends EventEmitter implements ClientObserver {
     });
   }
 
-  /** Sends a message to this client alone. Calls back when it is queued. */
-  publish(packet: PublishInput, done?: Done): void {
-    this.#whenConnected({ act: (link) => link.send(fromAedesPublish(packet)), done: this.broker.guarded(done) });
+  #assign(field: keyof typeof ADVICE, value: unknown): void {
+    if (value === Reflect.get(this.#identity, field)) return;
+    const isOpen = !this.#isIdentified && field !== 'version' && field !== 'will';
+    // aedes itself has no `username`, so its programs use the field freely.
+    if (isOpen || (field === 'username' && this.broker.isStandalone)) Reflect.set(this.#identity, field, value);
+    else this.#ignore(field, currentPlugin());
   }
 
-  subscribe(given: SubscribeInput, callback?: Done): void {
-    const done = this.broker.guarded(callback);
-    const { subscriptions, messageId = NO_PACKET } =
-      'subscriptions' in given ? given : { subscriptions: [given].flat() };
-    // the last entry for a filter wins
-    const asked = [...new Map(subscriptions.map((one) => [one.topic, one])).values()];
-    const act = (link: LinkToSession) => void this.#subscribe(link, { asked, packetId: messageId }, done);
-    this.#whenConnected({ act, done: (error) => error && done(error) });
+  #ignore(field: keyof typeof ADVICE, plugin: string | undefined): void {
+    this.broker.warn(plugin, `an assignment to client.${field} is ignored: ${ADVICE[field]}`);
+  }
+
+  /** Sends a message to this client alone. Calls back when it is queued. */
+  publish(packet: PublishInput, callback?: Done): void {
+    const publish: Operation<PublishInput> = (given, done) => {
+      const message = parsed(() => checkedMessage(given), done);
+      if (message !== undefined) this.#whenConnected({ act: (link) => link.send(message), done });
+    };
+    this.broker.perform(packet, publish, callback);
+  }
+
+  subscribe(subscriptions: SubscribeInput, callback?: Done): void {
+    const subscribe: Operation<SubscribeInput> = (given, done) => {
+      const packet = parsed(() => subscribed(given), done);
+      if (packet === undefined) return;
+      const act = (link: LinkToSession) => void this.#subscribe(link, packet, done);
+      this.#whenConnected({ act, done: (error) => error && done(error) });
+    };
+    this.broker.perform(subscriptions, subscribe, callback);
   }
 
   async #subscribe(
@@ -158,12 +230,15 @@ export class Client extends EventEmitter implements ClientObserver {
             (callback) => broker.authorizeSubscribe(this, one, callback),
             (error, allowed) => {
               if (error) throw error;
-              return allowed ?? null;
+              return Number(allowed?.qos) === REFUSED ? null : (allowed ?? null);
             },
           ),
         ),
       );
       const subscriptions = answers.map((one, i) => fromAedesSubscription(one ?? at(asked, i)));
+      for (const { topicFilter, qos } of subscriptions)
+        if (typeof topicFilter !== 'string' || ![0, 1, 2].includes(qos))
+          throw new TypeError('a subscription must have a string as topic, and qos from 0 to 2');
       const decisions = await Promise.all(subscriptions.map((one, i) => answers[i] && this.maySubscribe(one)));
       if (this.closed) return done(new Error('connection closed'));
       const refusals = decisions.map((one) => (one === 'allow' ? undefined : ReasonCode.notAuthorized));
@@ -174,24 +249,25 @@ export class Client extends EventEmitter implements ClientObserver {
     }
   }
 
-  unsubscribe(given: UnsubscribeInput, done?: Done): void {
-    const { filters, messageId: packetId = NO_PACKET } = unsubscribed(given);
-    const topicFilters = filters.map((one) => (typeof one === 'string' ? one : one.topic));
-    const act = (link: LinkToSession) => link.onUnsubscribe({ packetId, topicFilters, properties: undefined });
-    this.#whenConnected({ act, done: this.broker.guarded(done) });
+  unsubscribe(filters: UnsubscribeInput, callback?: Done): void {
+    const unsubscribe: Operation<UnsubscribeInput> = (given, done) => {
+      const packet = parsed(() => unsubscribed(given), done);
+      if (packet !== undefined) this.#whenConnected({ act: (link) => link.onUnsubscribe(packet), done });
+    };
+    this.broker.perform(filters, unsubscribe, callback);
   }
 
   /** Discards the QoS 1 and 2 messages that are queued for the client. */
   emptyOutgoingQueue(done: () => void = () => {}): void {
     this.emptiedAtMs = systemClock.wallTime();
     this.installForwardHandler();
-    done();
+    if (typeof done === 'function') done();
   }
 
   /** Ends the connection. A persistent session remains. */
   close(done: () => void = () => {}): void {
-    if (!this.closed) this.onClosing();
-    done();
+    if (!this.closed) runAsBroker(this.onClosing);
+    if (typeof done === 'function') done();
   }
 
   /** Ends the connection and emits clientError. */
@@ -226,15 +302,21 @@ export class Client extends EventEmitter implements ClientObserver {
 
   begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
     this.willSettings = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
-    this.id = clientId;
-    this.clean = cleanStart;
-    this.version = protocolVersion;
+    Object.assign(this.#identity, { id: clientId, clean: cleanStart, version: protocolVersion });
+  }
+
+  /** Ends the authentication, after which handlers cannot change the identity. */
+  identify(username: string | undefined): void {
+    this.#isIdentified = true;
+    const { username: assigned = username } = this.#identity;
+    if (assigned !== username && !this.broker.isStandalone) this.#ignore('username', this.lastCall?.plugin);
+    this.#identity.username = this.broker.isStandalone ? assigned : username;
   }
 
   join(link: LinkToSession, connection: ExtendedConnection): void {
     const { clientId: id, cleanStart: clean, version, username } = connection;
-    if (this.id === null) Object.assign(this, { id, clean, version }); // it connected before the instance existed
-    if (username !== undefined) this.username ??= username;
+    if (this.id === null) Object.assign(this.#identity, { id, clean, version }); // it connected before the instance existed
+    this.identify(username);
     this.#link = link;
     connection.observer = this;
     this.#restoreSubscriptions();
@@ -254,7 +336,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.connected = true;
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const one of waiting) this.broker.guarded(() => this.#whenConnected(one))();
+    for (const one of waiting) this.#whenConnected(one);
   }
 
   end(): void {
@@ -283,10 +365,12 @@ export class Client extends EventEmitter implements ClientObserver {
   }
 
   onSent(message: DeliveredMessage, packetId: number): void {
-    if (message.qos === 1) this.#sent.set(packetId, { ...this.broker.numbered(message), messageId: packetId });
+    if (this.broker.observesAcks && message.qos === 1)
+      this.#sent.set(packetId, { ...this.broker.numbered(message), messageId: packetId });
   }
 
   onAcknowledged(messageId: number, qos: 1 | 2): void {
+    if (!this.broker.observesAcks) return;
     const packet =
       qos === 1 ? (this.#sent.get(messageId) ?? { cmd: 'puback', messageId }) : { cmd: 'pubrel', messageId };
     this.#sent.delete(messageId);
@@ -315,8 +399,33 @@ export class Client extends EventEmitter implements ClientObserver {
   }
 }
 
-function unsubscribed(given: UnsubscribeInput): { readonly filters: readonly Filter[]; readonly messageId?: number } {
-  if (typeof given === 'object' && 'unsubscriptions' in given) return { ...given, filters: given.unsubscriptions };
-  if (typeof given === 'object' && 'subscriptions' in given) return { filters: given.subscriptions };
-  return { filters: [given].flat() };
+/** Returns the result of `parse`. If it throws, passes the error to `done` instead. */
+function parsed<Result>(parse: () => Result, done: Done): Result | undefined {
+  try {
+    return parse();
+  } catch (error) {
+    done(asError(error));
+    return undefined;
+  }
+}
+
+function subscribed(given: SubscribeInput): { readonly asked: readonly Subscription[]; readonly packetId: number } {
+  const { subscriptions, messageId = NO_PACKET } = 'subscriptions' in given ? given : { subscriptions: [given].flat() };
+  // the last entry for a filter wins
+  const asked = [...new Map(subscriptions.map((one) => [one.topic, { ...one, qos: one.qos ?? 0 }])).values()];
+  return { asked, packetId: checkedPacketId(messageId) };
+}
+
+function unsubscribed(given: UnsubscribeInput): UnsubscribePacket {
+  const { unsubscriptions, subscriptions, messageId = NO_PACKET } = Object(given);
+  const filters: readonly Filter[] = unsubscriptions ?? subscriptions ?? [given].flat();
+  const topicFilters = filters.map((one) => (typeof one === 'string' ? one : one.topic));
+  if (topicFilters.some((one) => typeof one !== 'string')) throw new TypeError('a topic filter must be a string');
+  return { packetId: checkedPacketId(messageId), topicFilters, properties: undefined };
+}
+
+function checkedPacketId(messageId: number): number {
+  if (messageId === NO_PACKET || (Number.isInteger(messageId) && messageId > 0 && messageId <= 0xffff))
+    return messageId;
+  throw new TypeError('messageId must be a whole number from 1 to 65535');
 }

@@ -1,9 +1,13 @@
 // Default implementations of the aedes 1.x handlers, and helpers that call a handler and read its callback.
 
+import { inspect } from 'node:util';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { AedesOptions } from 'aedes';
 import { isThenable } from '../access/safe-callbacks.js';
 import type { AedesHooks } from '../connection/broker-hooks.js';
+import { runAsBroker } from './plugin-context.js';
+
+export type Done = (error?: Error) => void;
 
 /** A program may replace a handler at any time. */
 export type Handlers = {
@@ -25,9 +29,9 @@ export const DEFAULT_HANDLERS: Handlers = {
     unverified.add(client);
     done(null, true);
   },
-  authorizePublish: (client, { topic }, done) => {
+  authorizePublish: (client, packet, done) => {
     const hasHostRules = Object(client).broker?.isStandalone === false;
-    done(topic.startsWith('$SYS/') && !hasHostRules ? new Error('$SYS/ topic is reserved') : null);
+    done(!hasHostRules && String(packet?.topic).startsWith('$SYS/') ? new Error('$SYS/ topic is reserved') : null);
   },
   authorizeSubscribe: (_client, subscription, done) => done(null, subscription),
   authorizeForward: (_client, packet) => packet,
@@ -73,10 +77,21 @@ export function callHandler<Answer extends readonly unknown[], Outcome>(
     if (isThenable(returned)) returned.then(undefined, () => {}); // too late: the callback gave the result
     return read(...now);
   }
-  return new Promise<Answer>((resolve, reject) => {
-    later = resolve;
+  return new Promise<Outcome>((resolve, reject) => {
+    later = (answer) => {
+      later = () => {};
+      try {
+        resolve(runAsBroker(() => read(...answer))); // now, before the handler can change its packet again
+      } catch (error) {
+        reject(error);
+      }
+    };
     if (isThenable(returned)) returned.then(undefined, reject);
-  }).then((answer) => read(...answer));
+  });
 }
 
-export const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(errorMessage(thrown)));
+export function asError(thrown: unknown): Error {
+  if (thrown instanceof Error) return thrown;
+  const hasMessage = typeof thrown !== 'object' || typeof Object(thrown).message === 'string';
+  return new Error(hasMessage ? errorMessage(thrown) : inspect(thrown, { breakLength: Number.POSITIVE_INFINITY }));
+}

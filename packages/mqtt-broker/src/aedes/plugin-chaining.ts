@@ -3,13 +3,16 @@
 
 import type { AedesPublishPacket, Subscription } from 'aedes';
 import { notify } from '../access/safe-callbacks.js';
+import { BrokerAedes } from './aedes-api-adapter.js';
 import { asError, DEFAULT_HANDLERS, type Handlers, unverified } from './default-handlers.js';
+import { pluginOf } from './plugin-context.js';
 
 type Callback<Result> = (error: Error | null, result: Result) => void;
 type Chains = { readonly [Name in keyof Handlers]: (handlers: readonly Handlers[Name][]) => Handlers[Name] };
 
 /** Runs each installer with the default handlers in place, and then chains the handlers that they have assigned. */
 export async function installPlugins(aedes: Handlers, installers: readonly (() => Promise<void>)[]): Promise<void> {
+  if (aedes instanceof BrokerAedes) aedes.hostPlugins();
   const assigned: Handlers[] = [];
   for (const install of installers) {
     Object.assign(aedes, DEFAULT_HANDLERS);
@@ -19,7 +22,10 @@ export async function installPlugins(aedes: Handlers, installers: readonly (() =
   const chain = <Name extends keyof Handlers>(name: Name): void => {
     const handlers = assigned.map((one) => one[name]).filter((handler) => handler !== DEFAULT_HANDLERS[name]);
     const bound = handlers.map((handler) => handler.bind(aedes) as Handlers[Name]); // bind() loses the type
-    aedes[name] = handlers.length > 1 ? CHAINS[name](bound) : (handlers[0] ?? DEFAULT_HANDLERS[name]);
+    const chained = handlers.length > 1 ? CHAINS[name](bound) : (handlers[0] ?? DEFAULT_HANDLERS[name]);
+    const plugins = handlers.flatMap((handler) => pluginOf.get(handler) ?? []);
+    if (plugins.length > 1) pluginOf.set(chained, plugins.join(' or '));
+    aedes[name] = chained;
   };
   for (const name of Object.keys(CHAINS) as (keyof Handlers)[]) chain(name); // keys() says string
 }
@@ -79,10 +85,13 @@ const CHAINS: Chains = {
   authorizeSubscribe: (handlers) => (client, asked, done) => {
     let current = asked;
     const proceeds = (granted: Subscription | null | undefined): boolean => {
-      current = granted ?? current;
-      return typeof granted === 'object' && granted !== null;
+      if (typeof granted !== 'object' || granted === null) return false;
+      current = { ...current, ...granted };
+      return true;
     };
-    return inSeries(handlers, (one, next) => one(client, current, next), { proceeds, done });
+    const finish: Callback<Subscription | null | undefined> = (error, granted) =>
+      done(error, proceeds(granted) ? current : null);
+    return inSeries(handlers, (one, next) => one(client, current, next), { proceeds, done: finish });
   },
   authorizeForward: (handlers) => (client, packet) =>
     // A result that is not a packet, such as a promise, is passed on for the caller to report.

@@ -1,9 +1,10 @@
 // MQTT 5 properties under the names that mqtt-packet, aedes and MQTT.js use.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { AedesPublishPacket } from 'aedes';
 import type { MessageProperties, Properties, UserProperties } from '../protocol/packets.js';
 
-type AedesProperties = NonNullable<AedesPublishPacket['properties']>;
+export type AedesProperties = NonNullable<AedesPublishPacket['properties']>;
 
 /** Converts properties to the aedes format. Returns undefined if there are none. */
 export function toAedesProperties(properties: Properties | undefined): AedesProperties | undefined {
@@ -15,7 +16,7 @@ export function toAedesProperties(properties: Properties | undefined): AedesProp
     ...(messageExpiryInterval !== undefined && { messageExpiryInterval }),
     ...(contentType !== undefined && { contentType }),
     ...(responseTopic !== undefined && { responseTopic }),
-    ...(correlationData !== undefined && { correlationData }),
+    ...(correlationData !== undefined && { correlationData: Buffer.from(correlationData) }),
     ...(userProperties !== undefined && { userProperties: byName(userProperties) }),
   };
   return Object.keys(given).length === 0 ? undefined : given;
@@ -23,15 +24,36 @@ export function toAedesProperties(properties: Properties | undefined): AedesProp
 
 /** Converts the properties that are forwarded with a message. The message expiry is passed separately. */
 export function fromAedesProperties(given: AedesProperties | undefined): MessageProperties | undefined {
-  if (given === undefined) return undefined;
-  const { payloadFormatIndicator, contentType, responseTopic, correlationData, userProperties } = given;
+  if (given == null) return undefined;
+  const { payloadFormatIndicator, contentType, responseTopic, correlationData } = given;
+  const userProperties = inOrder(given.userProperties ?? {});
   return {
-    ...(payloadFormatIndicator !== undefined && { payloadFormatIndicator: payloadFormatIndicator ? 1 : 0 }),
-    ...(contentType !== undefined && { contentType }),
-    ...(responseTopic !== undefined && { responseTopic }),
-    ...(correlationData !== undefined && { correlationData }),
-    ...(userProperties !== undefined && { userProperties: inOrder(userProperties) }),
+    ...(payloadFormatIndicator != null && { payloadFormatIndicator: payloadFormatIndicator ? 1 : 0 }),
+    ...(contentType != null && { contentType }),
+    ...(responseTopic != null && { responseTopic }),
+    ...(correlationData != null && { correlationData: Buffer.from(correlationData) }),
+    ...(userProperties.length > 0 && { userProperties }),
   };
+}
+
+/** The properties that a handler can change for one subscriber. */
+export const FORWARDED = [
+  'payloadFormatIndicator',
+  'contentType',
+  'responseTopic',
+  'correlationData',
+  'userProperties',
+];
+
+/** Returns whether a handler has left the properties as they were. */
+export const hasSameProperties = (before: Properties | undefined, given: AedesProperties | undefined): boolean =>
+  (before === undefined && given === undefined) || isDeepStrictEqual(toAedesProperties(before) ?? {}, given ?? {});
+
+/** Converts the properties of a PUBLISH or a will, including the message expiry. */
+export function publishedProperties(given: AedesProperties | undefined): Properties | undefined {
+  const { messageExpiryInterval } = given ?? {};
+  const properties = fromAedesProperties(given);
+  return messageExpiryInterval == null ? properties : { ...properties, messageExpiryInterval };
 }
 
 type AedesPropertyNames = NonNullable<AedesProperties['userProperties']>;
@@ -46,6 +68,8 @@ export function byName(properties: UserProperties): AedesPropertyNames {
   return { ...names };
 }
 
-function inOrder(names: AedesPropertyNames): UserProperties {
-  return Object.entries(names).flatMap(([name, values]) => [values].flat().map((value) => [name, value] as const));
+export function inOrder(names: AedesPropertyNames): UserProperties {
+  return Object.entries(names).flatMap(([name, values]) =>
+    [values ?? []].flat().map((value) => [name, value] as const),
+  );
 }

@@ -8,6 +8,7 @@
 //                stored-message-codec.ts        a message for that client
 //   6  lent      like 23, for QoS 0; it has no number and no outcome is reported
 //   24 returned  u32 number, u8 outcome   the outcome of a lent message
+//                `withheld` is `done` followed by a byte 1, which older brokers ignore
 //
 // Flags: 0x03 the member's QoS, 0x04 Retain As Published, 0x08 has a subscription identifier, 0x10 the message is
 // stored in a message shard.
@@ -63,9 +64,9 @@ export interface ForwardedMessage {
 
 /**
  * `done`: the message was delivered, or must not be delivered to any client. `declined`: this client is not authorized
- * to read the topic, but other members may be.
+ * to read the topic, but other members may be. `withheld`: a hook keeps this message from this client.
  */
-export type ForwardOutcome = 'done' | 'returned' | 'declined';
+export type ForwardOutcome = 'done' | 'returned' | 'declined' | 'withheld';
 
 const OUTCOMES: readonly ForwardOutcome[] = ['done', 'returned', 'declined'];
 const Flag = { qos: 0x03, retainAsPublished: 0x04, identifier: 0x08, stored: 0x10 } as const;
@@ -148,6 +149,7 @@ export function decodeForwarded(content: Buffer): ForwardedMessage {
 }
 
 export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
+  if (outcome === 'withheld') return Buffer.concat([encodeOutcome(number, 'done'), Buffer.of(1)]);
   const bytes = Buffer.allocUnsafe(5);
   bytes.writeUInt32BE(number, 0);
   bytes[4] = OUTCOMES.indexOf(outcome);
@@ -156,7 +158,7 @@ export function encodeOutcome(number: number, outcome: ForwardOutcome): Buffer {
 
 /** Errors: PROTOCOL_ERROR, RangeError. */
 export function decodeOutcome(content: Buffer): { readonly number: number; readonly outcome: ForwardOutcome } {
-  const outcome = OUTCOMES[content.readUInt8(4)];
+  const outcome = content[5] === 1 ? 'withheld' : OUTCOMES[content.readUInt8(4)];
   if (outcome === undefined)
     throw new MqttError('PROTOCOL_ERROR', 'a peer sent an unknown outcome for a forwarded message');
   return { number: content.readUInt32BE(0), outcome };

@@ -48,6 +48,10 @@ export interface Extension {
   track(connection: ExtendedConnection): TrackedClient;
   /** Called when a connection closes before it was tracked. */
   onEarlyEnd(peer: PeerAddress, error: Error | undefined): void;
+  /** Names the plug-ins that may refuse such a request, if any. */
+  pluginsFor(action: 'publish' | 'subscribe'): string | undefined;
+  /** If false, publish() need not be called. */
+  readonly seesPublish: boolean;
   publish(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
   /** Called at CONNECT. */
   will(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;

@@ -19,6 +19,8 @@ export interface DryRunResult {
   readonly topic: string;
   /** The reason for a rejection. */
   readonly why: string | undefined;
+  /** The plug-ins that may still refuse an allowed request. */
+  readonly plugins?: string | undefined;
 }
 
 /** Placeholder address and protocol version, because the client need not be connected. */
@@ -35,7 +37,12 @@ const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandli
 
 /** Does not call hooks, because they may have side effects. */
 export async function dryRunRequest(
-  { permission, topics, denialCause }: Pick<ConnectionDeps, 'permission' | 'topics' | 'denialCause'>,
+  {
+    permission,
+    topics,
+    denialCause,
+    extension,
+  }: Pick<ConnectionDeps, 'permission' | 'topics' | 'denialCause' | 'extension'>,
   { clientId, username, action, topic }: DryRunRequest,
 ): Promise<DryRunResult> {
   const client: ClientIdentity = { ...OFFLINE_CLIENT, clientId, username };
@@ -49,5 +56,5 @@ export async function dryRunRequest(
     ? permission.mayPublish(client, { ...PACKET, topicName: final })
     : permission.maySubscribe(client, request));
   const why = decision === 'deny' ? denialCause.of(client, { action, topic: final }) : undefined;
-  return { decision, topic: final, why };
+  return { decision, topic: final, why, plugins: extension.current?.pluginsFor(action) };
 }

@@ -105,13 +105,14 @@ export class ConnectSteps {
       this.#owner.awaitConnack(this.#negotiated);
       // Steps that do not apply are skipped without an await. Most clients have no authentication method or will, and
       // most brokers have no hooks.
-      const { properties, will: asked } = this.#connect;
+      const { properties } = this.#connect;
       const method = properties?.authenticationMethod;
       const proved = method === undefined ? this.#authenticatedEarlier() : await this.#authenticateEnhanced(method);
       this.#admitAs(await this.#authenticate(proved));
       const { hooks } = this.#deps;
       if (hooks.mayRedirect) await this.#callRedirectHook();
       if (hooks.seesConnect) await this.#callConnectHook();
+      const { will: asked } = this.#connect; // a plug-in may have changed it
       const will = asked && (await this.#finalWill(asked));
       if (clusterNamedIn(properties) !== undefined) this.#clusterId = await this.#deps.clusterId();
       const { link, sessionPresent } = await this.#claimSession(will);
@@ -189,9 +190,13 @@ export class ConnectSteps {
       throw notAuthorized(RESERVED_CLIENT_ID, ReasonCode.clientIdentifierNotValid);
     const { assignedClientIdentifier } = this.#negotiated.properties;
     const asked = assignedClientIdentifier === undefined ? changed : { ...changed, clientId: '' };
+    const negotiated = negotiateConnack(asked, { limits: this.#deps.limits, clientId });
+    // Only an MQTT 5 client can be told that its keep alive has changed. [MQTT-3.2.2-21]
+    const isTold = changed.protocolVersion === 5 && changed.keepAlive !== this.#connect.keepAlive;
+    const properties = { ...negotiated.properties, serverKeepAlive: negotiated.keepAliveSeconds };
+    this.#negotiated = isTold ? { ...negotiated, properties } : negotiated;
     this.#connect = changed;
     this.#owner.clientId = clientId;
-    this.#negotiated = negotiateConnack(asked, { limits: this.#deps.limits, clientId });
   }
 
   #admitAs({ username, expiresAtMs }: AuthenticatedIdentity): void {
@@ -238,8 +243,12 @@ export class ConnectSteps {
       );
     const will = { ...written, topicName: address.topicName }; // ignores $delayed: MQTT 5 has its own will delay
     const decision = await maySetWill(this.#deps, this.#owner, { ...will, dup: false, packetId: 0 });
-    if (typeof decision !== 'string')
-      return { ...will, topicName: decision.topicName, payload: decision.payload, retain: decision.retain };
+    if (typeof decision !== 'string') {
+      const { topicName, payload, retain, properties: changed } = decision;
+      const { willDelayInterval } = will.properties ?? {};
+      const properties = willDelayInterval === undefined ? changed : { ...changed, willDelayInterval };
+      return { topicName, payload, qos: will.qos, retain, properties };
+    }
     // By default, a Mosquitto bridge sets a will on its own state topic. It expects to connect even if that topic is
     // denied, so the will is dropped instead.
     if (decision === 'deny' && this.#connect.bridge && isOwnState(this.#connect.clientId, will.topicName)) {
@@ -247,7 +256,9 @@ export class ConnectSteps {
       return undefined;
     }
     const topic = quoted(will.topicName);
-    if (decision === 'deny') throw notAuthorized(`the client may not publish its will to ${topic}`);
+    const why = this.#deps.denialCause.takeExplanation(this.#owner, { action: 'publish', topic: will.topicName });
+    if (decision === 'deny')
+      throw notAuthorized(`the client may not publish its will to ${topic}${why ? `: ${why}` : ''}`);
     throw notAuthorized(
       `the authorization of the will for ${topic} could not be decided`,
       ReasonCode.serverUnavailable,

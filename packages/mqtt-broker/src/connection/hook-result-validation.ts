@@ -64,11 +64,13 @@ function isChangeOf<Packet extends object>(
 
 /** Returns an onDeliver hook's validated changes to a message. */
 export function changedDelivery(message: DeliveredMessage, answer: unknown): DeliveryChange | undefined {
-  if (!isChangeOf<DeliveryChange>(message, answer, ['topicName', 'payload', 'retain'])) return undefined;
+  if (!isChangeOf<DeliveryChange>(message, answer, ['topicName', 'payload', 'retain', 'properties'])) return undefined;
   const { topicName = message.topicName, payload = message.payload, retain = message.retain } = answer;
   if (typeof topicName !== 'string' || !Buffer.isBuffer(payload) || typeof retain !== 'boolean') return undefined;
   if (topicName !== message.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
-  return { topicName, payload, retain };
+  if (!('properties' in answer) || answer.properties === message.properties) return { topicName, payload, retain };
+  const { properties } = answer;
+  return canBeSent(properties) ? { topicName, payload, retain, properties } : undefined;
 }
 
 const isFilter = (text: string): boolean => parseTopicFilter(text, LIMITS).kind !== 'invalid';

@@ -13,7 +13,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
 import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
-import type { DeliveredAs, DeliveredMessage } from '../delivery/in-process-message-types.js';
+import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext, SessionPort } from '../delivery/session-connection-interface.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -102,8 +102,11 @@ export class HookRunner {
     );
   }
 
-  publish(client: ClientIdentity, packet: PublishPacket): Changed<PublishPacket> | Promise<Changed<PublishPacket>> {
-    const invoke = () => this.#deps.hooks.onPublish?.(packet, client);
+  publish(
+    client: ClientIdentity,
+    packet: PublishPacket,
+    invoke: () => unknown = () => this.#deps.hooks.onPublish?.(packet, client),
+  ): Changed<PublishPacket> | Promise<Changed<PublishPacket>> {
     const read = (answer: unknown) => changedPacket(packet, answer);
     return this.#invoke<Changed<PublishPacket>>({ hook: 'onPublish', fallback: 'undecided', client, invoke, read });
   }
@@ -123,7 +126,7 @@ export class HookRunner {
     });
   }
 
-  maySend(client: Recipient, message: DeliveredMessage, { retain }: DeliveryContext): boolean | DeliveredAs {
+  maySend(client: Recipient, message: DeliveredMessage, { retain }: DeliveryContext): boolean | DeliveryChange {
     try {
       const answer: unknown = this.#deps.hooks.onDeliver?.(message, client, { retain });
       if (answer === undefined || answer === 'send') return true;

@@ -3,7 +3,7 @@
 
 import { bridgeAuthorizer } from '../access/authorizer.js';
 import { Permission } from '../access/fail-closed-authorizer.js';
-import type { DeliveredAs, DeliveredMessage } from '../delivery/in-process-message-types.js';
+import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext } from '../delivery/session-connection-interface.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import type { ConnectionDeps } from './connection-deps.js';
@@ -80,7 +80,7 @@ class TimestampHooks extends BridgeHooks {
     this.#now = () => deps.clock.wallTime();
   }
 
-  override maySend(client: Recipient, message: DeliveredMessage, context: DeliveryContext): boolean | DeliveredAs {
+  override maySend(client: Recipient, message: DeliveredMessage, context: DeliveryContext): boolean | DeliveryChange {
     const answer = super.maySend(client, message, context);
     if (answer === false) return answer;
     const publishedAt = String(message.publishedAtMs || this.#now());

@@ -44,7 +44,7 @@ export function maySetWill(deps: AuthorizationDeps, client: SessionPort, will: P
 
 function permitted(deps: AuthorizationDeps, client: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
   const { current } = deps.extension;
-  if (current === undefined) return authorized(deps, client, packet);
+  if (current === undefined || !current.seesPublish) return authorized(deps, client, packet);
   // a closure would allocate on every call
   return current.publish(client, packet, authorized.bind(undefined, deps, client));
 }
@@ -86,8 +86,11 @@ function maySubscribe(
     const decision = permission.maySubscribe(client, request);
     return typeof decision === 'string' ? read(decision) : decision.then(read);
   };
-  const judged = (outcome: Changed<SubscriptionRequest>): AuthorizedRequest =>
-    typeof outcome === 'string' ? { request: changed, answer: outcome } : { request: outcome, answer: 'allow' };
+  const judged = (outcome: Changed<SubscriptionRequest>): AuthorizedRequest => {
+    if (typeof outcome === 'string') return { request: changed, answer: outcome };
+    const isSameFilter = outcome.topicFilter === asked.topicFilter;
+    return { request: isSameFilter ? outcome : { ...outcome, requestedFilter: asked.topicFilter }, answer: 'allow' };
+  };
   const checked = extension.current?.subscribe(client, changed, authorize) ?? authorize(changed);
   return checked instanceof Promise ? checked.then(judged) : judged(checked);
 }
@@ -139,6 +142,7 @@ export function reportDenied(
   client: SessionPort,
   { action, topic }: DeniedRequest,
 ): void {
-  const why = () => deps.denialCause.of(client, { action, topic });
+  const explanation = deps.denialCause.takeExplanation(client, { action, topic });
+  const why = () => explanation ?? deps.denialCause.of(client, { action, topic });
   reportRefused(deps, client, { action, topic, why });
 }

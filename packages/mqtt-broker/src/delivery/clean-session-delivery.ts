@@ -9,9 +9,15 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { StoredAt } from '../log/message-position.js';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
+import type {
+  Assignment,
+  DeliveryLink,
+  OfferOutcome,
+  SessionDelivery,
+  SubscriptionGrant,
+} from './delivery-interfaces.js';
 import { lowerQoS } from './effective-qos.js';
-import { type Handshakes, type Sending, sendPublish } from './send-publish.js';
+import { type Handshakes, outcomeOf, type Sending, sendPublish } from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js';
 
@@ -113,15 +119,13 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
     this.deliver(message, terms);
   }
 
-  deliverAssigned(assignment: Assignment): 'taken' | 'refused' {
+  deliverAssigned(assignment: Assignment): OfferOutcome {
     const link = this.#link;
     if (link === undefined || this.assignmentCapacity === 0) return 'refused';
     const { message, terms } = assignment;
     assert(lowerQoS(message.qos, terms.qos) !== 0, 'an assignment must have QoS 1 or 2');
     message.own(); // may be reassigned later
-    const outcome = sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this);
-    if (outcome === 'dropped') assignment.owner.settled(assignment.at); // dropped for the whole group
-    return 'taken';
+    return outcomeOf(assignment, sendPublish(link.port, { message, terms, assignment }, this.#deps.stats, this));
   }
 
   beginHandshake({ message, assignment }: Waiting, qos: 1 | 2): number {

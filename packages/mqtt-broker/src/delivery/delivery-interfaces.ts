@@ -30,6 +30,8 @@ export interface AssignmentOwner {
   settled(at: StoredAt | undefined): void;
   /** Called when the member disconnected without acknowledging the message, which must be reassigned. */
   returned(assignment: Assignment): void;
+  /** Called when a hook on another broker has withheld the message from the member with this client id. */
+  withheld?(assignment: Assignment, clientId: string): void;
   /** Whether even `keep` assignments are returned, because another subscription delivers their messages now. */
   isSuperseded?: boolean;
 }
@@ -48,7 +50,12 @@ export interface Assignment {
    * message is dropped.
    */
   readonly isBurst?: boolean;
+  /** Whether another client can get the message if a hook withholds it from this one. If not, it is settled. */
+  readonly isShared?: boolean;
 }
+
+/** `refused`: the client cannot take the message now. `withheld`: a hook keeps a shared message from this client. */
+export type OfferOutcome = 'taken' | 'refused' | 'withheld';
 
 /**
  * Delivers QoS 1 and 2 messages to one client, including packet ids, flow control and resends. Clean sessions queue in
@@ -73,7 +80,7 @@ export interface SessionDelivery {
   deliver(message: OutgoingMessage, terms: SubscriptionGrant): void;
   deliverStored(message: OutgoingMessage, terms: SubscriptionGrant, at: StoredAt): void;
   /** Returns `refused` if the client has no capacity. The group then tries another member. */
-  deliverAssigned(assignment: Assignment): 'taken' | 'refused';
+  deliverAssigned(assignment: Assignment): OfferOutcome;
   /** Drops messages queued in memory that the client may no longer read. Called after an ACL change. */
   revoke(mayRead: (topicName: string) => boolean): void;
   onPuback(packetId: number, reason: ReasonCode): void;

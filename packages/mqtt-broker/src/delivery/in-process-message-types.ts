@@ -27,10 +27,7 @@ export interface DeliveredMessage {
 }
 
 /** Changes to a message for one client. Omitted fields are unchanged. */
-export type DeliveryChange = Partial<Pick<DeliveredMessage, 'topicName' | 'payload' | 'retain'>>;
-
-/** Like DeliveryChange, but the broker itself may also change the properties. */
-export type DeliveredAs = DeliveryChange & Partial<Pick<DeliveredMessage, 'properties'>>;
+export type DeliveryChange = Partial<Pick<DeliveredMessage, 'topicName' | 'payload' | 'retain' | 'properties'>>;
 
 /** With `this broker`, messages published on peer brokers may be omitted. */
 export type ListenedTo = 'all brokers' | 'this broker';

@@ -20,7 +20,13 @@ import { UnreadOffsetTracker, type UnreadRange } from '../log/unread-offset-trac
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from './delivery-interfaces.js';
+import type {
+  Assignment,
+  DeliveryLink,
+  OfferOutcome,
+  SessionDelivery,
+  SubscriptionGrant,
+} from './delivery-interfaces.js';
 import { DurableInflight, type DurableInflightDeps, type Inflight } from './durable-inflight.js';
 import { checkExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
@@ -28,7 +34,15 @@ import { PacketIdState } from './packet-id-table.js';
 import type { DeliveryOrigin, DurableDeliveryDeps } from './persistent-delivery-deps.js';
 import { sourceOf } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
-import { applyDeliveryHook, type Handshakes, type Sending, sendPublish, shapeFor } from './send-publish.js';
+import {
+  applyDeliveryHook,
+  type Handshakes,
+  outcomeOf,
+  type Sending,
+  type SendOutcome,
+  sendPublish,
+  shapeFor,
+} from './send-publish.js';
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { withStreamOffset } from './stream-offset-property.js';
 
@@ -305,13 +319,12 @@ export class PersistentSessionDelivery
     else this.#send(link, { message, terms, at, assignment: undefined });
   }
 
-  deliverAssigned(assignment: Assignment): 'taken' | 'refused' {
+  deliverAssigned(assignment: Assignment): OfferOutcome {
     const link = this.#link;
     if (link === undefined || this.assignmentCapacity === 0) return 'refused';
     const { message, terms, at } = assignment;
     message.own(); // may be reassigned later
-    if (this.#send(link, { message, terms, at, assignment }) === 'dropped') assignment.owner.settled(at);
-    return 'taken';
+    return outcomeOf(assignment, this.#send(link, { message, terms, at, assignment }));
   }
 
   revoke(): void {
@@ -389,7 +402,7 @@ export class PersistentSessionDelivery
     this.#deps.onCapacity();
   }
 
-  #send({ port }: DeliveryLink, sending: DurableSending): 'sent' | 'dropped' {
+  #send({ port }: DeliveryLink, sending: DurableSending): SendOutcome {
     return sendPublish(port, sending, this.#deps.stats, this);
   }
 

@@ -5,7 +5,7 @@ import type { StoredAt } from '../log/message-position.js';
 import type { FrameShape, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
-import type { Assignment, SubscriptionGrant } from './delivery-interfaces.js';
+import type { Assignment, OfferOutcome, SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import { lowerQoS } from './effective-qos.js';
 import type { SessionPort } from './session-connection-interface.js';
@@ -27,6 +27,9 @@ export interface Handshakes<Sent extends Sending> {
   beginHandshake(sending: Sent, qos: 1 | 2, frame: PublishFrame): number;
 }
 
+/** `withheld`: a hook or an access rule keeps the message from this client. `dropped`: it is too large. */
+export type SendOutcome = 'sent' | 'withheld' | 'dropped';
+
 /**
  * Sends a message if the client may read it. The message is counted as dropped if the application's hook blocks it, or
  * if it exceeds the client's Maximum Packet Size. `handshakes` is required for QoS 1 and 2.
@@ -36,10 +39,10 @@ export function sendPublish<Sent extends Sending>(
   sending: Sent,
   stats: DeliveryStats,
   handshakes?: Handshakes<Sent>,
-): 'sent' | 'dropped' {
+): SendOutcome {
   const { terms } = sending;
   const message = hasDeliveryChecks(port) ? applyDeliveryChecks(port, sending, stats) : sending.message;
-  if (message === undefined) return 'dropped';
+  if (message === undefined) return 'withheld';
   const qos = lowerQoS(message.qos, terms.qos);
   const lineUp = qos === 0 ? port.lineUp : undefined;
   if (lineUp !== undefined) message.own(); // the frame outlives this tick
@@ -65,6 +68,13 @@ export function sendPublish<Sent extends Sending>(
   const aliased = port.aliases?.frameOf(message, shape, port.maximumPacketSize);
   port.outbox.writeFrame(aliased ?? frame, packetId);
   return 'sent';
+}
+
+/** Settles an assignment whose message was not sent, unless another member of its group can get it. */
+export function outcomeOf({ owner, at, isShared }: Assignment, outcome: SendOutcome): OfferOutcome {
+  if (outcome === 'withheld' && isShared === true) return 'withheld';
+  if (outcome !== 'sent') owner.settled(at);
+  return 'taken';
 }
 
 /** A separate function, so that sendPublish() stays short enough for V8 to inline. */
@@ -106,11 +116,10 @@ export function sendQoS0(
   port: SessionPort | undefined,
   sending: Sending & Pick<Assignment, 'isBurst'>,
   stats: DeliveryStats,
-): 'taken' | 'refused' {
+): OfferOutcome {
   if (port === undefined) return 'refused';
   if (port.congested && !(sending.isBurst === true && admitsBurst(port, sending.message))) return 'refused';
-  sendPublish(port, sending, stats);
-  return 'taken';
+  return sendPublish(port, sending, stats) === 'withheld' ? 'withheld' : 'taken';
 }
 
 /** Returns whether a congested port accepts a QoS 0 message under its burst allowance. */

@@ -5,7 +5,7 @@ import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientObserver } from './client-event-callbacks.js';
 import type { Outbox } from './connection-write-buffer.js';
-import type { DeliveredAs, DeliveredMessage } from './in-process-message-types.js';
+import type { DeliveredMessage, DeliveryChange } from './in-process-message-types.js';
 import type { OutboundAliases } from './outbound-aliases.js';
 
 /** The interface through which a session uses its current connection. */
@@ -23,7 +23,7 @@ export interface SessionPort extends ClientIdentity {
   /** Returns whether this protocol violation is tolerated. If it is not, the caller must disconnect the client. */
   tolerates(check: ProtocolCheck): boolean;
   /** Application hook that allows, blocks or modifies a message for this client. Undefined if no hook is installed. */
-  maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveredAs) | undefined;
+  maySend: ((message: DeliveredMessage, context: DeliveryContext) => boolean | DeliveryChange) | undefined;
   /** Set if the application observes this client. */
   observer?: ClientObserver | undefined;
   /**

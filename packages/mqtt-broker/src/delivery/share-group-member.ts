@@ -1,5 +1,5 @@
 import type { ShareMember } from '../routing/share-strategy.js';
-import type { Assignment } from './delivery-interfaces.js';
+import type { Assignment, OfferOutcome } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 
 /** A member of a share group: a local session or a client of a peer broker. */
@@ -11,7 +11,7 @@ export interface GroupMember extends ShareMember {
    * Offers a message to the member. Returns `refused` if the member has no capacity or no read permission, and the
    * group then tries another member. The assignment's owner gets no callback for a message sent at QoS 0.
    */
-  take(assignment: Assignment, stats: DeliveryStats): 'taken' | 'refused';
+  take(assignment: Assignment, stats: DeliveryStats): OfferOutcome;
   /** Called when the group's queue is nearly full (inflight-byte-limiter.ts). */
   expedite?(): void;
 }

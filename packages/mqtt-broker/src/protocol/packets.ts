@@ -117,6 +117,8 @@ export interface SubscriptionRequest {
   readonly noLocal: boolean;
   readonly retainAsPublished: boolean;
   readonly retainHandling: RetainHandling;
+  /** The filter that the client has sent, if a hook or plug-in has replaced it. The client unsubscribes with it. */
+  readonly requestedFilter?: string | undefined;
 }
 
 export interface SubscribePacket {

@@ -5,7 +5,13 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { AckQueue } from '../delivery/ack-queue.js';
-import type { Assignment, DeliveryLink, SessionDelivery, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type {
+  Assignment,
+  DeliveryLink,
+  OfferOutcome,
+  SessionDelivery,
+  SubscriptionGrant,
+} from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
@@ -319,7 +325,7 @@ export class Session implements GroupMember {
     return this.link?.isStarted === true ? this.link.port : undefined;
   }
 
-  take(assignment: Assignment, stats: DeliveryStats): 'taken' | 'refused' {
+  take(assignment: Assignment, stats: DeliveryStats): OfferOutcome {
     const { message, terms } = assignment;
     const port = this.openPort;
     if (port?.mayRead?.(message.topicName) === false) return 'refused'; // another member may read it

@@ -7,6 +7,8 @@
 // `earlier` is present if messages were queued when the QoS was downgraded to 0:
 // [{"qos":1,"since":{},"until":{"3":140}}].
 //
+// `requested` is present if a plug-in has replaced the filter that the client sent.
+//
 // `born` is the session's first epoch. A subscription with a different value was left by an ended session of the same
 // client id.
 
@@ -38,6 +40,7 @@ export interface SubscriptionRecord {
   readonly retained: 'owed' | undefined;
   /** The message shard to which a bridge's replay is pinned, even if its stream is renamed or removed. */
   readonly shard?: number | undefined;
+  readonly requestedFilter?: string | undefined;
 }
 
 /** Returns whether both subscriptions have the same stored form. */
@@ -70,6 +73,7 @@ export function encodeSubscription(born: number, subscription: SubscriptionRecor
       })),
       owed: subscription.retained === 'owed' ? 1 : undefined,
       shard: subscription.shard,
+      requested: subscription.requestedFilter,
     }),
   );
 }
@@ -101,6 +105,7 @@ export function decodeSubscriptionFields(written: unknown, number: number): Subs
     earlier: fields['earlier'] === undefined ? undefined : list(fields['earlier'], 'earlier').map(decodeEarlier),
     retained: fields['owed'] === 1 ? 'owed' : undefined,
     shard: fields['shard'] === undefined ? undefined : wholeNumber(fields['shard'], 'shard'),
+    requestedFilter: fields['requested'] === undefined ? undefined : text(fields['requested'], 'requested'),
   };
 }
 

@@ -53,10 +53,10 @@ export class ForwardedMessageDelivery {
     const sent = new StoredMessage(stored);
     const message = new OutgoingMessage(sent, expiryNow(clock, sent), 'chunk');
     const session = sessionOf(clientId);
-    const common = { message, terms, at, onDetach: 'return' } as const;
+    const common = { message, terms, at, onDetach: 'return', isShared: true } as const;
     if (number === 0) {
       if (session?.groupGrantFor(message) === undefined) return;
-      if (session.take({ ...common, owner: NO_OWNER, isBurst: true }, stats) !== 'taken')
+      if (session.take({ ...common, owner: NO_OWNER, isBurst: true }, stats) === 'refused')
         stats.onCongested(session.openPort?.outbox.burstRefusal, { client: clientId, topic: message.topicName });
       return;
     }
@@ -106,7 +106,11 @@ export class ForwardedMessageDelivery {
     else if (session.groupGrantFor(message) === undefined)
       answer('returned'); // the client has left the group
     else if (session.link?.port.mayRead?.(message.topicName) === false) answer('declined');
-    else return session.take(assignment, stats);
+    else {
+      const outcome = session.take(assignment, stats);
+      if (outcome !== 'withheld') return outcome;
+      answer('withheld');
+    }
     return 'taken';
   }
 

@@ -97,7 +97,7 @@ export class RemoteMembers {
     this.#forwardings.delete(number);
     const { member, assignment } = forwarding;
     if (outcome === 'declined') member.decline(assignment.message.topicName);
-    this.#end(forwarding, outcome === 'done' ? 'settled' : 'returned');
+    this.#end(forwarding, outcome);
     return member;
   }
 
@@ -111,12 +111,13 @@ export class RemoteMembers {
     assert(this.#forwardings.size === 0, 'all forwarded messages must be returned');
   }
 
-  #end({ member, assignment }: Forwarding, how: 'settled' | 'returned'): void {
+  #end({ member, assignment }: Forwarding, outcome: ForwardOutcome): void {
     member.heldBytes -= assignment.message.heldBytes;
     assert(member.heldBytes >= 0, 'forwarded bytes must not be negative');
     member.inflightCount--;
     assert(member.inflightCount >= 0, 'a forwarded message must end only once');
-    if (how === 'settled') assignment.owner.settled(assignment.at);
+    if (outcome === 'done') assignment.owner.settled(assignment.at);
+    else if (outcome === 'withheld') assignment.owner.withheld?.(assignment, member.clientId);
     else assignment.owner.returned(assignment);
   }
 }

@@ -5,10 +5,12 @@
 //   - If a member disconnects, its QoS 1 messages go to another member. Its QoS 2 messages stay with it [MQTT-4.8.2-4]
 //     and are discarded with its session [MQTT-4.8.2-5]. A message that a member rejects is not redelivered.
 //     [MQTT-4.8.2-6]
+//   - A message that a hook withholds from a member goes to another. It is dropped if it is withheld from every
+//     connected member, because waiting for an offline member would block the group.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Assignment, AssignmentOwner, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
+import type { Assignment, AssignmentOwner, OfferOutcome, SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
@@ -44,6 +46,8 @@ export class ShareDispatcher {
   readonly #backlogs = new Map<string, ShareBacklog>();
   /** Backlogs that have messages to dispatch, by group. Checked when a member has capacity again. */
   readonly #working = new Map<SharedGroup<GroupMember>, ShareBacklog>();
+  /** The client ids of the members from which a hook has withheld a message. */
+  readonly #withheld = new WeakMap<OutgoingMessage, Set<string>>();
   /** Whether this broker is the group coordinator. */
   isCoordinator: 'here' | 'elsewhere' = 'here';
   readonly storesAll: boolean;
@@ -177,24 +181,37 @@ export class ShareDispatcher {
     this.#working.set(backlog.group, backlog);
   }
 
-  /** Offers the message to each member until one accepts it. */
+  /** Offers the message to each member until one accepts it. A message that is dropped counts as taken. */
   #offerToMembers(backlog: ShareBacklog, waiting: Offered): 'taken' | 'refused' {
     if (this.#state === 'paused') return 'refused';
     const { message } = waiting;
     const tried = new Set<GroupMember>();
     for (let left = backlog.group.members.length; left > 0; left--) {
       const member = backlog.group.pick(message, tried);
-      if (member === undefined) return 'refused';
-      if (this.#offer(backlog, { member, waiting }) === 'taken') return 'taken';
+      if (member === undefined) break;
+      const { clientId } = member.session;
+      if (this.#withheld.get(message)?.has(clientId) !== true) {
+        const outcome = this.#offer(backlog, { member, waiting });
+        if (outcome === 'taken') return 'taken';
+        if (outcome === 'withheld') this.#withhold(message, clientId);
+      }
       tried.add(member.session);
     }
-    return 'refused';
+    const withheld = this.#withheld.get(message);
+    const connected = withheld && backlog.group.members.filter(({ session }) => session.isConnected);
+    if (!connected?.length || connected.some(({ session }) => !withheld?.has(session.clientId))) return 'refused';
+    if (waiting.at !== undefined) this.#deps.cursors.moved(backlog, waiting.at.shard);
+    return 'taken';
+  }
+
+  #withhold(message: OutgoingMessage, clientId: string): void {
+    this.#withheld.set(message, (this.#withheld.get(message) ?? new Set<string>()).add(clientId));
   }
 
   #offer(
     backlog: ShareBacklog,
     { member, waiting }: { readonly member: SharedSubscription<GroupMember>; readonly waiting: Offered },
-  ): 'taken' | 'refused' {
+  ): OfferOutcome {
     const { session, qos, retainAsPublished, subscriptionIdentifier } = member;
     const { message, at, isBurst = false } = waiting;
     const subscriptionIdentifiers = subscriptionIdentifier === undefined ? undefined : [subscriptionIdentifier];
@@ -202,9 +219,17 @@ export class ShareDispatcher {
     const isAcknowledged = lowerQoS(message.qos, qos) > 0;
     if (isAcknowledged) backlog.assign(at);
     backlog.owner ??= this.#ownerFor(backlog);
-    const assignment: Assignment = { owner: backlog.owner, message, terms, at, onDetach: 'return', isBurst };
+    const assignment: Assignment = {
+      owner: backlog.owner,
+      message,
+      terms,
+      at,
+      onDetach: 'return',
+      isBurst,
+      isShared: true,
+    };
     const outcome = session.take(assignment, this.#deps.stats);
-    if (isAcknowledged && outcome === 'refused') backlog.settle(at);
+    if (isAcknowledged && outcome !== 'taken') backlog.settle(at);
     return outcome;
   }
 
@@ -213,6 +238,10 @@ export class ShareDispatcher {
       settled: (at) => {
         backlog.settle(at);
         if (at !== undefined) this.#deps.cursors.moved(backlog, at.shard);
+      },
+      withheld: (assignment, clientId) => {
+        this.#withhold(assignment.message, clientId);
+        assignment.owner.returned(assignment);
       },
       returned: ({ message, at }: Assignment) => {
         if (this.#backlogs.get(backlogKey(backlog.name)) !== backlog) return; // the group is gone

@@ -98,6 +98,8 @@ export class Subscriptions {
   readonly #deps: SubscriptionsDeps;
   /** Number of subscriptions above OWN_SUBSCRIPTIONS, summed over all sessions. */
   #beyondOwn = 0;
+  /** Whether any subscription has had a `requestedFilter`. If not, UNSUBSCRIBE need not search for one. */
+  #hasReplacedFilters = false;
   /** The local session that holds each exclusive filter. */
   readonly #exclusive = new Map<string, Session>();
   /**
@@ -182,20 +184,31 @@ export class Subscriptions {
   async unsubscribe(link: LinkToClient, packet: UnsubscribePacket): Promise<void> {
     const { session } = link;
     assert(session.link === link, 'the unsubscriber must own the session');
-    const reasonCodes: ReasonCode[] = packet.topicFilters.map((topicFilter) =>
+    const topicFilters = this.#effectiveFilters(session, packet);
+    const reasonCodes: ReasonCode[] = topicFilters.map((topicFilter) =>
       this.#withdraw(session, topicFilter) ? ReasonCode.success : ReasonCode.noSubscriptionExisted,
     );
     // If the broker crashes before this write, the subscription is restored. That is safe, because the client has
     // received no UNSUBACK and retries. The write includes earlier changes that could not be stored.
     const kept = (await this.#persist(session, 'the end of a subscription')) === 'kept';
     const codes = kept ? reasonCodes : reasonCodes.map(() => ReasonCode.unspecifiedError);
-    if (packet.topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
+    if (topicFilters.some(isExclusive)) await this.#deps.exclusive.settled();
     if (!kept && link.port.version !== 5) {
       link.port.disconnect(ReasonCode.unspecifiedError); // no failure code in MQTT 3
       return;
     }
     if (packet.packetId !== NO_PACKET) sendUnsuback(link, packet, codes);
-    link.port.observer?.onUnsubscribed(packet.topicFilters);
+    link.port.observer?.onUnsubscribed(topicFilters);
+  }
+
+  /** Maps the filters that the client has sent to those that a hook or plug-in has put in their place. */
+  #effectiveFilters({ subscriptions }: Session, { packetId, topicFilters }: UnsubscribePacket): readonly string[] {
+    if (!this.#hasReplacedFilters) return topicFilters;
+    const replaced = new Map<string | undefined, string>();
+    for (const { record } of subscriptions.values()) replaced.set(record.requestedFilter, record.topicFilter);
+    // A plug-in's own call names the effective filter, which it sees in `client.subscriptions`.
+    const isEffective = (filter: string) => packetId === NO_PACKET && subscriptions.get(filter) !== undefined;
+    return topicFilters.map((filter) => (isEffective(filter) ? filter : (replaced.get(filter) ?? filter)));
   }
 
   /**
@@ -396,7 +409,15 @@ export class Subscriptions {
    */
   #recordOf(
     session: Session,
-    { topicFilter, noLocal, retainAsPublished, retainHandling, identifier, qos: asked }: IdentifiedRequest,
+    {
+      topicFilter,
+      noLocal,
+      retainAsPublished,
+      retainHandling,
+      identifier,
+      qos: asked,
+      requestedFilter,
+    }: IdentifiedRequest,
     { target, known, ends, hasRetained }: RecordInputs,
   ): SubscriptionRecord {
     const { options, retained: store, replays } = this.#deps;
@@ -419,6 +440,7 @@ export class Subscriptions {
       earlier: isPlain ? earlierOf(session, known, qos, replays.endsBefore(session, target.filter, ends)) : undefined,
       retained: isPending ? 'owed' : known?.retained,
       shard: isPinned ? replays.shardOf(session, target, retainHandling === 0 ? undefined : known) : undefined,
+      requestedFilter,
     };
   }
 
@@ -471,6 +493,7 @@ export class Subscriptions {
     const kindBefore = before && this.#kindOf(session, before);
     if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
     session.hold({ record, target });
+    if (record.requestedFilter !== undefined) this.#hasReplacedFilters = true;
     if (before === undefined && session.subscriptionCount > OWN_SUBSCRIPTIONS) this.#beyondOwn++;
     const { qos, noLocal, retainAsPublished, identifier: subscriptionIdentifier, since, earlier } = record;
     const subscription = { session, qos, noLocal, retainAsPublished, subscriptionIdentifier, since, earlier };

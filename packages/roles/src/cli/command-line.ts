@@ -92,7 +92,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
       ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...silentCommands(load, terminal),
-      ...configCommands(app, load),
+      ...configCommands(app, context, load),
       ...clientCommands({
         list: async (flags) => listClients(load(flags), flags, terminal),
         kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
@@ -204,7 +204,11 @@ function serverCommands(
   ];
 }
 
-function configCommands(app: App, load: (flags: ConfigFlags) => LoadedConfig): Command<Outcome>[] {
+function configCommands(
+  app: App,
+  context: RunContext,
+  load: (flags: ConfigFlags) => LoadedConfig,
+): Command<Outcome>[] {
   return [
     command({
       typed: 'config check',
@@ -215,7 +219,7 @@ function configCommands(app: App, load: (flags: ConfigFlags) => LoadedConfig): C
       run: async (flags) => {
         const loaded = load(flags);
         const { checkConfig } = await import('./config-check.js');
-        await checkConfig({ app, loaded }, print);
+        await checkConfig({ app, loaded, context }, print);
         return print('the configuration is valid');
       },
     }),

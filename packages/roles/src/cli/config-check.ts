@@ -10,6 +10,7 @@ import {
   type LoadedConfig,
   loadHttpTls,
   otherStorages,
+  type RunContext,
   RuntimeError,
 } from '@robustmq/node-runtime';
 import { loadRpcTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
@@ -33,7 +34,7 @@ import { withMetadata } from './with-metadata-client.js';
 
 /** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
 export async function checkConfig(
-  { app, loaded }: { readonly app: AppIdentity; readonly loaded: LoadedConfig },
+  { app, loaded, context }: { readonly app: AppIdentity; readonly loaded: LoadedConfig; readonly context?: RunContext },
   print: (line: string) => unknown,
 ): Promise<void> {
   const { config } = loaded;
@@ -78,7 +79,7 @@ export async function checkConfig(
     const deps = { clock: systemClock, logger: warningLogger(print), storages: [...otherStorages(config)] };
     problems.push(...(await checkBroker(options, deps)));
     await check(() => checkBridges(config));
-    await check(() => checkPlugins(loaded, deps.logger));
+    await check(() => checkPlugins(loaded, deps.logger, context));
     for (const warning of [...(await bridgeWarnings(config)), ...(await storedRuleWarnings(loaded))])
       print(`warning: ${warning}`);
   }

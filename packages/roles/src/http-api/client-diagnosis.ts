@@ -79,12 +79,46 @@ export async function diagnose(
     items: [...ofTopic.items, ...others].sort((one, other) => other.lastMs - one.lastMs).slice(0, EVENTS_MAX),
     missing: [...ofTopic.missing, ...ofClient.missing],
   };
+  const { say, steps, todo } = withPluginRefusal(verdict, { does, client }, ofTopic.items);
   return {
-    ...verdict,
-    todo: verdict.todo.map((one) => withProgramName(program, one)),
+    say,
+    steps,
+    todo: todo.map((one) => withProgramName(program, one)),
     happened: history.items,
     completeSinceMs: ofClient.completeSinceMs ?? ofTopic.completeSinceMs,
     missing: unique([...found.missing, ...history.missing]),
+  };
+}
+
+const PLUGIN_ADVICE: ToDo = { say: 'Correct the client or the plug-in. The log of the node has the details.' };
+
+const isByPlugin = (reason = ''): boolean => /(^|: )plug-in /.test(reason);
+
+/**
+ * Corrects the verdict if a plug-in has refused the request in the last hour. A dry run does not call plug-ins, because
+ * they may have side effects, and may decide by the payload.
+ */
+function withPluginRefusal(
+  verdict: Verdict,
+  { does, client }: Pick<WhyRequest, 'does' | 'client'>,
+  events: Events['items'],
+): Verdict {
+  const failed = verdict.steps.filter(({ outcome }) => outcome === 'no').map(({ what }) => what);
+  if (does === 'connect' || client === undefined || failed.some((what) => what !== 'Subscriptions')) return verdict;
+  const isSubscribe = does === 'subscribe' || (does === 'get' && failed.length > 0);
+  const handler = isSubscribe ? 'authorizeSubscribe' : does === 'get' ? 'authorizeForward' : 'authorizePublish';
+  const event = events.find(({ reason }) => isByPlugin(reason) && reason?.includes(`: ${handler} `));
+  if (event === undefined) return verdict;
+  const what = {
+    authorizePublish: `A message from ${client} to ${event.topic} was refused`,
+    authorizeSubscribe: `The subscription of ${client} to ${event.topic} was refused`,
+    authorizeForward: `A message to ${event.topic} was withheld from ${client}`,
+  }[handler];
+  const steps = verdict.steps.filter((step) => step.what !== 'Plug-ins');
+  return {
+    say: `${what} by ${event.reason}.`,
+    steps: [...steps, { outcome: 'no', what: 'Plug-ins', say: event.say }],
+    todo: [PLUGIN_ADVICE],
   };
 }
 
@@ -127,7 +161,9 @@ async function explainNoConnection(
   const steps: WhyStep[] = [{ outcome: 'yes', what: 'Bans', say: 'No ban applies.' }];
   if (found !== undefined && found.state !== 'away') return { say: `${client} is connected.`, steps, todo: [] };
   const { items } = await findEvents(cluster, { client, limit: EVENTS_MAX });
-  const refused = items.find(({ kind }) => kind === 'refused' || kind === 'left' || kind === 'closed');
+  const refused = items.find(
+    ({ kind, topic }) => (kind === 'refused' && topic === undefined) || kind === 'left' || kind === 'closed',
+  );
   if (refused !== undefined && refused.kind !== 'refused') {
     const how = refused.kind === 'left' ? 'disconnected' : 'was disconnected by the broker';
     return {
@@ -146,10 +182,12 @@ async function explainNoConnection(
     say: `The last connection attempt of ${client} was refused: ${refused.reason}.`,
     steps: [...steps, { outcome: 'no', what: 'Login', say: refused.say }],
     todo: [
-      {
-        say: 'If its user name or password is wrong, reset the password.',
-        command: `robust-server users add ${request.user ?? 'NAME'}`,
-      },
+      isByPlugin(refused.reason)
+        ? PLUGIN_ADVICE
+        : {
+            say: 'If its user name or password is wrong, reset the password.',
+            command: `robust-server users add ${request.user ?? 'NAME'}`,
+          },
     ],
   };
 }
@@ -171,7 +209,13 @@ async function explainRejection(
       steps,
       todo: [{ say: 'Check that the service at mqtt.acl.http.url is running and responds.' }],
     };
-  return { say: `${client} may ${verb}.`, steps, todo: [] };
+  const { plugins } = authorization;
+  if (plugins === undefined) return { say: `${client} may ${verb}.`, steps, todo: [] };
+  return {
+    say: `${client} may ${verb}, unless plug-in ${plugins} refuses it.`,
+    steps: [...steps, { outcome: 'yes', what: 'Plug-ins', say: 'The events of the last hour show no refusal.' }],
+    todo: [],
+  };
 }
 
 function permissionSteps(authorization: QueryResult<'judge'>, { topic }: DiagnosisRequest, action: string): WhyStep[] {

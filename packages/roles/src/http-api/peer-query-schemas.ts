@@ -318,6 +318,8 @@ export const QUERIES = {
       /** The topic after the rewrite rules. */
       topic: z.string(),
       why: z.string().optional(),
+      /** The plug-ins that may still refuse an allowed request. */
+      plugins: z.string().optional(),
     }),
   },
   /** The clients that would lose or gain a permission if these rules replaced the named rule set. */

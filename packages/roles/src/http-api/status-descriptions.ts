@@ -65,7 +65,7 @@ export const DROPS: Readonly<Record<string, string>> = {
   queueFull: 'its queue is full',
   tooLarge: 'the message exceeds its maximum packet size',
   expired: 'the message expired',
-  hook: 'a hook of the embedding application rejected it',
+  hook: 'a plug-in or a hook withheld it',
   revoked: 'it no longer has permission to read the topic',
 };
 
@@ -134,6 +134,7 @@ export function describeEvent(event: BrokerEvent): string {
     case 'refused':
       if (action === 'publish' || action === 'subscribe')
         return `${who} may not ${action} to ${topic ?? 'a topic'}: ${reason}${times}.`;
+      if (action === 'receive') return `${who} may not receive ${topic ?? 'a topic'}: ${reason}${times}.`;
       return `${who} was refused${from}: ${reason}${times}.`;
     case 'dropped': {
       const to = topic === undefined ? '' : ` to ${topic}`;

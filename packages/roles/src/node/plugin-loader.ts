@@ -1,13 +1,16 @@
 // Resolves and imports the modules of `mqtt.plugins`, and reports the source location of their errors.
 
 import { execFile } from 'node:child_process';
+import { subscribe } from 'node:diagnostics_channel';
 import { statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { inspect } from 'node:util';
+import { currentPlugin, passedErrors, runAsPlugin } from '@robustmq/mqtt-broker';
 import { type LoadedConfig, type RunContext, RuntimeError } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 
@@ -34,15 +37,35 @@ interface StartingNode {
  * Imports the plug-ins early, so that a standby node fails at startup rather than at failover. Errors: CONFIG_INVALID.
  */
 export async function preloadPlugins({ loaded, clock, log, context }: StartingNode): Promise<void> {
-  if (!loaded.config.roles.includes('broker')) return;
-  const plugins = await importPlugins(loaded, clock);
+  if (!loaded.config.roles.includes('broker') || loaded.config.mqtt.plugins.length === 0) return;
+  let plugins: readonly Plugin[] = [];
   const failures = new LimitedLog(clock, log, { level: 'error' });
-  const handlesFault = (err: unknown): boolean => {
-    if (!isPluginFault(err, plugins)) return false;
-    failures.say({ err }, 'a plug-in did not handle an error');
+  const handlesFault = (fault: unknown): boolean => {
+    const plugin = pluginAtFault(fault, plugins);
+    if (plugin === undefined) return false;
+    const err = fault instanceof Error || typeof fault === 'string' ? fault : inspect(fault);
+    failures.say({ plugin, err }, 'a plug-in did not handle an error');
     return true;
   };
-  if (plugins.length > 0) context.adopt({ handlesFault });
+  subscribe('net.server.socket', adoptSocket);
+  context.adopt({ handlesFault }); // first, because a module may fail in the background while the next one loads
+  plugins = await importPlugins(loaded, clock);
+}
+
+/** Attributes the events of a socket to the plug-in whose server has accepted it. Node.js 20 loses that context. */
+function adoptSocket(message: unknown): void {
+  const plugin = currentPlugin();
+  if (plugin === undefined) return;
+  const { socket } = Object(message);
+  const { emit } = socket;
+  socket.emit = (...values: unknown[]) => {
+    try {
+      return runAsPlugin(plugin, () => Reflect.apply(emit, socket, values));
+    } catch (error) {
+      runAsPlugin(plugin, () => void Promise.reject(error)); // an exception would leave the context
+      return true;
+    }
+  };
 }
 
 /** Node.js caches modules, so a second call evaluates nothing. Errors: CONFIG_INVALID. */
@@ -66,7 +89,7 @@ export async function importPlugins({ config, origins, file }: LoadedConfig, clo
       );
     const timed = async (step: string, work: () => unknown): Promise<unknown> => {
       try {
-        return await withTimeout(clock, work);
+        return await withTimeout(clock, () => runAsPlugin(name, work));
       } catch (error) {
         throw invalid(`${step}: ${await locationOf(error, path)}: ${errorMessage(error).split('\n')[0]}`, error);
       }
@@ -125,13 +148,23 @@ function framesOf(error: unknown): string[] {
 }
 
 /**
- * Whether an unhandled error originates in a plug-in, or in a module under the plug-in's directory. Such an error has
- * not interrupted the broker, because the broker catches errors from its own calls to plug-ins.
+ * Returns the name of the plug-in that has caused an unhandled error, or undefined if the error is the server's. Must
+ * be called from the process's error listener, which runs in the context of the code that failed.
  */
-function isPluginFault(fault: unknown, plugins: readonly Plugin[]): boolean {
-  const [innermost] = framesOf(fault);
-  if (innermost === undefined || innermost.startsWith(SERVER_DIRECTORY)) return false;
-  return plugins.some(({ file }) => innermost.startsWith(join(dirname(file), sep)));
+function pluginAtFault(fault: unknown, plugins: readonly Pick<Plugin, 'name' | 'file'>[]): string | undefined {
+  const frames = framesOf(fault);
+  const [innermost = ''] = frames;
+  const authorOf = (frame: string) => plugins.find(({ file }) => frame.startsWith(`${file}:`))?.name;
+  if (innermost.startsWith(SERVER_DIRECTORY) && authorOf(innermost) === undefined) {
+    // The server's code was interrupted, unless it has reported the error to the plug-in on purpose.
+    const isReported = fault instanceof CodedError || passedErrors.has(Object(fault));
+    return isReported ? currentPlugin() : undefined;
+  }
+  // Some callbacks have no context, such as those of queueMicrotask() and the listeners of signals. The server may use
+  // the packages in a plug-in's directory too, so only the plug-in's own modules count.
+  const isOwnModule = ({ file }: Pick<Plugin, 'file'>) =>
+    innermost.startsWith(join(dirname(file), sep)) && !innermost.includes('node_modules', dirname(file).length);
+  return currentPlugin() ?? frames.map(authorOf).find(Boolean) ?? plugins.find(isOwnModule)?.name;
 }
 
 function runNode(script: string, argument: string, cwd: string): Promise<{ stdout: string; stderr: string }> {

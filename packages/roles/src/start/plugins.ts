@@ -1,11 +1,11 @@
 // Runs the plug-ins of `mqtt.plugins` on a broker.
 
 import { createBroker, installPlugins, type RunningBroker } from '@robustmq/mqtt-broker';
-import type { LoadedConfig } from '@robustmq/node-runtime';
+import type { LoadedConfig, RunContext } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Node } from '../node/node.js';
-import { importPlugins } from '../node/plugin-loader.js';
+import { importPlugins, preloadPlugins } from '../node/plugin-loader.js';
 
 /** The number of parameters, the callback included. */
 const PARAMETERS = {
@@ -40,8 +40,9 @@ export async function startPlugins(
 }
 
 /** Runs the plug-ins on an in-memory broker without listeners. Errors: CONFIG_INVALID. */
-export async function checkPlugins(loaded: LoadedConfig, log: Logger): Promise<void> {
+export async function checkPlugins(loaded: LoadedConfig, log: Logger, context: RunContext | undefined): Promise<void> {
   if (loaded.config.mqtt.plugins.length === 0) return;
+  if (context !== undefined) await preloadPlugins({ loaded, clock: systemClock, log, context });
   await using broker = await createBroker({ logger: nullLogger });
   await startPlugins({ loaded, clock: systemClock, log }, broker);
 }
