@@ -127,7 +127,7 @@ async function programsReference() {
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
   const { bySection } = await load('packages/roles/src/cli-parser/help-sections.ts');
   const app = { name: 'robust-server', summary: 'The server. `meta-only` and `broker-only` have the same commands.' };
-  return commandsReference([server(app, {}), bench({})], bySection);
+  return commandsReference([server(app, { environment: {} }), bench({})], bySection);
 }
 
 async function routesReference() {
