@@ -1,5 +1,6 @@
 // A step of the wall clock while the broker runs ages nothing, even after a restart. Downtime counts.
 
+import { expiryNow } from '../src/protocol/outgoing-message.js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -94,6 +95,12 @@ describe.each([
       expect((await broker.connect(device('expired'))).connack.sessionPresent).toBe(false);
     });
   });
+});
+
+it('does not raise the expiry interval of a message from a clock that is ahead', async () => {
+  broker = await TestBroker.start();
+  const publishedAtMs = broker.clock.wallTime() + 10 * DAY_MS;
+  expect(expiryNow(broker.clock, { publishedAtMs, expiresAtMs: publishedAtMs + 60_000 })).toBe(publishedAtMs);
 });
 
 it('counts a suspend as age', async () => {

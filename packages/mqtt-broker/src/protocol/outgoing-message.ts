@@ -1,3 +1,4 @@
+import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { receivedFrame } from './decode-publish.js';
@@ -171,7 +172,9 @@ export class OutgoingMessage implements Message {
  */
 export function expiryNow(clock: Clock, message: Pick<Message, 'publishedAtMs' | 'expiresAtMs'>): number {
   if (!message.expiresAtMs) return 0; // a fence record expires at 0
-  return message.publishedAtMs + ageOf(clock, message.publishedAtMs);
+  const ageMs = ageOf(clock, message.publishedAtMs);
+  // The clock of a peer may be far ahead, which must not raise the expiry interval.
+  return message.publishedAtMs + (ageMs < -CLOCK_SKEW_MS_MAX ? 0 : ageMs);
 }
 
 function remainingSeconds(expiresAtMs: number, nowMs: number): number {
