@@ -3,8 +3,8 @@ export { type Address, formatAddress, isLoopback, isWildcard, parseAddress } fro
 export { readEnvironment } from './config/environment.js';
 export { configurationReference } from './config/generate-reference.js';
 export { type Config, type ConfigSources, type LoadedConfig, loadConfig } from './config/load-config.js';
-export { enabledListeners, type ListenerSettings } from './config/mqtt-listener-settings.js';
-export { brokersBind, collidingListeners, listenerBinds } from './config/port-conflicts.js';
+export { enabledListeners } from './config/mqtt-listener-settings.js';
+export { brokersBind, collidingListeners } from './config/port-conflicts.js';
 export { type GivenSetting, givenSettings, printConfig } from './config/print-config.js';
 export { otherStorages } from './config/storage-settings.js';
 export {

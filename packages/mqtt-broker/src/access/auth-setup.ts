@@ -149,16 +149,10 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     const removedUsers = new RemovedUserTracker(deps.clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
     const opening: Opening = { options, deps, closers, files, removedUsers, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
-    const byListener = new Map<string, AuthMethods>();
-    for (const { name, auth } of deps.listeners ?? []) {
-      if (name === undefined || auth === undefined) continue;
-      const policy = listenerPolicy(options, { name, auth });
-      byListener.set(name, await openMethods(policy.order, policy, opening));
-    }
     return {
       authenticators,
       enhanced,
-      byListener,
+      byListener: await openListenerMethods(opening),
       files,
       removedUsers,
       acl,
@@ -247,6 +241,16 @@ interface Opening {
   readonly removedUsers: RemovedUserTracker;
   /** The methods that listeners share, with their caches and queues. */
   readonly opened: Map<string, OpenedMethod>;
+}
+
+async function openListenerMethods(opening: Opening): Promise<ReadonlyMap<string, AuthMethods>> {
+  const byListener = new Map<string, AuthMethods>();
+  for (const { name, auth } of opening.deps.listeners ?? []) {
+    if (name === undefined || auth === undefined) continue;
+    const policy = listenerPolicy(opening.options, { name, auth });
+    byListener.set(name, await openMethods(policy.order, policy, opening));
+  }
+  return byListener;
 }
 
 async function openMethods(order: readonly AuthMethod[], policy: Policy, opening: Opening): Promise<AuthMethods> {

@@ -2,25 +2,20 @@ import { type Address, formatAddress, isWildcard } from './address.js';
 import type { Config } from './load-config.js';
 import { enabledListeners } from './mqtt-listener-settings.js';
 
-/** Returns the fixed TCP addresses of the MQTT listeners. QUIC is excluded because it uses UDP. */
-export function listenerBinds({ mqtt }: Pick<Config, 'mqtt'>): { readonly setting: string; readonly bind: Address }[] {
-  return enabledListeners(mqtt.listeners)
-    .filter(({ protocol, bind }) => protocol !== 'quic' && bind.port !== 0)
-    .map(({ name, bind }) => ({ setting: `mqtt.listeners.${name}.bind`, bind }));
-}
-
 /** Returns an error message for each pair of settings that bind the same port. */
 export function collidingListeners(
   config: Pick<Config, 'grpc' | 'http' | 'mqtt' | 'roles'>,
   platform: string,
 ): string[] {
   const { brokers, bind: brokersPort } = config.mqtt.cluster;
-  const brokerListeners = config.roles.includes('broker') ? listenerBinds(config) : [];
+  const brokerListeners = config.roles.includes('broker') ? enabledListeners(config.mqtt.listeners) : [];
   const binds = [
     { setting: 'grpc.bind', bind: config.grpc.bind },
     { setting: 'http.bind', bind: config.http.bind },
     ...(brokers !== 'one' && brokersPort ? [{ setting: 'mqtt.cluster.bind', bind: brokersPort }] : []),
-    ...brokerListeners,
+    ...brokerListeners
+      .filter(({ protocol }) => protocol !== 'quic')
+      .map(({ name, bind }) => ({ setting: `mqtt.listeners.${name}.bind`, bind })),
   ].flatMap(({ setting, bind }) => (bind === 'off' || bind.port === 0 ? [] : [{ setting, bind }]));
   return binds.flatMap(({ setting, bind }, index) =>
     binds

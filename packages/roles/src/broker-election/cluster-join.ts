@@ -12,15 +12,7 @@ import { hostname } from 'node:os';
 import { type KeyValue, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
 import { BrokerPort, type ClusterPlace } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
-import {
-  brokersBind,
-  type Config,
-  formatAddress,
-  limitedSignal,
-  listenError,
-  listenerBinds,
-  listNodes,
-} from '@robustmq/node-runtime';
+import { brokersBind, type Config, formatAddress, limitedSignal, listenError, listNodes } from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { RpcTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -28,6 +20,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { StandbyReason } from './election-attempt.js';
+import { listenerBinds } from './listener-binds.js';
 
 const JOIN_PREFIX = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;

@@ -1,6 +1,8 @@
 // Describes the client listeners of this node for display.
 
-import { type Config, enabledListeners, type ListenerSettings } from '@robustmq/node-runtime';
+import { type Config, enabledListeners } from '@robustmq/node-runtime';
+
+export type ListenerSettings = ReturnType<typeof enabledListeners>[number];
 
 export interface ShownListener {
   readonly what: string;

@@ -1,7 +1,7 @@
 // Converts the settings of a listener to the broker's options.
 
 import type { ListenerOptions } from '@robustmq/mqtt-broker';
-import type { ListenerSettings } from '@robustmq/node-runtime';
+import type { ListenerSettings } from '../node/describe-listeners.js';
 
 export function listenerOptions(listener: ListenerSettings): ListenerOptions {
   const { name, bind, max_connections: connectionsMax } = listener;

@@ -3,14 +3,8 @@
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import {
-  type Address,
-  bindFlag,
-  type Config,
-  formatAddress,
-  listenerBinds,
-  RuntimeError,
-} from '@robustmq/node-runtime';
+import { type Address, bindFlag, type Config, formatAddress, RuntimeError } from '@robustmq/node-runtime';
+import { listenerBinds } from '../broker-election/listener-binds.js';
 
 const PORT_MAX = 65_535;
 /** The number of ports tried above a port that is in use. */
