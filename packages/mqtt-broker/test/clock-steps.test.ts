@@ -1,10 +1,10 @@
 // A step of the wall clock while the broker runs ages nothing, even after a restart. Downtime counts.
 
-import { expiryNow } from '../src/protocol/outgoing-message.js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { BanStore } from '../src/access/index.js';
+import { expiryNow } from '../src/protocol/outgoing-message.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 
 const HOUR_MS = 3_600_000;

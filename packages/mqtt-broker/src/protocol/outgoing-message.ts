@@ -1,6 +1,6 @@
-import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
+import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { receivedFrame } from './decode-publish.js';
 import type { Message } from './message.js';
 import type { MessageProperties, ProtocolVersion, PublishPacket, QoS } from './packets.js';

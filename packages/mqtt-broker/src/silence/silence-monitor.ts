@@ -1,6 +1,6 @@
 // Runs the topic table on the watching broker: maintains the uptime clock, polls peers, sweeps and saves.
 
-import { type Timer, ageOf } from '@robustmq/stdx/clock';
+import { ageOf, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { EventLog } from '../diagnostics/event-log.js';

@@ -204,11 +204,7 @@ function serverCommands(
   ];
 }
 
-function configCommands(
-  app: App,
-  context: RunContext,
-  load: (flags: ConfigFlags) => LoadedConfig,
-): Command<Outcome>[] {
+function configCommands(app: App, context: RunContext, load: (flags: ConfigFlags) => LoadedConfig): Command<Outcome>[] {
   return [
     command({
       typed: 'config check',
