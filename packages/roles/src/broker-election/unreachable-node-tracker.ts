@@ -1,4 +1,4 @@
-// Tracks nodes of any role that are down although no operator has stopped or removed them. Such nodes are called silent.
+// Tracks nodes of any role that are down although no operator has stopped or removed them. They are called silent.
 // They are stored in the metadata, so every node knows them, even after a restart:
 //
 //   expected-nodes/<node>    {"roles":["meta","journal","broker"],"silentSince":1766…}

@@ -6,7 +6,8 @@ export const STEPS = {
     number: 2,
     name: 'meta',
     notDone: 'the metadata did not start',
-    waitsFor: 'waiting for a metadata leader, which needs a quorum of the metadata nodes',
+    waitsFor:
+      'waiting for a metadata leader, which needs a quorum of the metadata nodes, or all of them in a new cluster',
   },
   journal: { number: 4, name: 'journal', waitsFor: 'waiting for the metadata, the journal disks or the object store' },
   registration: {

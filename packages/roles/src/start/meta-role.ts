@@ -17,6 +17,7 @@ import { cachedProbe } from '../health/cached-probe.js';
 import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-write-health.js';
 import { watchMissingPeers } from '../health/unreachable-peer-report.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
+import type { MetadataStatus } from '../node/status-descriptions.js';
 import { metaClientFor } from '../rpc-clients/create-meta-client.js';
 import { EtcdRestoreDetector } from './etcd-restore-detector.js';
 import { assertNotCopiedDirectory } from './identity-conflicts.js';
@@ -94,15 +95,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
   const others = new Map<GroupName, MetaClient>(
     otherGroups.map((group) => [group, writes.monitored(meta.group(group).client)]),
   );
-  node.facts.members = () => {
-    const { leader, membership } = meta.status();
-    const sorted = (nodes: readonly number[]) => nodes.toSorted((one, other) => one - other);
-    return {
-      leader: meta.isReady() ? (leader ?? null) : null,
-      voters: sorted(membership.voters),
-      learners: sorted(membership.learners),
-    };
-  };
+  node.facts.members = () => membersOf(meta);
   node.facts.removedMembers = () => [
     ...(meta.status().membership.retired ?? []),
     ...(isRemoved ? [config.node_id] : []),
@@ -111,6 +104,16 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     client: writes.client,
     clientOf: (group) => others.get(group) ?? writes.client,
     [Symbol.asyncDispose]: close,
+  };
+}
+
+function membersOf(meta: MetaService): Omit<MetadataStatus, 'offline'> {
+  const { leader, membership } = meta.status();
+  const sorted = (nodes: readonly number[]) => nodes.toSorted((one, other) => one - other);
+  return {
+    leader: meta.isReady() ? (leader ?? null) : null,
+    voters: sorted(membership.voters),
+    learners: sorted(membership.learners),
   };
 }
 

@@ -71,8 +71,7 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
           bytes: payload.length,
           publisher: '',
         });
-        const before = retain && payload.length === 0 ? await topicDetail(cluster, topic) : undefined;
-        const deletion = before && (before.retained ? 'deleted' : 'none');
+        const deletion = retain && payload.length === 0 ? await deletionOf(cluster, topic) : undefined;
         await here.publish({ topicName: topic, payload, qos, retain }).catch((error: unknown) => {
           if (!(error instanceof MqttError) || error.next !== 'never') throw error;
           throw new ApiFailure('WRONG_INPUT', error.message, { fields: [{ field: 'topic', say: error.message }] });
@@ -97,6 +96,11 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
       },
     }),
   ];
+}
+
+/** Returns what an empty retained message will do. */
+async function deletionOf(cluster: ClusterQueries, topic: string): Promise<'deleted' | 'none'> {
+  return (await topicDetail(cluster, topic)).retained === undefined ? 'none' : 'deleted';
 }
 
 export async function topicDetail(cluster: ClusterQueries, name: string): Promise<Topic> {
