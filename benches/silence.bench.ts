@@ -126,8 +126,15 @@ function connect(broker: Broker, packets: readonly Buffer[], write: (bytes: Buff
   let receiver: TransportReceiver | undefined;
   const nothing = () => {};
   broker.accept({
-    ...{ kind: 'memory', peer: MEMORY_PEER, pendingBytes: 0, unsentBytes: 0 },
-    ...{ pause: nothing, resume: nothing, end: nothing, destroy: nothing, write },
+    kind: 'memory',
+    peer: MEMORY_PEER,
+    pendingBytes: 0,
+    unsentBytes: 0,
+    pause: nothing,
+    resume: nothing,
+    end: nothing,
+    destroy: nothing,
+    write,
     writeAll: (chunks) => write(Buffer.concat(chunks)),
     open: (given) => {
       receiver = given;

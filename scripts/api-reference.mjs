@@ -9,7 +9,7 @@ All paths are relative to \`/api/v1\`. See [authentication](../dashboard.md#http
 \`GET\` and \`DELETE\` take query parameters, and \`POST\` takes a JSON body. Fields marked \`?\` are optional.`;
 
 const ROUTE =
-  /method: '(\w+)',\s*path: '([^']+)',\s*role: (\w+|'\w+'),[^}]*?about: '([^']+)'[^}]*\},?\s*\.\.\.\{ input: ([\w.]+)/g;
+  /method: '(\w+)',\s*path: '([^']+)',\s*role: (\w+|'\w+'),[^}]*?about: '([^']+)'[^}]*?input: ([\w.]+)/g;
 
 /** `sources` is the text of the route files. `schemas` is the exports of packages/roles/src/api-schemas. */
 export function apiReference(sources, schemas) {

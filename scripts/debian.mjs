@@ -93,7 +93,11 @@ function copyNode(home) {
   copyFileSync(join(from, 'bin/node'), node);
   const version = execFileSync(node, ['--print', 'process.versions.node'], { encoding: 'utf8' }).trim();
   return {
-    ...{ type: 'platform', name: 'node', version, license: 'MIT', purl: `pkg:generic/node@${version}` },
+    type: 'platform',
+    name: 'node',
+    version,
+    license: 'MIT',
+    purl: `pkg:generic/node@${version}`,
     cpe: `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`,
     notice: readFileSync(join(from, 'LICENSE'), 'utf8'),
   };

@@ -211,7 +211,10 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const resend = new Resend(name, options.out, deps);
   let current: Queue | undefined;
   return new Bridge(name, {
-    ...{ clock, logger, prng: prng.fork(name), isOwner: () => isOwner(name) },
+    clock,
+    logger,
+    prng: prng.fork(name),
+    isOwner: () => isOwner(name),
     resend,
     onConnectionState:
       options.notify && urls.every(isBrokerUrl)

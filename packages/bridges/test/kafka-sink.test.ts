@@ -83,7 +83,9 @@ if (!hasKafkaMock) skipAloud('Kafka as a target', 'python3-confluent-kafka is no
     ];
     expect(await kafka.read('plain', 3)).toEqual([
       {
-        ...{ ...common, time, value: bytes.toString('latin1') },
+        ...common,
+        time,
+        value: bytes.toString('latin1'),
         headers: [...properties.userProperties, ['content-type', 'text/plain'], ...last],
       },
       { ...common, time, value: null, headers: [['mqtt-retain', 'true'], ...last] },

@@ -187,7 +187,9 @@ export class JournalEngine {
   #newRoller(): Roller {
     const { clock, logger, prng } = this.#deps;
     return new Roller({
-      ...{ clock, logger, shards: this.shards },
+      clock,
+      logger,
+      shards: this.shards,
       newBackoff: () => new Backoff({ firstMs: 50, longestMs: 5_000 }, prng),
       onClosed: (handle) => this.#compact(handle),
       rollReplicated: (handle) => this.replication.replicator.roll(handle),
@@ -197,7 +199,11 @@ export class JournalEngine {
   #newMover(): ShardMover {
     const { options, clock, logger, registry } = this.#deps;
     return new ShardMover({
-      ...{ clock, logger, registry, shards: this.shards, producersMax: options.producersMax },
+      clock,
+      logger,
+      registry,
+      shards: this.shards,
+      producersMax: options.producersMax,
       shouldLeave: (disk) => this.disks.shouldLeave(disk),
       next: () => this.disks.next,
       open: (state, registered, disk) => this.#add(state, registered, disk),
@@ -224,7 +230,15 @@ export class JournalEngine {
     const { remote, spreader } = this.replication;
     return new Compactor({
       ...options,
-      ...{ clock, logger, disks, files, registry, remote, spreader, roller, trimmer },
+      clock,
+      logger,
+      disks,
+      files,
+      registry,
+      remote,
+      spreader,
+      roller,
+      trimmer,
     });
   }
 
@@ -235,7 +249,12 @@ export class JournalEngine {
     const isCollector = () => !this.#isClustered || this.replication.isAuditor;
     const orphans = new OrphanObjectCollector({ clock, logger, store, registry, isCollector });
     const tierer = new TieringScheduler(options, {
-      ...{ clock, logger, registry, indexes, uploader, orphans },
+      clock,
+      logger,
+      registry,
+      indexes,
+      uploader,
+      orphans,
       shards: this.shards,
       store: this.disks,
       trimmer: this.trimmer,
@@ -248,7 +267,17 @@ export class JournalEngine {
     const { options, clock, logger, prng, files, meta, registry, transport } = this.#deps;
     const { disks, shards } = this;
     return new NodeReplication(options, {
-      ...{ clock, logger, prng, disks, files, indexes, tier: this.tiered, meta, registry, transport, shards },
+      clock,
+      logger,
+      prng,
+      disks,
+      files,
+      indexes,
+      tier: this.tiered,
+      meta,
+      registry,
+      transport,
+      shards,
       open: (log, registered, disk) => this.#add(log, registered, disk),
       closed: (handle) => this.#compact(handle),
     });

@@ -178,7 +178,17 @@ async function recoverEngine(
     for (const opened of now.disks) await releaseReplayed(opened); // the ends are now in the metadata
     const claims = new StorageClaims({ ...options, meta, offsets: deps.offsets ?? meta, clock });
     const engine = new JournalEngine({
-      ...{ options, disks: now.disks, failed, isComplete, files, clock, logger, registry, claims, meta, transport },
+      options,
+      disks: now.disks,
+      failed,
+      isComplete,
+      files,
+      clock,
+      logger,
+      registry,
+      claims,
+      meta,
+      transport,
       prng: deps.prng ?? createPrng(incarnation),
       objects: deps.objects,
     });

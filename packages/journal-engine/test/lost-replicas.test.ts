@@ -13,7 +13,13 @@ import { ReplicaClient } from '../src/replica/replica-client.js';
 
 const clock = new ManualClock();
 const closed: SegmentRecord = {
-  ...{ epoch: 1, state: 'closed', base: 0, end: 5, bytes: 500, digest: 1, generation: 0 },
+  epoch: 1,
+  state: 'closed',
+  base: 0,
+  end: 5,
+  bytes: 500,
+  digest: 1,
+  generation: 0,
   replicas: [1, 2, 3].map((node) => ({ node, incarnation: 'a' })),
 };
 const stored: SegmentRecord = { ...closed, tier: { objects: 'segments/1', partBytes: 1000 } };

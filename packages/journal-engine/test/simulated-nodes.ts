@@ -28,7 +28,12 @@ export class SimulatedNodes {
     this.nodes = [...hosts.values()].map(
       (host) =>
         new SimJournalNode(host, {
-          ...{ world, network, meta: this.#meta, objects: undefined, disks: 1, prng: prng.fork(`${host.id}`) },
+          world,
+          network,
+          meta: this.#meta,
+          objects: undefined,
+          disks: 1,
+          prng: prng.fork(`${host.id}`),
           options: { replicationFactor: 3, diskReserveBytes: 0, ...options },
           failed: (_node, error) => {
             throw error;

@@ -39,7 +39,12 @@ it('takes over available shards, however many others wait for their disks', asyn
   const access = new ReplicaClient({ node: 1, clock, server, transport, timeoutMs: 100 });
   let attempts = 0;
   const takeOver = {
-    ...{ clock, logger: nullLogger, registry, directory, access, retryMs: 100 },
+    clock,
+    logger: nullLogger,
+    registry,
+    directory,
+    access,
+    retryMs: 100,
     ownDisk: () => REPLICAS[0],
     newToken: () => `${attempts++}`,
     isStopped: () => false,
@@ -47,7 +52,10 @@ it('takes over available shards, however many others wait for their disks', asyn
   const taken: string[] = [];
   const prng = createPrng('take-over queue');
   const queue = new TakeoverQueue({
-    ...{ clock, logger: nullLogger, prng, takeOver },
+    clock,
+    logger: nullLogger,
+    prng,
+    takeOver,
     taken: async ({ registered }) => void taken.push(registered.record.name),
   });
   for (const name of names) queue.add(name);

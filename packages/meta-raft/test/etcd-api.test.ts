@@ -153,7 +153,10 @@ describe('KV', () => {
     const { EQUAL, GREATER, LESS, NOT_EQUAL } = Compare_CompareResult;
     const compare = async (key: string, result: Compare_CompareResult) => {
       const condition: Compare = {
-        ...{ key: b(key), rangeEnd: b(''), result, target: Compare_CompareTarget.MOD },
+        key: b(key),
+        rangeEnd: b(''),
+        result,
+        target: Compare_CompareTarget.MOD,
         targetUnion: { $case: 'modRevision', value: -1 },
       };
       return (await ask(kv.txn.bind(kv), txn({ compare: [condition] }))).succeeded;

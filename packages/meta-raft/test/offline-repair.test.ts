@@ -31,7 +31,9 @@ afterEach(() => fs.rm(directory, { recursive: true }));
 const options = () => ({ nodeId: 1, clusterName: 'test', dataDirectory: directory, stamp: 'now' });
 const openLog = () => RaftLogStore.open({ directory: join(directory, 'raft-log') }, deps);
 const entry = (index: number, term: number): Entry => ({
-  ...{ index, term, kind: 'command' },
+  index,
+  term,
+  kind: 'command',
   payload: Buffer.from(`entry ${index} of term ${term}`),
 });
 

@@ -37,8 +37,12 @@ it('a lease is renewed with a unary call if the leader does not support it on th
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), done);
   });
   const calls = new GrpcLeaderCalls({
-    ...{ group: 1, addressOf: () => `127.0.0.1:${port}`, credentials: credentials.createInsecure() },
-    ...{ secret: undefined, clock: new ManualClock({ startMs: 0, wallTimeMs: Date.now() }), timeoutMs: 10_000 },
+    group: 1,
+    addressOf: () => `127.0.0.1:${port}`,
+    credentials: credentials.createInsecure(),
+    secret: undefined,
+    clock: new ManualClock({ startMs: 0, wallTimeMs: Date.now() }),
+    timeoutMs: 10_000,
   });
   try {
     for (const lease of ['7', '8']) expect(await calls.keepLeaseAlive(1, lease)).toEqual({ ttlMs: 3000 });

@@ -41,7 +41,10 @@ interface Asked {
 /** The state, with writes controlled by the test. */
 function submittingBy(access: MemoryStateAccess, submit: ProposalTarget['submit']): ProposalTarget {
   return {
-    ...{ state: access.state, readBarrier: () => access.readBarrier(), proposeHere: submit, submit },
+    state: access.state,
+    readBarrier: () => access.readBarrier(),
+    proposeHere: submit,
+    submit,
     keepLeaseAliveHere: (id) => access.keepLeaseAliveHere(id),
   };
 }

@@ -88,7 +88,10 @@ describe('broker.aedes, first used while clients are connected', () => {
     await ann.subscribe('t/#', { qos: 1 });
     const { aedes } = broker.broker;
     expect(aedes.clients['ann']).toMatchObject({
-      ...{ connected: true, clean: false, version: 5, subscriptions: { 't/#': { qos: 1 } } },
+      connected: true,
+      clean: false,
+      version: 5,
+      subscriptions: { 't/#': { qos: 1 } },
       connDetails: { ipAddress: 'memory' },
     });
     const published: string[] = [];

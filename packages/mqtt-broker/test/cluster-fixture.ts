@@ -67,7 +67,11 @@ export class Cluster {
     const address = `node${node}`;
     const others = new ClusterFacade(
       {
-        ...{ clusterName: 'test', node, address, secret: 's', unconfirmedBytesMax: 1 << 24 },
+        clusterName: 'test',
+        node,
+        address,
+        secret: 's',
+        unconfirmedBytesMax: 1 << 24,
         network: {
           onTransport: (accept) => this.#ports.set(address, { accept, transports }),
           dial: async (to) => {

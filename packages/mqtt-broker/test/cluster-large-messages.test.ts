@@ -35,9 +35,15 @@ class TwoBrokers {
     const starting = startBroker(
       { sysIntervalMs: 0 },
       {
-        ...{ storage, clock, meta: this.#meta },
+        storage,
+        clock,
+        meta: this.#meta,
         cluster: {
-          ...{ clusterName: 'test', node, address: `node${node}`, secret: 's', unconfirmedBytesMax: MIB },
+          clusterName: 'test',
+          node,
+          address: `node${node}`,
+          secret: 's',
+          unconfirmedBytesMax: MIB,
           onLost: () => {},
           network: {
             onTransport: (accept) => this.#ports.set(`node${node}`, (transport) => accept(slow(transport))),

@@ -17,8 +17,14 @@ const NOW_MS = new ManualClock().wallTime();
 
 function message(topicName: string, payload: string, fields: Partial<SourceMessage> = {}): SourceMessage {
   return {
-    ...{ topicName, publisherId: 'publisher', qos: 2, retain: false, expiresAtMs: undefined },
-    ...{ bodyBytes: payload.length, properties: () => Buffer.alloc(0), payload: () => Buffer.from(payload) },
+    topicName,
+    publisherId: 'publisher',
+    qos: 2,
+    retain: false,
+    expiresAtMs: undefined,
+    bodyBytes: payload.length,
+    properties: () => Buffer.alloc(0),
+    payload: () => Buffer.from(payload),
     ...fields,
   };
 }

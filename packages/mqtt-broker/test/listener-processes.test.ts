@@ -39,8 +39,13 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
   const logger = { ...nullLogger, info: () => void events.emit('replaced') };
   const processes = new ListenerProcesses({ count: 1, socketsMax: 9, here: 'serves only', start, clock, logger });
   const listener = await processes.open(resolveListener(options, 'listener'), {
-    ...{ clock, logger, connectTimeoutMs: 60_000, packetBytes: { ofClients: 100, ofStrangers: 100 } },
-    ...{ sockets: new OpenSocketLimiter(9, () => {}), refusals: { say: () => {} }, reached: { reached: () => {} } },
+    clock,
+    logger,
+    connectTimeoutMs: 60_000,
+    packetBytes: { ofClients: 100, ofStrangers: 100 },
+    sockets: new OpenSocketLimiter(9, () => {}),
+    refusals: { say: () => {} },
+    reached: { reached: () => {} },
     accept: (transport) => void events.emit('accepted', transport),
   });
   const client = async () => {

@@ -10,7 +10,9 @@ let storage: TroubledStorage;
 afterEach(() => broker.close());
 
 const durable = (clientId: string) => ({
-  ...{ clientId, cleanStart: false, keepAlive: 0 },
+  clientId,
+  cleanStart: false,
+  keepAlive: 0,
   properties: { sessionExpiryInterval: 1000 },
 });
 const once = { topicName: 't', payload: 'once', qos: 2, packetId: 7 } as const;

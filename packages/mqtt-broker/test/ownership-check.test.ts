@@ -21,7 +21,9 @@ async function startSoleBroker(clock: ManualClock, storage: MemoryShardStorage) 
   const broker = await startBroker(
     { listeners: [], sysIntervalMs: 0 },
     {
-      ...{ storage, meta, clock },
+      storage,
+      meta,
+      clock,
       soleUntilMs: () => SOLE_UNTIL_MS,
       soleUntilWallMs: () => startMs + SOLE_UNTIL_MS,
     },

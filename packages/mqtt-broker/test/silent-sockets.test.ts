@@ -65,7 +65,7 @@ describe('Sockets that send no MQTT', () => {
     const warn = (fields: object) => lines.push(fields);
     const logger = { trace: silent, debug: silent, info: silent, warn, error: silent, child: () => logger };
     await using broker = await open({
-      ...{ logger: logger as never }, // only the Logger methods that are called
+      logger: logger as never, // only the Logger methods that are called
       limits: { connectionsMax: 1 },
       listeners: [
         { kind: 'tls', ...loopback, tls },

@@ -65,7 +65,10 @@ describe(`an alarm ${ALONE}`, () => {
       '$silent/freezer/1 {"silent":"freezer/1","client":"gateway","lastPublishedAt":"2026-01-01T00:00:02.000Z","limitSeconds":60,"topics":1}',
     ]);
     expect(report(broker)).toMatchObject({
-      ...{ state: 'watching', watched: 1, learning: 0, silent: 1 },
+      state: 'watching',
+      watched: 1,
+      learning: 0,
+      silent: 1,
       alarms: [{ isRetained: true, topics: [{ silentMs: 75_000, limitSource: 'configured' }] }],
     });
     expect(broker.broker.stats.silence.silent).toBe(1);

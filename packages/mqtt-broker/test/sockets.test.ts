@@ -145,7 +145,7 @@ describe('A listener', () => {
 
   it('is closed by the signal of createBroker', async () => {
     const abort = new AbortController();
-    const broker = await open({ listeners: [{ kind: 'tcp', ...loopback }], ...{ signal: abort.signal } });
+    const broker = await open({ listeners: [{ kind: 'tcp', ...loopback }], signal: abort.signal });
     const client = await mqtt.connectAsync(broker.addresses[0]?.url ?? '', { protocolVersion: 5, reconnectPeriod: 0 });
     const reason = new Promise<number | undefined>((resolve) =>
       client.on('disconnect', ({ reasonCode }) => resolve(reasonCode)),
@@ -162,7 +162,7 @@ it('MQTT.js reconnects after a temporary refusal', async () => {
   const answers = [refused, { ...refused, reasonCode: 0x89 }, { kind: 'accepted', username: 'ann' }] as const;
   let asked = 0;
   const authenticators = [{ authenticate: () => answers[asked++] ?? refused }];
-  await using broker = await open({ listeners: [{ kind: 'tcp', ...loopback }], ...{ hooks: { authenticators } } });
+  await using broker = await open({ listeners: [{ kind: 'tcp', ...loopback }], hooks: { authenticators } });
   const client = mqtt.connect(broker.addresses[0]?.url ?? '', { reconnectPeriod: 10, username: 'ann' });
   client.on('error', () => {});
   await new Promise((resolve) => client.once('connect', resolve));

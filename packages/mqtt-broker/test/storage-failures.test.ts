@@ -6,7 +6,9 @@ import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 
 const persistent = (clientId: string) => ({
-  ...{ clientId, cleanStart: false, keepAlive: 0 },
+  clientId,
+  cleanStart: false,
+  keepAlive: 0,
   properties: { sessionExpiryInterval: 3600 },
 });
 const payloadsOf = ({ pending }: TestClient) =>

@@ -295,7 +295,8 @@ describe('in a cluster', () => {
     await reload([], [c]);
     await reload(LOGS, lives.slice(0, 2));
     expect(statusOf(a)).toMatchObject({
-      ...{ active: [], previousVersion: [3] },
+      active: [],
+      previousVersion: [3],
       pending: { reason: expect.stringContaining('node 3 runs a previous version') },
     });
   });

@@ -29,7 +29,9 @@ async function start(certificates: readonly (typeof pair)[], ciphers?: string) {
       onLine = resolve;
     });
     const socket = connect({
-      ...{ host: '127.0.0.1', port: broker.addresses[0]?.port ?? 0, rejectUnauthorized: false },
+      host: '127.0.0.1',
+      port: broker.addresses[0]?.port ?? 0,
+      rejectUnauthorized: false,
       pskCallback: () => ({ identity, psk: Buffer.from(key, 'hex') }),
       ...options,
     });

@@ -165,7 +165,11 @@ describe('clients', () => {
     expect(await ids({ matching: 'blish' })).toEqual(['publisher']);
     expect((await insight.clients({ matching: 'device', limit: 1 })).total).toBe(30);
     expect(await insight.client('logger')).toMatchObject({
-      ...{ state: 'away', waiting: 4, oldestMs: begunMs, expirySeconds: 3600, address: undefined },
+      state: 'away',
+      waiting: 4,
+      oldestMs: begunMs,
+      expirySeconds: 3600,
+      address: undefined,
       subscriptions: [{ filter: 'garden/#', qos: 1 }],
     });
   });

@@ -89,7 +89,8 @@ export function createLogger(options: LoggerOptions): NodeLogger {
   const show = (lines: readonly string[]) =>
     destination.write(lines.map((line) => `${withVisibleMarks(line)}\n`).join(''));
   const added = {
-    ...{ setLevel, flush: () => destination.flush() },
+    setLevel,
+    flush: () => destination.flush(),
     show: isPretty && destination.isTerminal ? show : undefined,
   };
   // pino's methods fit the shape, and children inherit from their parent

@@ -49,7 +49,11 @@ async function type(line: readonly string[], input: string | Buffer = ''): Promi
     input: Readable.from(input === '' ? [] : [input]),
   };
   const program = {
-    ...{ name: 'test', about: '', version: '0', groups: ACCESS_GROUPS, examples: [] },
+    name: 'test',
+    about: '',
+    version: '0',
+    groups: ACCESS_GROUPS,
+    examples: [],
     commands: accessCommands((work) => (flags) => work(config, flags, terminal)),
   };
   exitCode = await (await parseCommand(program, line))?.();

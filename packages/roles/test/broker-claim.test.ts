@@ -118,7 +118,9 @@ describe('a broker that was paused while another one took over', () => {
       const broker = await startBroker(
         { listeners: [], sysIntervalMs: 0 },
         {
-          ...{ storage, meta: claim.fenced(meta), clock: ownClock },
+          storage,
+          meta: claim.fenced(meta),
+          clock: ownClock,
           soleUntilMs: () => claim.exclusiveUntil.nowMs,
           soleUntilWallMs: () => claim.exclusiveUntil.wallMs,
         },
@@ -375,8 +377,15 @@ describe('a takeover', () => {
     const starting = startClaimedBroker(
       { listeners: [], sysIntervalMs: 0 },
       {
-        ...{ claim, clock, meta, sessions, storage, storages: { archive }, prng: createPrng('claim') },
-        ...{ steps: new StartSteps({ deadlineMs: 10_000, signal }), logger: { ...nullLogger, level: 'info' } },
+        claim,
+        clock,
+        meta,
+        sessions,
+        storage,
+        storages: { archive },
+        prng: createPrng('claim'),
+        steps: new StartSteps({ deadlineMs: 10_000, signal }),
+        logger: { ...nullLogger, level: 'info' },
       },
       signal,
     );

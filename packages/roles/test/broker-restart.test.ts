@@ -56,7 +56,8 @@ class ServingNode {
     const log = { ...nullLogger, info: say, warn: say, error: say, setLevel: () => {}, child: () => log };
     const signal = this.#stop.signal;
     const context = {
-      ...{ stopSignal: signal, environment: {} },
+      stopSignal: signal,
+      environment: {},
       fail: (error: unknown) => {
         this.failures.push(error);
         say('the process ends');
@@ -66,11 +67,26 @@ class ServingNode {
       },
     };
     this.node = {
-      ...{ app: { name: 'test', version: '1' }, loaded, config: loaded.config, log, clock, context },
-      ...{ metrics: createMetrics(), health: new Health({ checks: [] }), prng: createPrng('test') },
-      ...{ steps: new StartSteps({ deadlineMs: 10_000, signal }), disk: nodeDisk(), directory: { id: 'disk-1' } },
-      ...{ recoveryRequested: new AbortController().signal, processId: 'one', addresses: new Map(), facts: {} },
-      ...{ reloadable: [], reread: {}, exampleCommands: [], roles: new Set(loaded.config.roles) },
+      app: { name: 'test', version: '1' },
+      loaded,
+      config: loaded.config,
+      log,
+      clock,
+      context,
+      metrics: createMetrics(),
+      health: new Health({ checks: [] }),
+      prng: createPrng('test'),
+      steps: new StartSteps({ deadlineMs: 10_000, signal }),
+      disk: nodeDisk(),
+      directory: { id: 'disk-1' },
+      recoveryRequested: new AbortController().signal,
+      processId: 'one',
+      addresses: new Map(),
+      facts: {},
+      reloadable: [],
+      reread: {},
+      exampleCommands: [],
+      roles: new Set(loaded.config.roles),
     } as unknown as Node; // no other member is used
     this.reload = reloadOnSighup(this.node, load);
     opened.push(async () => {

@@ -82,7 +82,8 @@ it('previews which clients new rules would block, on all nodes', async () => {
         say: 'app would be allowed to read c.',
       },
     ],
-    ...{ more: 0, missing: [] },
+    more: 0,
+    missing: [],
   });
   expect((await api.ask('/rules')).body.items).toEqual([]);
   const wrong = await api.ask('/rules/try', { body: { name: '10', rules: ['allow everything'] } });

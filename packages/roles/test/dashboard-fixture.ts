@@ -239,9 +239,15 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodePar
   const { clock, broker } = running;
   const node = {
     app: { name: program, version: '1.2.3', pages: [] },
-    ...{ loaded, config: loaded.config, reread: {}, clock, recoveryRequested: signal, context: { stopSignal: signal } },
+    loaded,
+    config: loaded.config,
+    reread: {},
+    clock,
+    recoveryRequested: signal,
+    context: { stopSignal: signal },
     log: { ...nullLogger, child: () => nullLogger },
-    ...{ health: new Health({ checks: [] }), metrics: createMetrics() },
+    health: new Health({ checks: [] }),
+    metrics: createMetrics(),
     addresses: new Map([['mqtt', '0.0.0.0:1883']]),
     facts: { meta, broker, connections: () => broker.connectionCount },
   };

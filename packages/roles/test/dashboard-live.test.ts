@@ -150,7 +150,8 @@ it('limits the streams of a user and of a node, and releases those that do not a
     Promise.all(Array.from({ length: count }, () => fetch(api.url('/live?of=events'), { headers: { cookie } })));
   const [reader, ...stopped] = await open(24, ann);
   expect(await api.ask('/live?of=events', { cookie: ann })).toMatchObject({
-    ...{ status: 429, body: { detail: 'ann has reached the per-user limit of 24 event streams on this node.' } },
+    status: 429,
+    body: { detail: 'ann has reached the per-user limit of 24 event streams on this node.' },
   });
   stopped.push(...(await open(8, api.cookie)));
   expect(stopped.filter(({ ok }) => ok)).toHaveLength(31);
@@ -184,7 +185,8 @@ it('reports that many clients disconnected at once, until they are back', async 
   await api.brokers[1]?.idle();
   expect(await problems()).toMatchObject([
     {
-      ...{ grave: true, say: '30 clients disconnected within 5 s' },
+      grave: true,
+      say: '30 clients disconnected within 5 s',
       more: expect.stringMatching(/^All from .*\. Reason for all: it disconnected\. Connected before: 30, now: 0\.$/),
     },
   ]);

@@ -13,7 +13,8 @@ it('retained messages are listed by topic, and removed once their count is confi
 
   const first = await api.ask('/retained?filter=garden/%23&limit=2');
   expect(first.body).toMatchObject({
-    ...{ total: 3, next: 'garden/soil' },
+    total: 3,
+    next: 'garden/soil',
     items: [{ topic: 'garden/light', publisher: 'sensor', payload: { text: 'light' } }, { topic: 'garden/soil' }],
   });
   const rest = await api.ask(`/retained?filter=garden/%23&limit=2&after=${first.body.next}`);

@@ -14,7 +14,10 @@ async function withSilentTopics(clientId: string, topics: readonly string[], nod
 it('the topics of a gateway are one alarm, one problem and one event each, until they are forgotten', async () => {
   await using api = await withSilentTopics('gateway', ['cellar/a', 'cellar/b', 'attic']);
   expect((await api.ask('/silent')).body).toMatchObject({
-    ...{ say: '3 of 3 watched topics are silent', state: 'watching', silent: 3, missing: [] },
+    say: '3 of 3 watched topics are silent',
+    state: 'watching',
+    silent: 3,
+    missing: [],
     items: [{ clientId: 'gateway', topicCount: 3, topics: [{ topic: 'cellar/a', limitMs: 10_000 }, {}, {}] }],
   });
   expect((await api.ask('/overview')).body).toMatchObject({

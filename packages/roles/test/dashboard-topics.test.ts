@@ -5,7 +5,8 @@ it('the topics of all nodes form one tree, with each message counted once', asyn
   await using api = await DashboardFixture.start({ nodes: 2 });
   await api.logIn();
   expect((await api.ask('/topics')).body).toEqual({
-    ...{ items: [], missing: [] },
+    items: [],
+    missing: [],
     seen: { rate: 0, oneOf: 1, uncounted: 0 },
   });
   for (const [index, broker] of api.brokers.entries()) {
@@ -76,7 +77,10 @@ it('a publish reports which clients received the message, will receive it, or di
   const published = await api.ask('/publish', { body: { topic, text: 'as long as this' } });
   expect(published.body).toEqual({
     say: 'Delivered to 1 client, queued for 1, dropped for 1.',
-    ...{ got: 1, will: 1, not: 1, missing: [] },
+    got: 1,
+    will: 1,
+    not: 1,
+    missing: [],
     receivers: [
       { client: 'narrow', node: 2, outcome: 'not', reason: 'the message exceeds its maximum packet size' },
       { client: 'logger', node: 2, outcome: 'will', reason: 'it is offline' },
@@ -118,7 +122,8 @@ it('the flow connects publishers with subscribers', async () => {
   const { body } = await api.ask('/flow');
   expect(body.publishers).toHaveLength(8);
   expect(body).toMatchObject({
-    ...{ filter: '#', morePublishers: { count: 2 } },
+    filter: '#',
+    morePublishers: { count: 2 },
     publishers: expect.arrayContaining([expect.objectContaining({ client: 'sensor-9' })]),
     topics: [{ path: 'garden' }],
     receivers: [{ client: 'hub', state: 'now' }],

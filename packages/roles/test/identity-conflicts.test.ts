@@ -19,7 +19,10 @@ async function nodeThere() {
   const log = { ...nullLogger, warn: (_fields: object | string, text = '') => void said.push(text) };
   const server = await startRpcServer(
     {
-      ...{ bind: { host: '127.0.0.1', port: 0 }, services: [], processId: 'there', directoryId: 'disk-3' },
+      bind: { host: '127.0.0.1', port: 0 },
+      services: [],
+      processId: 'there',
+      directoryId: 'disk-3',
       node: { clusterName: 'ours', nodeId: 3 },
     },
     { health: new Health({ checks: [] }), log, activity: () => 'ready' },

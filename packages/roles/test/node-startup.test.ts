@@ -25,22 +25,20 @@ function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; rea
   const warnings: string[] = [];
   const log = { ...nullLogger, warn: (text: unknown) => void warnings.push(String(text)) };
   const node = {
-    ...{
-      config,
-      log: { ...log, child: () => log },
-      clock: systemClock,
-      metrics: createMetrics(),
-      addresses: new Map(),
-    },
-    ...{
-      health: new Health({ checks: [] }),
-      steps: new StartSteps({ deadlineMs: 1000 }),
-      facts: {},
-      app: { name: 'robust-server' },
-      ...{ exampleCommands: [], reloadable: [], roles: new Set(config.roles) },
-      recoveryRequested: new AbortController().signal,
-      context: { stopSignal: new AbortController().signal },
-    },
+    config,
+    log: { ...log, child: () => log },
+    clock: systemClock,
+    metrics: createMetrics(),
+    addresses: new Map(),
+    health: new Health({ checks: [] }),
+    steps: new StartSteps({ deadlineMs: 1000 }),
+    facts: {},
+    app: { name: 'robust-server' },
+    exampleCommands: [],
+    reloadable: [],
+    roles: new Set(config.roles),
+    recoveryRequested: new AbortController().signal,
+    context: { stopSignal: new AbortController().signal },
     loaded: { ...loaded, config, given },
     disk: { open: () => Promise.reject(new Error('no disk')) },
   };

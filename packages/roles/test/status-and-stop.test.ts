@@ -67,7 +67,9 @@ it('a new server is not reported as stopping because an earlier one with the sam
     environment: { settings: {}, noColor: true, debug: false },
     stopSignal: AbortSignal.abort(),
     shutdownRequested: async () => ({ kind: 'signal', signal: 'SIGTERM' }),
-    ...{ onHangUp: () => {}, fail: () => {}, adopt: () => {} },
+    onHangUp: () => {},
+    fail: () => {},
+    adopt: () => {},
   };
   const serve = async () => void heard.push(await readRunningServer(path));
   const life = () => runNode({ app: { name: 'test', version: '1', serve }, context, loaded, load });

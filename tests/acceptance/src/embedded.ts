@@ -41,7 +41,9 @@ export async function embed(where: 'in a directory' | 'in memory'): Promise<Comp
         listeners: [...listeners, { kind: 'tls', port: tls, tls: { certificates: [{ cert, key }] } }],
         logins: LOGINS,
         auth: { acl: { rules: RULES }, passwordFile: await writePasswordFile() },
-        ...{ rewrite: [REWRITE], autoSubscribe: [AUTO_SUBSCRIBE], engine: { streams: [STREAMS] } },
+        rewrite: [REWRITE],
+        autoSubscribe: [AUTO_SUBSCRIBE],
+        engine: { streams: [STREAMS] },
       });
       composition.broker = { ...plain, tls: { address: `127.0.0.1:${tls}`, caFile: ca } };
     },
@@ -61,7 +63,12 @@ async function bundleProgram(folder: string): Promise<string> {
   const level = join(parent, '../classic-level/index.js');
   await build({
     entryPoints: [fileURLToPath(new URL('embedding-program.ts', import.meta.url))],
-    ...{ outfile, bundle: true, platform: 'node', format: 'esm', target: 'node20.19', logLevel: 'error' },
+    outfile,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20.19',
+    logLevel: 'error',
     conditions: ['@robustmq/source'],
     alias: { 'classic-level': level },
     external: [level, '@matrixai/quic'],

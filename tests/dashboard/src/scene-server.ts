@@ -127,7 +127,12 @@ const BRIDGES: api.Bridges = {
   items: [
     { name: 'head-office', node: 1, state: 'connected', behindMs: 0, refused: 0 },
     {
-      ...{ name: 'weather', node: 2, state: 'waiting', nextMs: 12_000, behindMs: 184_000, refused: 3 },
+      name: 'weather',
+      node: 2,
+      state: 'waiting',
+      nextMs: 12_000,
+      behindMs: 184_000,
+      refused: 3,
       why: 'connect ECONNREFUSED 192.0.2.7:8883',
     },
   ],
@@ -135,7 +140,11 @@ const BRIDGES: api.Bridges = {
 };
 const REWIND: api.Rewind = {
   say: '"hub" would receive 5,030 messages of invoice\u202efdp/<b>/#.',
-  ...{ outcome: 'dry-run', node: 1, from: '2026-11-24T14:00:00+01:00', messages: 5030, isCountComplete: true },
+  outcome: 'dry-run',
+  node: 1,
+  from: '2026-11-24T14:00:00+01:00',
+  messages: 5030,
+  isCountComplete: true,
   warnings: [`"<img src=x onerror=alert(1)>/${'x'.repeat(150)}" is not rewound: no stream stores its topics.`],
 };
 const SEEN = { rate: 18_214, oneOf: 1, uncounted: 0 };

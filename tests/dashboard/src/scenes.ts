@@ -167,7 +167,10 @@ export function topicOf(scene: Scene, name: string): Topic {
 function silentOf(name: SceneName, nowMs: number): SilentTopics {
   const [clients, topics] = name === 'odd-names' ? [ODD, ODD_TOPICS] : [FEW.slice(2, 4), GARDEN_TOPICS.slice(0, 3)];
   const rows = topics.map(([topic], index) => ({
-    ...{ topic, lastPublishedAtMs: nowMs - 18_720_000, silentMs: 18_720_000, limitMs: 240_000 },
+    topic,
+    lastPublishedAtMs: nowMs - 18_720_000,
+    silentMs: 18_720_000,
+    limitMs: 240_000,
     say: `silent for 5 h 12 min; usual interval 30 s, ${index === 1 ? 'configured limit 4' : 'longest gap 2'} min`,
   }));
   const items = clients.map(({ id }, index) => {
@@ -175,7 +178,9 @@ function silentOf(name: SceneName, nowMs: number): SilentTopics {
     return { clientId: id, topicCount: own.length, topics: own };
   });
   return {
-    ...{ say: `${rows.length} of 212 watched topics are silent`, notes: ['31 topics are not watched yet.'], items },
+    say: `${rows.length} of 212 watched topics are silent`,
+    notes: ['31 topics are not watched yet.'],
+    items,
     silent: rows.length,
     state: 'watching',
     missing: missingIn(name),
@@ -246,7 +251,12 @@ export const traceOf = (nowMs: number): TraceEntry[] =>
   ).map(([way, say], index) => {
     const payload = { bytes: 4, text: '21.4', isCut: false };
     return {
-      ...{ id: `1-${index}`, atMs: nowMs - 100 * (4 - index), node: 1, way, client: 'sensor-1', say },
+      id: `1-${index}`,
+      atMs: nowMs - 100 * (4 - index),
+      node: 1,
+      way,
+      client: 'sensor-1',
+      say,
       ...(index === 3 && { payload }),
     };
   });
@@ -263,11 +273,16 @@ export const ACCESS: { users: Users; rules: Rules; tried: TriedRules; bans: Bans
     say: 'Clients would lose 1 right.',
     items: [
       {
-        ...{ client: 'hub', node: 1, change: 'lost', does: 'subscribe', topic: 'garden/#' },
+        client: 'hub',
+        node: 1,
+        change: 'lost',
+        does: 'subscribe',
+        topic: 'garden/#',
         say: 'hub would no longer be allowed to read garden/#.',
       },
     ],
-    ...{ more: 0, missing: [] },
+    more: 0,
+    missing: [],
   },
   rules: {
     configured: ['allow all public/#'],

@@ -146,8 +146,11 @@ export class Pods {
     await writeFile(file, text ?? settings.data[path.slice(mounted.length + 1)] ?? '');
     // A real pod binds to all addresses, but here each pod has its own address.
     const binds = {
-      ...{ 'grpc.bind': 1228, 'mqtt.cluster.bind': 1229, 'http.bind': 8080 },
-      ...{ 'mqtt.listeners.tcp.bind': 1883, 'mqtt.listeners.ws.bind': 8083 },
+      'grpc.bind': 1228,
+      'mqtt.cluster.bind': 1229,
+      'http.bind': 8080,
+      'mqtt.listeners.tcp.bind': 1883,
+      'mqtt.listeners.ws.bind': 8083,
     };
     const set_ = Object.fromEntries(Object.entries(binds).map(([key, port]) => [key, `${address}:${port}`]));
     await this.#publish(ordinal, address);

@@ -89,8 +89,13 @@ it('Its types are complete: a strict program that checks them compiles, and gets
     createServer(aedes.handle);`;
   await fs.writeFile(path.join(directory, 'program.ts'), program);
   const compilerOptions = {
-    ...{ strict: true, skipLibCheck: false, noEmit: true, module: 'node16', target: 'es2022' },
-    ...{ lib: ['es2023', 'esnext.disposable'], types: ['node'] },
+    strict: true,
+    skipLibCheck: false,
+    noEmit: true,
+    module: 'node16',
+    target: 'es2022',
+    lib: ['es2023', 'esnext.disposable'],
+    types: ['node'],
     typeRoots: [path.join(repositoryRoot, 'node_modules/@types')],
   };
   const settings = JSON.stringify({ compilerOptions, files: ['program.ts'] });

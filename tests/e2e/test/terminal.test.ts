@@ -144,7 +144,8 @@ describe('a cluster', () => {
     const one = await node(1);
     await one.server.waitFor(({ msg }) => msg.startsWith('waiting for node 2'));
     expect(await one.status()).toEqual({
-      ...{ code: 69, first: `starting meta; waiting for node 2 (127.0.0.1:${ports[1]}): no response` },
+      code: 69,
+      first: `starting meta; waiting for node 2 (127.0.0.1:${ports[1]}): no response`,
     });
 
     const two = await node(2);

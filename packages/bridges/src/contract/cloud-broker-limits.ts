@@ -40,14 +40,26 @@ const NONE: Preset = {
 export const PRESETS = {
   none: NONE,
   'aws-iot': {
-    ...{ ...NONE, window: 100, messagesPerSecondMax: 100 },
-    ...{ messageBytesMax: 128 * KiB, topicBytesMax: 256, topicLevelsMax: 8, filtersMax: 50 },
+    ...NONE,
+    window: 100,
+    messagesPerSecondMax: 100,
+    messageBytesMax: 128 * KiB,
+    topicBytesMax: 256,
+    topicLevelsMax: 8,
+    filtersMax: 50,
     alpn: { certificate: 'x-amzn-mqtt-ca', password: 'mqtt' },
   },
   'azure-event-grid': {
-    ...{ ...NONE, window: 100, windowBytes: 64_000, messagesPerSecondMax: 1000 },
-    ...{ messageBytesMax: 512 * KiB, topicBytesMax: 256, topicLevelsMax: 8, filtersMax: 50 },
-    ...{ login: 'username', acceptsConnectProperties: false },
+    ...NONE,
+    window: 100,
+    windowBytes: 64_000,
+    messagesPerSecondMax: 1000,
+    messageBytesMax: 512 * KiB,
+    topicBytesMax: 256,
+    topicLevelsMax: 8,
+    filtersMax: 50,
+    login: 'username',
+    acceptsConnectProperties: false,
   },
 } as const satisfies Readonly<Record<string, Preset>>;
 

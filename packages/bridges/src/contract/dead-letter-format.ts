@@ -37,7 +37,10 @@ export function toDeadLetter(bridge: string, { packet, why, publishedAtMs }: Dea
   const time = Number.isNaN(publishedAtMs) ? [] : [[ACCEPTED_AT, String(publishedAtMs)] as const];
   const userProperties = [...(packet.properties?.userProperties ?? []), ...time, [REASON, why] as const];
   return {
-    ...{ ...packet, qos: 1, retain: false, dup: false },
+    ...packet,
+    qos: 1,
+    retain: false,
+    dup: false,
     topicName: `${deadLetterPrefix(bridge)}${packet.topicName}`,
     properties: { ...packet.properties, userProperties },
   };

@@ -44,7 +44,9 @@ export function metadataRequest(names: readonly string[], version: 1 | 4): Kafka
   for (const name of names) writeText(body, name);
   if (version === 4) body.u8(1); // allow_auto_topic_creation
   return {
-    ...{ api: 3, version, body: body.finish() },
+    api: 3,
+    version,
+    body: body.finish(),
     read: (response) => {
       if (version === 4) response.u32(); // throttle_time_ms
       const servers = new Map(
@@ -102,7 +104,9 @@ export function produceRequest(batches: readonly PartitionBatch[]): KafkaRequest
     for (const { partition, records } of some) body.u32(partition).bytes(records);
   }
   return {
-    ...{ api: 0, version: 3, body: body.finish() },
+    api: 0,
+    version: 3,
+    body: body.finish(),
     read: (response) => {
       const codes = new Map<string, number>();
       readList(response, () => {
@@ -126,7 +130,9 @@ export const initProducerIdRequest = (): KafkaRequest<{
   readonly errorCode: number;
   readonly producer: ProducerId;
 }> => ({
-  ...{ api: 22, version: 0, body: new ByteWriter().u16(NULL_TEXT).u32(0).finish() },
+  api: 22,
+  version: 0,
+  body: new ByteWriter().u16(NULL_TEXT).u32(0).finish(),
   read: (response) => {
     response.u32(); // throttle_time_ms
     return { errorCode: response.u16(), producer: { id: Buffer.from(response.raw(8)), epoch: response.u16() } };
@@ -134,14 +140,18 @@ export const initProducerIdRequest = (): KafkaRequest<{
 });
 
 export const saslHandshakeRequest = (mechanism: string): KafkaRequest<{ readonly errorCode: number }> => ({
-  ...{ api: 17, version: 1, body: writeText(new ByteWriter(), mechanism).finish() },
+  api: 17,
+  version: 1,
+  body: writeText(new ByteWriter(), mechanism).finish(),
   read: (response) => ({ errorCode: response.u16() }),
 });
 
 export const saslAuthenticateRequest = (
   authBytes: string,
 ): KafkaRequest<{ readonly errorCode: number; readonly why: string; readonly authBytes: string }> => ({
-  ...{ api: 36, version: 0, body: new ByteWriter().string(authBytes).finish() },
+  api: 36,
+  version: 0,
+  body: new ByteWriter().string(authBytes).finish(),
   read: (response) => ({ errorCode: response.u16(), why: readText(response), authBytes: response.string() }),
 });
 

@@ -14,7 +14,9 @@ it('reports within seconds which shard is stalled and why, and when it recovers'
   const queues = new AppendQueueManager(
     { giveUpMs: 300_000, pendingBytesMax: 1e6 },
     {
-      ...{ clock, prng: createPrng('queues'), logger: { ...nullLogger, warn: say, info: say } },
+      clock,
+      prng: createPrng('queues'),
+      logger: { ...nullLogger, warn: say, info: say },
       findWriter: async () => {
         throw new StorageError('UNAVAILABLE', 'journal node 3 is not registered');
       },
@@ -48,7 +50,9 @@ it('abandons an unreachable node as soon as the shard has another writer', async
   const queues = new AppendQueueManager(
     { giveUpMs: 300_000, pendingBytesMax: 1e6 },
     {
-      ...{ clock, prng: createPrng('queues'), logger: nullLogger },
+      clock,
+      prng: createPrng('queues'),
+      logger: nullLogger,
       findWriter: async () => nodes[writer - 1] as AppendConnection,
       forgetWriter: () => {},
       hasMoved: async (_, from) => from !== writer,

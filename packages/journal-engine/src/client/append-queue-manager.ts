@@ -142,7 +142,10 @@ export class AppendQueueManager {
     if (known) return known;
     const { clock, prng, findWriter, forgetWriter, onEnd } = this.#deps;
     const queue = new AppendQueue(shard, {
-      ...{ clock, findWriter, forgetWriter, onEnd },
+      clock,
+      findWriter,
+      forgetWriter,
+      onEnd,
       backoff: new Backoff(BACKOFF, prng),
       producerId: this.#producerId,
       onSettled: (bytes) => {

@@ -125,7 +125,11 @@ export class RemoteShardStorage extends ShardStorage {
     this.#options = options;
     this.#clock = clock;
     this.#unreached = new UnreachableNodeReporter({
-      ...{ clock, logger, meta, client: Math.floor(prng.next() * 2 ** 48).toString(36), nodeId },
+      clock,
+      logger,
+      meta,
+      client: Math.floor(prng.next() * 2 ** 48).toString(36),
+      nodeId,
       ask: (node, timeoutMs) => this.#nodes.ask(node, timeoutMs),
       ids: () => this.#nodes.ids(),
     });
@@ -140,7 +144,9 @@ export class RemoteShardStorage extends ShardStorage {
       forgetWriter: (shard) => this.#writers.forget(shard),
     });
     this.#queues = new AppendQueueManager(options, {
-      ...{ clock, prng, logger },
+      clock,
+      prng,
+      logger,
       findWriter: async (shard) => (await this.#findWriter(shard)).append,
       forgetWriter: (shard) => {
         this.#writers.forget(shard);

@@ -8,8 +8,11 @@ import { NodeHeartbeat, type NodeHeartbeatDeps } from './node-heartbeat.js';
 const nothing = async () => {};
 /** Only the members that the heartbeat uses. */
 const neighbours = {
-  ...{ self: () => undefined, lookAfterOwn: nothing, resignOvertaken: nothing },
-  ...{ directory: { load: nothing, known: [] }, auditor: { runRound: nothing, repair: nothing } },
+  self: () => undefined,
+  lookAfterOwn: nothing,
+  resignOvertaken: nothing,
+  directory: { load: nothing, known: [] },
+  auditor: { runRound: nothing, repair: nothing },
 };
 
 it('the auditor registers under a lease, even if its previous lease expires meanwhile', async () => {
@@ -51,7 +54,10 @@ it('logs a metadata outage once, and the recovery once', async () => {
   const meta = createMemoryMeta({ clock });
   const logger = { ...nullLogger, warn: jest.fn(), info: jest.fn() };
   const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, {
-    ...{ clock, logger, meta, ...neighbours },
+    clock,
+    logger,
+    meta,
+    ...neighbours,
   } as unknown as NodeHeartbeatDeps); // see above
   const grant = jest.spyOn(meta, 'grantLease').mockRejectedValue(new Error('there is no majority'));
   await rounds.start();

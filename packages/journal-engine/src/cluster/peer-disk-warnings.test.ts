@@ -8,7 +8,13 @@ it('peers log once that the disks of a node are full, and once that it accepts r
   const say = (fields: object | string, text?: string) => void lines.push(`${JSON.stringify(fields)} ${text}`);
   const nodes = new PeerDiskWarnings(1, { ...nullLogger, warn: say, info: say });
   const disk = (node: number, incarnation: string, full?: true): NodeView => ({
-    ...{ replica: { node, incarnation }, standing: 'live', mode: 'serves', freeBytes: 0, open: 0, leads: 0, full },
+    replica: { node, incarnation },
+    standing: 'live',
+    mode: 'serves',
+    freeBytes: 0,
+    open: 0,
+    leads: 0,
+    full,
   });
   nodes.update([disk(1, 'a', true), disk(2, 'b', true), disk(2, 'c')]); // it has already logged its own state
   expect(lines).toEqual([]);

@@ -18,7 +18,11 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
   const replicas = [1, 2, 3].map((node) => ({ node, incarnation: 'a' }));
   await registry.createShard(
     {
-      ...{ name: 's', config: { cleanup: 'keep' }, epoch: 1, logStart: 0, replication: 3 },
+      name: 's',
+      config: { cleanup: 'keep' },
+      epoch: 1,
+      logStart: 0,
+      replication: 3,
       writer: { node: 2, token: 't' },
     },
     { epoch: 1, state: 'open', base: 0, generation: 0, replicas },
@@ -69,7 +73,12 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1e9 };
   const access = { request: async () => ({ kind: 'done' }) }; // every copy succeeds
   const auditor = new Auditor(options, {
-    ...{ clock, logger: nullLogger, meta, registry, directory, access },
+    clock,
+    logger: nullLogger,
+    meta,
+    registry,
+    directory,
+    access,
   } as unknown as AuditorDeps); // no other member is used
   const found: string[] = [];
   for (let round = 0; round < 5; round++) {

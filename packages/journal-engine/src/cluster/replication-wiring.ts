@@ -104,11 +104,25 @@ export class NodeReplication {
     const deposed = ({ log, registration }: ShardHandle) => this.#writerEnded(log, registration.current.record);
     const shouldLeave = (disk: HomeDisk) => disks.shouldLeave(disk);
     this.replicator = new Replicator(options, {
-      ...{ clock, logger, prng, shards, access, directory, transport, shouldLeave, deposed, peerEnded },
+      clock,
+      logger,
+      prng,
+      shards,
+      access,
+      directory,
+      transport,
+      shouldLeave,
+      deposed,
+      peerEnded,
       closed: deps.closed,
     });
     const takeOver = {
-      ...{ clock, logger, registry, directory, access, retryMs: options.takeOverRetryMs },
+      clock,
+      logger,
+      registry,
+      directory,
+      access,
+      retryMs: options.takeOverRetryMs,
       ownDisk: () => disks.next?.replica,
       newToken: () => this.newToken(),
       isStopped: () => this.#stopped,
@@ -117,7 +131,14 @@ export class NodeReplication {
     this.auditor = new Auditor(options, { clock, logger, meta, registry, directory, access });
     const { auditor, queue, removal } = this;
     this.#rounds = new NodeHeartbeat(options, {
-      ...{ clock, logger, prng, meta, directory, auditor, queue, removal },
+      clock,
+      logger,
+      prng,
+      meta,
+      directory,
+      auditor,
+      queue,
+      removal,
       self: () => disks.live,
       lookAfterOwn: () => this.lookAfterOwn(),
       resignOvertaken: async () => {

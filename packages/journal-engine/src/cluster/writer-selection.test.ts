@@ -11,17 +11,13 @@ function afterNode1(
 ): number | undefined {
   const views = nodes.map(
     (state, index): NodeView => ({
-      ...{
-        replica: diskOf(index + 1),
-        standing: state === 'gone' ? 'gone' : 'live',
-        mode: state === 'drains' ? 'drains' : 'serves',
-      },
-      ...{
-        leads: state === 'full' ? 0 : 1,
-        freeBytes: 0,
-        open: 1,
-        full: state === 'full' || state === 'hung' || undefined,
-      },
+      replica: diskOf(index + 1),
+      standing: state === 'gone' ? 'gone' : 'live',
+      mode: state === 'drains' ? 'drains' : 'serves',
+      leads: state === 'full' ? 0 : 1,
+      freeBytes: 0,
+      open: 1,
+      full: state === 'full' || state === 'hung' || undefined,
       hangs: state === 'hung' ? 'before' : undefined,
       ...(state === 'cut' ? { isUnreached: true } : {}),
       ...(state === 'misses' ? { missesOthers: true } : {}),
@@ -41,8 +37,14 @@ it('a node whose disk hung recently keeps its shards, but gets no new ones', () 
 
 it('peers write the shards on a hung disk of a node whose other disk works', () => {
   const view = (node: number, incarnation: string, hangs?: 'now'): NodeView => ({
-    ...{ replica: { node, incarnation }, standing: 'live', mode: 'serves', leads: 1, freeBytes: 0, open: 1 },
-    ...{ hangs, full: hangs && true },
+    replica: { node, incarnation },
+    standing: 'live',
+    mode: 'serves',
+    leads: 1,
+    freeBytes: 0,
+    open: 1,
+    hangs,
+    full: hangs && true,
   });
   const nodes = [view(1, 'a', 'now'), view(1, 'b'), view(2, 'a'), view(3, 'a')];
   const writerAfter = (first: string) => {

@@ -67,7 +67,9 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     this.writer = new WalBatchWriter(options, { clock, wal, state, cache: this.cache, memory });
     const { writer, cache } = this;
     this.store = new ReplicaStore(options, {
-      ...{ wal, state, logger },
+      wal,
+      state,
+      logger,
       stored: (segment, bytes) => writer.stored(segment, bytes),
     });
     for (const copy of opened.copies) this.store.add(copy);

@@ -96,8 +96,15 @@ export class BackupSegmentWriter {
     const previousEnd = this.#closed.at(-1)?.end ?? baseOffset;
     if (previousEnd < baseOffset) this.#closed.push(holeOf(nextName(), { base: previousEnd, end: baseOffset }));
     const segment: OpenSegment = {
-      ...{ name: nextName(), baseOffset, endOffset: baseOffset, bytes: 0, digest: 0, unwritten: [], writtenBytes: 0 },
-      ...{ firstTimestampMs: timestampMs, lastTimestampMs: timestampMs },
+      name: nextName(),
+      baseOffset,
+      endOffset: baseOffset,
+      bytes: 0,
+      digest: 0,
+      unwritten: [],
+      writtenBytes: 0,
+      firstTimestampMs: timestampMs,
+      lastTimestampMs: timestampMs,
     };
     const opening = Buffer.concat([Buffer.alloc(BATCH_HEADER_BYTES), new StoredProducers(1).encode()]);
     append(segment, opening, { kind: 'opening', recordCount: 0, offsetSpan: 0, timestampMs });

@@ -4,19 +4,36 @@ import { OFFSETS_OF_SEGMENT_MAX, planNodeLoss } from './node-loss-plan.js';
 
 const disk = (node: number) => ({ node, incarnation: `disk-${node}` });
 const shard: ShardRecord = {
-  ...{ name: 's', uid: 7, config: { cleanup: 'keep' }, epoch: 4, logStart: 5, replication: 3 },
+  name: 's',
+  uid: 7,
+  config: { cleanup: 'keep' },
+  epoch: 4,
+  logStart: 5,
+  replication: 3,
   writer: { node: 3, token: 'old' },
 };
 const given = (...nodes: number[]) => ({
-  ...{ nodes: new Set(nodes), disks: new Set<string>() },
-  ...{ home: disk(1), token: 'new', nowMs: 9 },
+  nodes: new Set(nodes),
+  disks: new Set<string>(),
+  home: disk(1),
+  token: 'new',
+  nowMs: 9,
 });
 const closed = (epoch: number, [base, end]: readonly [number, number], ...nodes: number[]): SegmentRecord => ({
-  ...{ epoch, state: 'closed', base, end, bytes: 100, digest: 1, generation: 0 },
+  epoch,
+  state: 'closed',
+  base,
+  end,
+  bytes: 100,
+  digest: 1,
+  generation: 0,
   replicas: nodes.map(disk),
 });
 const open = (base: number, ...nodes: number[]): SegmentRecord => ({
-  ...{ epoch: 4, state: 'open', base, generation: 0 },
+  epoch: 4,
+  state: 'open',
+  base,
+  generation: 0,
   replicas: nodes.map(disk),
 });
 

@@ -289,7 +289,8 @@ export function decodeNode(key: string, value: Buffer): JournalNodeRecord {
   if (disks && !(Array.isArray(disks) && disks.every((disk) => typeof disk?.incarnation === 'string')))
     throw unreadable(key);
   return {
-    ...{ incarnation, mode: record.mode === 'drains' ? 'drains' : 'serves' },
+    incarnation,
+    mode: record.mode === 'drains' ? 'drains' : 'serves',
     ...(disks ? { disks } : {}),
     ...(record.isAway === true ? { isAway: true } : {}),
     ...(leftAlone === 'goes on' ? { leftAlone } : {}),

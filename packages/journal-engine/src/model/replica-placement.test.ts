@@ -69,7 +69,12 @@ describe('placement', () => {
       const shards = by.map((writer, uid) => ({
         revision: 1,
         record: {
-          ...{ name: `s${uid}`, uid, config, epoch: 1, logStart: 0, replication: 3 },
+          name: `s${uid}`,
+          uid,
+          config,
+          epoch: 1,
+          logStart: 0,
+          replication: 3,
           writer: { node: writer, token: '' },
         },
       }));

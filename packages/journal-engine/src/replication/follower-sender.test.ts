@@ -32,7 +32,10 @@ async function owing() {
   });
   const batches: StoredBatch[] = [];
   const owner = {
-    ...{ key: SEGMENT, clock, committedBytes: 0, sentBytes: 0 },
+    key: SEGMENT,
+    clock,
+    committedBytes: 0,
+    sentBytes: 0,
     batchesFrom: (position: number) => batches.filter((batch) => batch.position >= position),
     acknowledged: () => {},
     fenced: () => {},

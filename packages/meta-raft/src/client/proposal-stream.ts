@@ -119,7 +119,14 @@ export class ProposalStream {
         read: READS[read ?? 'not'],
         onAbort: undefined,
         state: 'queued',
-        ...{ id: this.#nextId++, command, keepAlive, timeoutMs, deadlineMs, resolve, reject, signal },
+        id: this.#nextId++,
+        command,
+        keepAlive,
+        timeoutMs,
+        deadlineMs,
+        resolve,
+        reject,
+        signal,
       };
       if (signal) {
         proposal.onAbort = () => this.#fail(proposal, signal.reason);

@@ -202,7 +202,12 @@ export class GrpcLeaderCalls implements LeaderCalls {
     const client = new MetaForwardServiceClient(address, credentials, options);
     const streams = new MetaProposalServiceClient(address, credentials, { channelOverride: client.getChannel() });
     const opened: LeaderConnection = {
-      ...{ address, client, streams, proposals: undefined, leases: 'streamed', connectingSinceMs: undefined },
+      address,
+      client,
+      streams,
+      proposals: undefined,
+      leases: 'streamed',
+      connectingSinceMs: undefined,
     };
     this.#connections.set(address, opened);
     return opened;

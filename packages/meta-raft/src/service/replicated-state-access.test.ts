@@ -139,8 +139,12 @@ it('a leader whose clock is ahead does not evict deduplication records', async (
     };
     return new ReplicatedStateAccess({
       replication: replication as unknown as Replication<CommandResult>,
-      ...{ machine, clock: new ManualClock({ wallTimeMs }), prng: createPrng(1), logger: nullLogger },
-      ...{ leader: { propose: never, keepLeaseAlive: never, leaseRemaining: never }, requestTimeoutMs: 10_000 },
+      machine,
+      clock: new ManualClock({ wallTimeMs }),
+      prng: createPrng(1),
+      logger: nullLogger,
+      leader: { propose: never, keepLeaseAlive: never, leaseRemaining: never },
+      requestTimeoutMs: 10_000,
     });
   };
   const introduction: CommandBody = { kind: 'transact', when: [], then: [], otherwise: [] };

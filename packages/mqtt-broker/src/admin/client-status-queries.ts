@@ -229,7 +229,9 @@ function stateOf({ clientId, link, delivery }: Session, { losing }: About): Clie
 function reportOf(session: Session, about: About): ClientReport {
   const { clientId, username, link, connectMs, offlineSinceMs, delivery } = session;
   return {
-    ...{ clientId, username, waiting: delivery.waiting.messages },
+    clientId,
+    username,
+    waiting: delivery.waiting.messages,
     state: stateOf(session, about),
     address: link && addressOf(link.port.peer),
     version: link?.port.version,

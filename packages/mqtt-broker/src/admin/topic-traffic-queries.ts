@@ -223,14 +223,22 @@ export class EngineQueries {
       if (query.isSampled) for (const one of changed) await this.#sample(one);
       await this.portions.visit(changed, ({ path, rate, topics, retained: known, children, own, sample }) =>
         rows.push({
-          ...{ path, topics, retained: known, rate: rate.perSecond(clock.now(), sinceMs), sample: sample?.hashes },
-          ...{ isBranch: children.size > 0, last: own?.last, isRetained: retained.bytesOf(path) !== undefined },
+          path,
+          topics,
+          retained: known,
+          rate: rate.perSecond(clock.now(), sinceMs),
+          sample: sample?.hashes,
+          isBranch: children.size > 0,
+          last: own?.last,
+          isRetained: retained.bytesOf(path) !== undefined,
         }),
       );
       if (first.total > limit) more.set(branch, first.total - limit);
     }
     return {
-      ...{ round, more, oneOf: counting.sampleRatio },
+      round,
+      more,
+      oneOf: counting.sampleRatio,
       // Only the first RETAINED_MAX retained messages are in the tree.
       uncounted: Math.max(counting.uncounted.value, retained.size - RETAINED_MAX),
       uncountedSample: counting.uncounted.sample.hashes,

@@ -16,11 +16,21 @@ function peersOf(
   onCheck: (unheard: ReadonlyMap<number, Unreachability>) => void = nothing,
 ): PeerConnectionPool {
   return new PeerConnectionPool({
-    ...{ clock, logger: nullLogger, secret: 'x', self: { cluster: 'c', node: 1, epoch: 1 }, tickets: { highest: 0 } },
-    ...{ network: { dial: () => new Promise(nothing) }, unconfirmedBytesMax: 10_000 },
-    ...{ localSessions: () => 0, isImpaired: () => false },
+    clock,
+    logger: nullLogger,
+    secret: 'x',
+    self: { cluster: 'c', node: 1, epoch: 1 },
+    tickets: { highest: 0 },
+    network: { dial: () => new Promise(nothing) },
+    unconfirmedBytesMax: 10_000,
+    localSessions: () => 0,
+    isImpaired: () => false,
     backlogs: backlogKinds(clock),
-    ...{ onDropped: nothing, onFrame: nothing, onPeerJoined: nothing, onPeerLeft: nothing, onCheck },
+    onDropped: nothing,
+    onFrame: nothing,
+    onPeerJoined: nothing,
+    onPeerLeft: nothing,
+    onCheck,
   });
 }
 

@@ -64,7 +64,11 @@ it('The next session of a client is ordered after the session that a peer has en
 it('A late request for a session does not take it from a newer connection', () => {
   const given: string[] = [];
   const holder = new SessionTakeover({
-    ...{ clock: new ManualClock(), epoch: 1, peers: () => [], tickets: { highest: 0 }, ends: () => [] },
+    clock: new ManualClock(),
+    epoch: 1,
+    peers: () => [],
+    tickets: { highest: 0 },
+    ends: () => [],
     give: async ({ clientId }) => void given.push(clientId),
     ticketOf: () => ({ number: 20, sinceMs: 0 }),
   });

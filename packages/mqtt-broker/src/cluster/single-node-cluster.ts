@@ -25,7 +25,11 @@ const done = () => Promise.resolve();
 const never = () => Number.POSITIVE_INFINITY;
 
 const IDENTITY: ClusterPlace = {
-  ...{ clusterName: '', node: SELF.node, address: SELF.address, secret: '', unconfirmedBytesMax: 0 },
+  clusterName: '',
+  node: SELF.node,
+  address: SELF.address,
+  secret: '',
+  unconfirmedBytesMax: 0,
   network: { onTransport: nothing, dial: async () => 'refused' },
   onLost: nothing,
 };
@@ -34,17 +38,22 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
   const { clock, logger, reached, soleUntilMs = never, soleUntilWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
-    ...{
-      epoch: BEFORE,
-      all: [SELF],
-      others: [],
-      instances: [BEFORE],
-      ended: [],
-      isSettling: false,
-      isMetaUnresponsive: false,
-    },
-    ...{ probeMeta: nothing, report: nothing, acceptClients: nothing, removed: nothing, abandon: nothing },
-    ...{ serve: done, forget: done, leave: done, reportStreams: nothing },
+    epoch: BEFORE,
+    all: [SELF],
+    others: [],
+    instances: [BEFORE],
+    ended: [],
+    isSettling: false,
+    isMetaUnresponsive: false,
+    probeMeta: nothing,
+    report: nothing,
+    acceptClients: nothing,
+    removed: nothing,
+    abandon: nothing,
+    serve: done,
+    forget: done,
+    leave: done,
+    reportStreams: nothing,
     get leaseValidUntil() {
       return { nowMs: soleUntilMs(), wallMs: soleUntilWallMs() };
     },

@@ -238,12 +238,10 @@ export class DelayedStore {
       topic: message.topicName,
       clientId: message.publisherId,
       bytes: message.payload.length,
-      ...{
-        messages: this.#messages,
-        messagesMax: delayedMessagesMax,
-        delayedBytes: this.#bytes,
-        bytesMax: delayedBytesMax,
-      },
+      messages: this.#messages,
+      messagesMax: delayedMessagesMax,
+      delayedBytes: this.#bytes,
+      bytesMax: delayedBytesMax,
     });
     return 'full';
   }

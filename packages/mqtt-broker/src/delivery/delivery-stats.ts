@@ -26,7 +26,12 @@ export class DeliveryStats {
   /** Payload bytes of `delivered`. */
   deliveredBytes = 0;
   readonly dropped: Record<DropReason, number> = {
-    ...{ congested: 0, queueFull: 0, tooLarge: 0, expired: 0, hook: 0, revoked: 0 },
+    congested: 0,
+    queueFull: 0,
+    tooLarge: 0,
+    expired: 0,
+    hook: 0,
+    revoked: 0,
   };
   /** Messages sent by replays, both historical and live. */
   replayed = 0;

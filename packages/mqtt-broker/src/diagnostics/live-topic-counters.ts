@@ -148,7 +148,11 @@ export class LiveTopics {
     this.#counting = {
       root: new TopicNode('', undefined),
       sinceMs: this.#lastViewedMs,
-      ...{ round: 1, bytes: 0, topics: 0, moreBranches: 0, sampleRatio: 1 },
+      round: 1,
+      bytes: 0,
+      topics: 0,
+      moreBranches: 0,
+      sampleRatio: 1,
       uncounted: new DistinctCount(),
     };
     this.#updateSwitches();

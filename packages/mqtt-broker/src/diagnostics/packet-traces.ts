@@ -115,8 +115,14 @@ export class Traces {
       const kept =
         trace.payloads && payload !== undefined ? Buffer.from(payload.subarray(0, PAYLOAD_BYTES_MAX)) : undefined;
       this.#add({
-        ...{ number: ++this.#number, trace: trace.id, atMs: this.#clock.wallTime() },
-        ...{ way, client: client.clientId, say: noted.say(), topic, payload: kept },
+        number: ++this.#number,
+        trace: trace.id,
+        atMs: this.#clock.wallTime(),
+        way,
+        client: client.clientId,
+        say: noted.say(),
+        topic,
+        payload: kept,
       });
     }
   }

@@ -132,7 +132,10 @@ export async function createEngine(
   const streams: StreamChanges = new StreamChanges({ ...joining, ...joined, options, messages, clusterWiring });
   const { registry } = sessions;
   const insight = new EngineQueries({
-    ...{ clock, reached, sessions: registry, endClient: (clientId, what) => endClient(registry, clientId, what) },
+    clock,
+    reached,
+    sessions: registry,
+    endClient: (clientId, what) => endClient(registry, clientId, what),
     rewindClient: (clientId, rewind) => sessions.rewindClient(clientId, rewind),
     ...messages,
     streams: shards.streams,

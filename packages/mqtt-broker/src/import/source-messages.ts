@@ -56,7 +56,11 @@ export class SourceMessages {
     const message = this.#source.message(number);
     const { topicName, publisherId, qos, retain, expiresAtMs } = message;
     return {
-      ...{ topicName, qos, retain, expiresAtMs, publishedAtMs: this.#nowMs },
+      topicName,
+      qos,
+      retain,
+      expiresAtMs,
+      publishedAtMs: this.#nowMs,
       publisherId: publisherId.isWellFormed() ? publisherId : '',
       properties: propertiesOf(message),
       payload: message.payload(),

@@ -163,7 +163,11 @@ class ProcessSlot {
   get numbers(): ProcessNumbers {
     const { clients, cpuSeconds } = this.#running;
     return {
-      ...{ name: this.#name, state: this.#state, clients, restarts: this.#restarts, lastEnd: this.#lastEnd },
+      name: this.#name,
+      state: this.#state,
+      clients,
+      restarts: this.#restarts,
+      lastEnd: this.#lastEnd,
       cpuSeconds: this.#cpuSecondsBefore + cpuSeconds,
     };
   }

@@ -166,7 +166,11 @@ export class ListenerProcess {
       };
     const unheard = () => {};
     return {
-      ...{ trace: unheard, debug: unheard, info: at('info'), warn: at('warn'), error: at('error') },
+      trace: unheard,
+      debug: unheard,
+      info: at('info'),
+      warn: at('warn'),
+      error: at('error'),
       child: (fields) => this.#logger({ ...always, ...fields }),
     };
   }

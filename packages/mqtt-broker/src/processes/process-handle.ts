@@ -114,8 +114,13 @@ export class ProcessHandle {
     this.#listeners.set(number, listener);
     const socketsMax = Math.min(sockets.socketsMax, this.#deps.socketsMax);
     const address = await this.order({
-      ...{ what: 'listen', listener: number },
-      ...{ options, connectTimeoutMs, packetBytes, socketsMax, ticketKeys: ticketKeys.toString('base64') },
+      what: 'listen',
+      listener: number,
+      options,
+      connectTimeoutMs,
+      packetBytes,
+      socketsMax,
+      ticketKeys: ticketKeys.toString('base64'),
     });
     if (address !== undefined) return address;
     throw new MqttError('CONNECTION_CLOSED', `a listener process has exited: ${await this.ended}`);

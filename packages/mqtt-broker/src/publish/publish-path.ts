@@ -137,7 +137,12 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     });
     this.log = new ShardAppender(
       {
-        ...{ storage, clock, handler: this, fence: FENCE_RECORD, follower: this.#follower, newBacklog },
+        storage,
+        clock,
+        handler: this,
+        fence: FENCE_RECORD,
+        follower: this.#follower,
+        newBacklog,
         failAfterRefused: 'refused',
       },
       shards.ids.map((id, n) => ({ id, end: at(shards.ends, n), storage: at(shards.storages, n) })),

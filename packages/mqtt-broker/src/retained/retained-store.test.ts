@@ -19,7 +19,9 @@ afterEach(() => storage.close());
 /** Opens the store as a starting broker would. */
 const open = (own: ShardStorage = storage) =>
   RetainedStore.open({
-    ...{ storage: own, clock, logger: nullLogger },
+    storage: own,
+    clock,
+    logger: nullLogger,
     options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000, retainedAgeSecondsMax: 0 },
     reached: new LimitViolationReporter(clock, nullLogger),
     losses: { messagesLost: () => {} },

@@ -217,12 +217,10 @@ export class RetainedStore {
       topic: message.topicName,
       clientId: message.publisherId,
       bytes: message.payload.length,
-      ...{
-        messages: this.size,
-        messagesMax: retainedMessagesMax,
-        retainedBytes: this.#bytes,
-        bytesMax: retainedBytesMax,
-      },
+      messages: this.size,
+      messagesMax: retainedMessagesMax,
+      retainedBytes: this.#bytes,
+      bytesMax: retainedBytesMax,
     });
     return 'full';
   }

@@ -46,7 +46,11 @@ export async function firstTopics<Value>(
   const levels = filter.split('/');
   const begin = after?.split('/');
   const branchAt = (node: RetainedNode<Value>, place: Pick<Branch<Value>, 'level' | 'depth' | 'from'>) => ({
-    ...{ node, ...place, sorted: [], next: 0, batchSize: Math.max(limit, BATCH_FACTOR.least) },
+    node,
+    ...place,
+    sorted: [],
+    next: 0,
+    batchSize: Math.max(limit, BATCH_FACTOR.least),
     state: 'more' as const,
   });
   const found: Value[] = [];

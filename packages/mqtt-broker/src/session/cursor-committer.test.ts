@@ -17,14 +17,22 @@ function committerOfOne() {
     deleteGroup: async () => {},
   } as unknown as ShardStorage; // no other method is called
   const committer = new CursorCommitter({
-    ...{ storage, clock, logger: nullLogger, endOf: () => 1, knownEndOf: () => 1 },
+    storage,
+    clock,
+    logger: nullLogger,
+    endOf: () => 1,
+    knownEndOf: () => 1,
     lowWatermarks: { beginTrim: () => {}, agree: async (needed) => needed },
     options: { cursorCommitIntervalMs: 1000, trimIntervalMs: 60_000 },
     shards: { ids: [parseShardId('messages')], starts: [start], ends: [start], trimmed: new Set([0]) },
   });
   const owner: CursorOwner = {
-    ...{ consumer: 'one', cursorState: 'kept', committedAt: undefined },
-    ...{ cursors: () => [1], needed: () => [1], committed: () => {} },
+    consumer: 'one',
+    cursorState: 'kept',
+    committedAt: undefined,
+    cursors: () => [1],
+    needed: () => [1],
+    committed: () => {},
   };
   return { clock, commits, committer, owner };
 }
@@ -33,7 +41,10 @@ it('The periodic task does not wait for the commits of many sessions', async () 
   const { clock, commits, committer, owner } = committerOfOne();
   let intervals = 0;
   committer.start({
-    ...{ groups: () => [], sessions: () => [], settledEnds: () => [1], areComplete: () => true },
+    groups: () => [],
+    sessions: () => [],
+    settledEnds: () => [1],
+    areComplete: () => true,
     beforeTrim: async (offsets) => offsets,
     onInterval: async () => {
       intervals++;

@@ -14,12 +14,19 @@ function recover(steps: readonly Buffer[], gap = 0, onProgress?: (text: string) 
     describeShard: async (id: string) => ({ logStart: 0, end: id === log ? steps.length + gap : 0 }),
     read: async () => ({
       records: steps.map((payload, offset) => ({ offset, payload })),
-      ...{ next: steps.length + gap, end: steps.length + gap },
+      next: steps.length + gap,
+      end: steps.length + gap,
     }),
   } as unknown as ShardStorage; // no other method is called
   return recoverSessionLog(log, {
-    ...{ storage, onProgress, logger: nullLogger, messageShards: [parseShardId('messages')], ends: [3] },
-    ...{ delayedShard: parseShardId('delayed'), firstEpochOf: () => 1, losses: { messagesLost: () => {} } },
+    storage,
+    onProgress,
+    logger: nullLogger,
+    messageShards: [parseShardId('messages')],
+    ends: [3],
+    delayedShard: parseShardId('delayed'),
+    firstEpochOf: () => 1,
+    losses: { messagesLost: () => {} },
   });
 }
 

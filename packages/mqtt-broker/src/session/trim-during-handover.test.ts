@@ -15,7 +15,11 @@ it('a message that moves from a shared group to a session during a trim stays in
     trim: async (_shard: unknown, before: number) => void trimmed.push(before),
   } as unknown as ShardStorage; // no other method is called
   const committer = new CursorCommitter({
-    ...{ storage, clock, logger: nullLogger, endOf: () => 20, knownEndOf: () => 20 },
+    storage,
+    clock,
+    logger: nullLogger,
+    endOf: () => 20,
+    knownEndOf: () => 20,
     lowWatermarks: { beginTrim: () => {}, agree: async (needed) => needed },
     options: { cursorCommitIntervalMs: 1000, trimIntervalMs: 60_000 },
     shards: { ids: [parseShardId('messages')], starts: [start], ends: [start], trimmed: new Set([0]) },
@@ -23,7 +27,11 @@ it('a message that moves from a shared group to a session during a trim stays in
   // The message at offset 5 passes from the group to the session as soon as either is queried.
   let owner: 'group' | 'session' = 'group';
   const ownerOf = (name: typeof owner): CursorOwner => ({
-    ...{ consumer: name, cursorState: 'kept', committedAt: [20], cursors: () => [20], committed: () => {} },
+    consumer: name,
+    cursorState: 'kept',
+    committedAt: [20],
+    cursors: () => [20],
+    committed: () => {},
     needed: () => {
       const needed = [owner === name ? 5 : 20];
       owner = 'session';
@@ -32,7 +40,10 @@ it('a message that moves from a shared group to a session during a trim stays in
   });
   const [group, session] = [ownerOf('group'), ownerOf('session')];
   committer.start({
-    ...{ groups: () => [group], sessions: () => [session], settledEnds: () => [20], areComplete: () => true },
+    groups: () => [group],
+    sessions: () => [session],
+    settledEnds: () => [20],
+    areComplete: () => true,
     beforeTrim: async (offsets) => offsets,
     onInterval: async () => {},
   });

@@ -54,8 +54,14 @@ it('lends a client no more than its capacity, and reclaims messages that its bro
   const offer = (payload: string, qos: QoS = 1): Assignment => ({
     message: new OutgoingMessage(
       {
-        ...{ topicName: `a/${payload}`, payload: Buffer.from(payload), qos, retain: false, properties: undefined },
-        ...{ publisherId: 'p', publishedAtMs: 5, expiresAtMs: undefined },
+        topicName: `a/${payload}`,
+        payload: Buffer.from(payload),
+        qos,
+        retain: false,
+        properties: undefined,
+        publisherId: 'p',
+        publishedAtMs: 5,
+        expiresAtMs: undefined,
       },
       0,
       'chunk',

@@ -10,7 +10,10 @@ it('an alarm is cleared if its publish failed, because it may have been retained
   const clock = new ManualClock();
   const sent: string[] = [];
   const store = new AlarmStore({
-    ...{ storage: new MemoryShardStorage({ clock }), clock, logger: nullLogger, tenant: 'default' },
+    storage: new MemoryShardStorage({ clock }),
+    clock,
+    logger: nullLogger,
+    tenant: 'default',
     retained: { match: (filter) => new RetainedTrie<Buffer>().match(filter), settledSoon: async () => 'all' },
     publish: async ({ payload }) => {
       if (sent.push(payload.length > 0 ? 'raised' : 'cleared') === 1) throw new Error('the response was lost');

@@ -122,8 +122,11 @@ export class AlarmStore {
   async #publish(topicName: string, alarm: SilenceAlarm | undefined): Promise<void> {
     const head = alarm?.topics[0];
     const fields = head && {
-      ...{ silent: head.topic, client: alarm.clientId, lastPublishedAt: new Date(head.lastPublishedAtMs) },
-      ...{ limitSeconds: head.limitMs / 1000, topics: alarm.topics.length },
+      silent: head.topic,
+      client: alarm.clientId,
+      lastPublishedAt: new Date(head.lastPublishedAtMs),
+      limitSeconds: head.limitMs / 1000,
+      topics: alarm.topics.length,
     };
     this.#published.set(topicName, 'unknown');
     await this.#deps.publish({ topicName, payload: Buffer.from(JSON.stringify(fields) ?? ''), qos: 1, retain: true });

@@ -171,9 +171,13 @@ export class TopicHistory {
   describe(topic: string, now: number): SilentTopic {
     const intervalMs = this.#votes >= VOTES.needed ? this.#usual * 1000 : undefined;
     return {
-      ...{ topic, lastPublishedAtMs: this.wall * 1000, silentMs: (now - this.last) * 1000 },
-      ...{ limitMs: (this.limit ?? 0) * 1000, limitSource: this.configured === LEARNED ? 'learned' : 'configured' },
-      ...{ intervalMs, longestGapMs: this.longest * 1000 },
+      topic,
+      lastPublishedAtMs: this.wall * 1000,
+      silentMs: (now - this.last) * 1000,
+      limitMs: (this.limit ?? 0) * 1000,
+      limitSource: this.configured === LEARNED ? 'learned' : 'configured',
+      intervalMs,
+      longestGapMs: this.longest * 1000,
     };
   }
 

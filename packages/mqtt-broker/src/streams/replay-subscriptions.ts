@@ -165,7 +165,10 @@ export class ReplaySubscriptions {
     if (known !== undefined) this.#drop(known);
     const resentOffsets = how === 'resume' ? ids.map((_, n) => session.durable?.resentOffsets(n)) : [];
     const replay = this.#add(session, {
-      ...{ record, filter, shard, resentOffsets },
+      record,
+      filter,
+      shard,
+      resentOffsets,
       isAcknowledged: start.isAcknowledged === true,
       until: rangeOf(start)?.until,
     });

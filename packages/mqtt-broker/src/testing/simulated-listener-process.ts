@@ -35,7 +35,8 @@ export function heldElsewhere(
   const server = new IpcChannel(near, { later, onClose, receiver });
   const linked = new IpcTransport({ link: server, inFlight: 0 }, NUMBER, client);
   const process = new IpcChannel(far, {
-    ...{ later, onClose },
+    later,
+    onClose,
     receiver: {
       onBytes: (_, bytes) => held.write(bytes),
       onPause: () => held.flush(),

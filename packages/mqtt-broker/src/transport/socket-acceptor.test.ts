@@ -43,12 +43,13 @@ it('drops a socket that was reset before it had an address, if a PROXY header is
   const behind = createServer();
   const clock = new ManualClock();
   const acceptor = new SocketAcceptor(behind, {
-    ...{
-      sockets: new OpenSocketLimiter(2, () => {}),
-      trusted: new TrustedAddressSet(['192.0.2.1']),
-      certificates: 'ignored',
-    },
-    ...{ allowHalfOpen: 'no', timeoutMs: 1000, tcpKeepAliveMs: 1000, clock },
+    sockets: new OpenSocketLimiter(2, () => {}),
+    trusted: new TrustedAddressSet(['192.0.2.1']),
+    certificates: 'ignored',
+    allowHalfOpen: 'no',
+    timeoutMs: 1000,
+    tcpKeepAliveMs: 1000,
+    clock,
     refusals: new LimitedLog(clock, nullLogger),
   } as const);
   const socket = Object.assign(new PassThrough(), { setNoDelay: () => socket, setKeepAlive: () => socket });

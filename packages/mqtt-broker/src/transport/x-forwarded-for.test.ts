@@ -16,7 +16,9 @@ it.each([
   ['10.0.0.1', '10.0.0.1'],
 ])('a trusted proxy supplies the client address: %s', (header, address) => {
   expect(forwardedClient({ 'x-forwarded-for': header }, { direct: here, trusted })).toEqual({
-    ...{ address, port: 7, scope: 'remote' },
+    address,
+    port: 7,
+    scope: 'remote',
   });
 });
 

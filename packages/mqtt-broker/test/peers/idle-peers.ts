@@ -103,7 +103,11 @@ function network(clock: ManualClock): (node: number) => ClusterPlace {
     return near;
   };
   return (node) => ({
-    ...{ clusterName: 'test', node, address: `node${node}`, secret: '', unconfirmedBytesMax: 1 << 24 },
+    clusterName: 'test',
+    node,
+    address: `node${node}`,
+    secret: '',
+    unconfirmedBytesMax: 1 << 24,
     network: { onTransport: (accept) => ports.set(`node${node}`, accept), dial },
     onLost: () => {},
   });

@@ -15,7 +15,8 @@ export const BeginTrace = z
     payloads: z.boolean().default(false).describe('Also records the first 1 KiB of each payload.'),
   })
   .refine(({ of, value }) => of !== 'topic' || topicFilter.safeParse(value).success, {
-    ...{ path: ['value'], error: 'invalid topic filter: + must occupy an entire level, and # must be the last level' },
+    path: ['value'],
+    error: 'invalid topic filter: + must occupy an entire level, and # must be the last level',
   });
 export type BeginTrace = z.input<typeof BeginTrace>;
 

@@ -114,7 +114,8 @@ function openStore(location: string, { config, given }: LoadedConfig, stop: Abor
     );
   const { endpoint, region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = config.backup.s3;
   const options = {
-    ...{ bucket, prefix: `${path}/`.slice(1) },
+    bucket,
+    prefix: `${path}/`.slice(1),
     ...(endpoint !== undefined && { endpoint }),
     ...(given.has('backup.s3.region') && { region }), // otherwise the SDK resolves it
     ...(accessKeyId && secretAccessKey && { credentials: { accessKeyId, secretAccessKey } }),

@@ -102,7 +102,10 @@ describe('a command line', () => {
       fast: true,
     });
     expect(await read('--set a=1 users add ann reader --level 3')).toMatchObject({
-      ...{ set: ['a=1'], name: 'ann', role: 'reader', level: 3 },
+      set: ['a=1'],
+      name: 'ann',
+      role: 'reader',
+      level: 3,
     });
     expect(await read('start --dataPath x --no-fast')).toMatchObject({ dataPath: 'x', fast: false });
     expect(await read('users list')).toBe('listed');

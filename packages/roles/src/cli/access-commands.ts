@@ -87,7 +87,8 @@ export async function listUsers(
 ): Promise<ExitCode> {
   const users = await withStore(config, (store) => store.users());
   printList(users, {
-    ...{ json, print },
+    json,
+    print,
     format: ({ name, scram, role }) => `${name}${role ? ` (role ${role})` : ''}${SCRAM_NOTES[scram]}`,
   });
   if (users.length === 0) remark('no users; add one with `users add NAME`');

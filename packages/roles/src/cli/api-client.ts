@@ -82,7 +82,11 @@ async function* listen(
 async function send(address: Address, { method, path, body }: ApiRequest, cookie?: string) {
   const limit = limitedSignal({ afterMs: CLUSTER_RESPONSE_MS_MAX, clock: systemClock });
   const options = {
-    ...{ host: address.host, port: address.port, method, path: `/api/v1${path}`, signal: limit.signal },
+    host: address.host,
+    port: address.port,
+    method,
+    path: `/api/v1${path}`,
+    signal: limit.signal,
     headers: { ...(body ? { 'content-type': 'application/json' } : {}), ...(cookie ? { cookie } : {}) },
   };
   try {

@@ -24,14 +24,16 @@ export function retryCommands(
     command({
       typed: 'bridges retry <name>',
       about: 'retry a failing bridge immediately',
-      ...{ args, flags: CONFIG_FLAGS },
+      args,
+      flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
       run: post('/bridge/retry'),
     }),
     command({
       typed: 'bridges resend <name>',
       about: 'resend the dead letters of a bridge to its target',
-      ...{ args, flags: CONFIG_FLAGS },
+      args,
+      flags: CONFIG_FLAGS,
       examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
       run: post('/bridge/resend'),
     }),

@@ -34,11 +34,13 @@ export function allBridges(
   const idle = configured.filter((name) => all.every(({ bridge }) => bridge.name !== name));
   const described = [
     ...all.map(({ node, bridge }) => ({
-      ...{ ...bridge, node },
+      ...bridge,
+      node,
       say: describeBridge(bridge, answers.length > 1 ? node : undefined),
     })),
     ...clusterOrphans(bridges).map((queue) => ({
-      ...{ ...queue, state: 'orphaned' },
+      ...queue,
+      state: 'orphaned',
       say: `${queue.name}  not configured  ${queue.say}`,
     })),
     ...idle.map((name) => ({

@@ -133,7 +133,9 @@ const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
   warnOfMissingNodes(missing, remark);
   const config = await withRunningAddresses(loaded);
   const outcome = await balanceClients({
-    ...{ clock: systemClock, overMs: config.mqtt.cluster.drain_seconds * 1000, print },
+    clock: systemClock,
+    overMs: config.mqtt.cluster.drain_seconds * 1000,
+    print,
     ask: async () => (await queryAllBrokers(loaded)).answers,
     send: (counts) =>
       sendCommands(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
@@ -177,7 +179,8 @@ export async function queryAllBrokers(loaded: LoadedConfig): Promise<AllBrokers>
   const address = await httpAddress(loaded);
   await fetchStatus(address); // verify that it is a RobustMQ server
   const response = await fetchJson(`http://${formatAddress(address)}/brokers`, {
-    ...{ token: address.token, atMostMs: CLUSTER_RESPONSE_MS_MAX },
+    token: address.token,
+    atMostMs: CLUSTER_RESPONSE_MS_MAX,
   });
   const found = response as AllBrokers | undefined; // earlier versions differ; checked below
   if (found?.answers !== undefined) return found;

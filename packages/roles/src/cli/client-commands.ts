@@ -72,7 +72,8 @@ export async function listClients(
 ): Promise<ExitCode> {
   const { total, clients, missing } = await findClients(loaded, matching);
   printList(clients, {
-    ...{ json, print },
+    json,
+    print,
     format: ({ clientId, username, address: from, mqtt, node }) => {
       const where = node === undefined ? '' : `, on node ${node}`;
       return `${clientId}${username === undefined ? '' : ` (${username})`} from ${from}, MQTT ${mqtt}${where}`;

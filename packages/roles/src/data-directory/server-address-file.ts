@@ -68,7 +68,9 @@ export async function readRunningServer(dataPath: string): Promise<RunningServer
   if (!isIts) return { pid, addresses: {} };
   const { addresses, stopMsMax, isStopping } = recorded;
   return {
-    ...{ pid, addresses, isStopping: isStopping === true },
+    pid,
+    addresses,
+    isStopping: isStopping === true,
     ...(Number.isSafeInteger(stopMsMax) ? { stopMsMax } : {}),
   };
 }

@@ -68,7 +68,8 @@ export class ApiFailure extends Error {
     const { todo, fields } = this.details;
     return {
       ...KINDS[this.code],
-      ...{ code: this.code, detail: this.message },
+      code: this.code,
+      detail: this.message,
       ...(todo === undefined ? {} : { todo }),
       ...(fields === undefined ? {} : { fields }),
     };

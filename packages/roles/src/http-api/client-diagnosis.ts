@@ -40,13 +40,12 @@ export interface DiagnosisDeps {
 
 export function diagnosisRoute(deps: DiagnosisDeps): ApiRoute {
   return route({
-    ...{
-      method: 'POST',
-      path: '/why',
-      role: 'view',
-      about: 'Explains why a client receives no messages or is denied an action',
-    },
-    ...{ input: WhyRequest, output: Why },
+    method: 'POST',
+    path: '/why',
+    role: 'view',
+    about: 'Explains why a client receives no messages or is denied an action',
+    input: WhyRequest,
+    output: Why,
     answer: (request) => diagnose(request, deps),
   });
 }

@@ -60,7 +60,11 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
   const changes = () => new AuditLog(meta(), clock);
   const { routes: loginRoutes, identify } = createLoginApi({ config, version: app.version, clock, logins });
   const ofCluster = {
-    ...{ program: app.name, config, addresses, cluster, wallTime: () => clock.wallTime() },
+    program: app.name,
+    config,
+    addresses,
+    cluster,
+    wallTime: () => clock.wallTime(),
     disconnects: new MassDisconnects(cluster),
     silentNodes,
     health: () => facts.clusterHealth,
@@ -75,8 +79,12 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
   const routes: ApiRoute[] = [
     ...loginRoutes,
     route({
-      ...{ method: 'GET', path: '/overview', role: 'view', about: 'Returns problems, metrics and nodes' },
-      ...{ input: OverviewQuery, output: Overview },
+      method: 'GET',
+      path: '/overview',
+      role: 'view',
+      about: 'Returns problems, metrics and nodes',
+      input: OverviewQuery,
+      output: Overview,
       answer: ({ history }) => overview(ofCluster, history),
     }),
     ...clientRoutes({ cluster, clock, meta }),
@@ -92,15 +100,23 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
     route({
-      ...{ method: 'GET', path: '/flow', role: 'view', about: 'Returns the message flow between clients' },
-      ...{ input: FlowQuery, output: Flow },
+      method: 'GET',
+      path: '/flow',
+      role: 'view',
+      about: 'Returns the message flow between clients',
+      input: FlowQuery,
+      output: Flow,
       answer: (query) => currentFlow(cluster, query),
     }),
     ...liveRoutes(streams, identify),
   ];
   const hosts = [config.advertise_host, ...config.http.hosts];
   const api = serveApi(withOpenApi(routes, app.version), {
-    ...{ program: app.name, clock, log: log.child({ part: 'dashboard' }), hosts, identify },
+    program: app.name,
+    clock,
+    log: log.child({ part: 'dashboard' }),
+    hosts,
+    identify,
     recordChange: (change) => changes().add(change),
   });
   const pages = servePages(app.pages ?? []);
@@ -113,14 +129,13 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
 function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiRoute[] {
   return [
     route({
-      ...{
-        method: 'GET',
-        path: '/live',
-        role: 'view',
-        kind: 'streams',
-        about: 'Streams changes as server-sent events',
-      },
-      ...{ input: LiveQuery, output: LiveStream },
+      method: 'GET',
+      path: '/live',
+      role: 'view',
+      kind: 'streams',
+      about: 'Streams changes as server-sent events',
+      input: LiveQuery,
+      output: LiveStream,
       answer: async (input, caller, { request, response }) => {
         const roleNow = async () => (await identify(request))?.role;
         await streams.serve(input, caller, { response, roleNow });
@@ -128,8 +143,12 @@ function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiR
       },
     }),
     route({
-      ...{ method: 'POST', path: '/live/pong', role: 'view', about: 'Acknowledges the ping event of an event stream' },
-      ...{ input: LivePong, output: z.object({}) },
+      method: 'POST',
+      path: '/live/pong',
+      role: 'view',
+      about: 'Acknowledges the ping event of an event stream',
+      input: LivePong,
+      output: z.object({}),
       answer: async ({ id }) => {
         streams.pong(id);
         return {};

@@ -89,7 +89,8 @@ export class LiveStreams {
     const limit = this.#limitFor(caller.name);
     if (limit !== undefined)
       throw new ApiFailure('TOO_MANY', limit, {
-        ...{ retryAfterS: 10, todo: 'Close a tab, or open the dashboard of another node.' },
+        retryAfterS: 10,
+        todo: 'Close a tab, or open the dashboard of another node.',
       });
     const { pollers, refused } = this.#start(input, caller);
     const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };

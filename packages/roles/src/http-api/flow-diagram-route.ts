@@ -51,7 +51,8 @@ export async function currentFlow(
     },
     topics: topics.map(([path, rate]) => ({ path, rate: round(rate) })),
     receivers: right.shown.map(([client, rate]) => ({
-      ...{ client, rate: round(rate) },
+      client,
+      rate: round(rate),
       ...deliveryStateOf(received.filter((one) => one.client === client)),
     })),
     moreReceivers: {

@@ -67,7 +67,9 @@ export class MassDisconnects {
     this.#explained = { key, cause };
     return [
       {
-        ...{ id: 'mass-disconnect', grave: true, atMs: to.atMs },
+        id: 'mass-disconnect',
+        grave: true,
+        atMs: to.atMs,
         say: `${int(count)} clients disconnected within ${Math.max(1, Math.ceil((to.atMs - from.atMs) / 1000))} s`,
         more: `${cause}Connected before: ${int(from.clients)}, now: ${int(counts.at(-1)?.clients ?? 0)}.`,
         todo: [

@@ -41,7 +41,10 @@ export function messageOf(message: PublishedMessage, atMs: number): TopicMessage
   const { payload, payloadBytes = payload.length, qos, retain, publisherId, properties } = message;
   const named = propertiesOf(properties);
   return {
-    ...{ atMs, qos, isRetained: retain, payload: payloadOf(payload, payloadBytes, MESSAGE_BYTES_MAX) },
+    atMs,
+    qos,
+    isRetained: retain,
+    payload: payloadOf(payload, payloadBytes, MESSAGE_BYTES_MAX),
     ...(publisherId ? { publisher: publisherId } : {}),
     ...(Object.keys(named).length > 0 ? { properties: named } : {}),
   };

@@ -53,7 +53,10 @@ export class History {
       new Map(this.#series[name].steps(span, nowMs).map(({ atMs, value }) => [atMs - stepLagMs, value]));
     const [inward, outward, ackMs] = [valuesOf('in'), valuesOf('out'), valuesOf('ackMs')];
     const points = Array.from(valuesOf('clients'), ([atMs, clients]) => ({
-      ...{ atMs, clients, in: inward.get(atMs) ?? 0, out: outward.get(atMs) ?? 0 },
+      atMs,
+      clients,
+      in: inward.get(atMs) ?? 0,
+      out: outward.get(atMs) ?? 0,
       ackMs: ackMs.get(atMs) ?? null,
     }));
     return { sinceMs: this.#sinceMs - lagMs, nowMs: nowMs - lagMs, points };

@@ -25,8 +25,12 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
   const pending = facts.broker?.streams.status.pending;
   const isReady = state === 'serves';
   return {
-    ...{ isReady, clients, version: app.version, roles: [...config.roles] },
-    ...{ now: history.now(), diskUsed },
+    isReady,
+    clients,
+    version: app.version,
+    roles: [...config.roles],
+    now: history.now(),
+    diskUsed,
     state: isReady ? 'ready' : state,
     isDrained: facts.isDrained?.() ?? false,
     away: Math.max(0, sessions - (facts.broker?.stats.sessionsOnline ?? 0)),

@@ -12,8 +12,12 @@ export function withOpenApi(routes: readonly ApiRoute[], version: string): reado
   const all: readonly ApiRoute[] = [
     ...routes,
     route({
-      ...{ method: 'GET', path: '/openapi.json', role: undefined, about: 'Describes this API as OpenAPI 3.1' },
-      ...{ input: z.strictObject({}), output: z.looseObject({ openapi: z.string() }) },
+      method: 'GET',
+      path: '/openapi.json',
+      role: undefined,
+      about: 'Describes this API as OpenAPI 3.1',
+      input: z.strictObject({}),
+      output: z.looseObject({ openapi: z.string() }),
       answer: () => {
         page ??= Promise.resolve(describe(all, version));
         return page;

@@ -134,7 +134,10 @@ function degradedNodes(nodes: readonly NodeRow[], reports: readonly NodeReport[]
 
 function clientDropProblem({ client, reason, sinceMs }: NonNullable<NodeReport['losing']>[number]): Problem {
   return {
-    ...{ id: `client-${client}-loses`, grave: false, client, sinceMs },
+    id: `client-${client}-loses`,
+    grave: false,
+    client,
+    sinceMs,
     say: `Messages for ${client} are being dropped`,
     more: sentence(DROPS[reason] ?? reason),
     todo: DROP_ADVICE[reason] ?? [],

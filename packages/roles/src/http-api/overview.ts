@@ -141,7 +141,12 @@ type NodeState = Pick<NodeRow, 'state'> & Partial<Pick<NodeRow, 'sinceMs' | 'rol
 
 function nodeRows({ answers, missing, silent, metadata, lostRedundancy }: ClusterSnapshot): NodeRow[] {
   const answering = answers.map(({ node, isReady, state, roles, version, clients, diskUsed, isDrained }) => ({
-    ...{ node, isReady, state, roles, version, clients },
+    node,
+    isReady,
+    state,
+    roles,
+    version,
+    clients,
     ...(diskUsed === undefined ? {} : { diskUsed }),
     ...(isDrained ? { isDrained } : {}),
   }));

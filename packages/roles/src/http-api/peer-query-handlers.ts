@@ -67,7 +67,8 @@ const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 't
   topic: ({ name }) => {
     const { rate, countedMs, last, retained } = brokerOf(node).insight.topic(name);
     return {
-      ...{ rate, countedMs },
+      rate,
+      countedMs,
       ...(last === undefined ? {} : { last: messageOf(last, last.atMs) }),
       ...(retained === undefined ? {} : { retained: messageOf(retained, retained.publishedAtMs) }),
     };
@@ -101,7 +102,9 @@ const clientHandlers = (
     if (found === undefined) return {};
     const { expirySeconds, keepAliveSeconds: keepAliveS, oldestMs, subscriptions, will } = found;
     const left = will && {
-      ...{ topic: will.topicName, qos: will.qos, retain: will.retain },
+      topic: will.topicName,
+      qos: will.qos,
+      retain: will.retain,
       payload: payloadOf(will.payload, will.payload.length, ROW_VALUE_BYTES_MAX),
     };
     const more = { expirySeconds, keepAliveS, oldestMs, subscriptions: [...subscriptions], will: left };
@@ -179,7 +182,8 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
     const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
     const found = await brokerOf(node).insight.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
     return {
-      ...{ topics: [...found.topics], more: found.more },
+      topics: [...found.topics],
+      more: found.more,
       publishers: found.publishers.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
       published: found.published.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
     };
@@ -199,7 +203,14 @@ const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][number] {
   const { clientId, username, version, publishes, gets, state, address, sinceMs, waiting } = client;
   return {
-    ...{ id: clientId, user: username, in: publishes, out: gets, state, address, sinceMs, waiting },
+    id: clientId,
+    user: username,
+    in: publishes,
+    out: gets,
+    state,
+    address,
+    sinceMs,
+    waiting,
     mqtt: version && VERSIONS[version],
   };
 }
@@ -216,7 +227,10 @@ async function topics(
   const found = await insight.topics({
     ...input,
     open: open.map((branch) => branch ?? undefined),
-    ...{ after, since, matching, limitAll },
+    after,
+    since,
+    matching,
+    limitAll,
   });
   const rows: QueryResult<'topics'>['rows'] = [];
   await insight.portions.visit(found.rows, ({ last, sample, ...row }) => {
@@ -224,7 +238,11 @@ async function topics(
     rows.push({ ...row, value, atMs: last?.atMs, ...(sample === undefined ? {} : { sample: [...sample] }) });
   });
   return {
-    ...{ rows, round: found.round, rate: found.rate, oneOf: found.oneOf, uncounted: found.uncounted },
+    rows,
+    round: found.round,
+    rate: found.rate,
+    oneOf: found.oneOf,
+    uncounted: found.uncounted,
     ...(input.isSampled ? { uncountedSample: [...found.uncountedSample] } : {}),
     more: Array.from(found.more, ([branch, count]) => ({ branch: branch ?? null, count })),
   };

@@ -3,18 +3,32 @@ import type { SilenceReport } from '@robustmq/mqtt-broker';
 import { describeSilence, leadingReport, silenceProblems } from './silent-topics.js';
 
 const alarm = (clientId: string, topicCount: number) => ({
-  ...{ clientId, isRetained: true },
+  clientId,
+  isRetained: true,
   topics: Array.from({ length: topicCount }, (_, at) => ({
-    ...{ topic: `${clientId}/${at}`, lastPublishedAtMs: 1000, silentMs: 60_000, limitMs: 20_000 },
-    ...{ limitSource: 'learned' as const, intervalMs: 5000, longestGapMs: 10_000 },
+    topic: `${clientId}/${at}`,
+    lastPublishedAtMs: 1000,
+    silentMs: 60_000,
+    limitMs: 20_000,
+    limitSource: 'learned' as const,
+    intervalMs: 5000,
+    longestGapMs: 10_000,
   })),
 });
 
 function report({ alarms = [], ...more }: Partial<SilenceReport>) {
   const silent = alarms.reduce((sum, { topics }) => sum + topics.length, 0);
   return describeSilence({
-    ...{ state: 'watching', waitingFor: [], graceMs: 0, alarms },
-    ...{ silent, watched: silent, learning: 0, omitted: 0, omittedPublishers: 0, ...more },
+    state: 'watching',
+    waitingFor: [],
+    graceMs: 0,
+    alarms,
+    silent,
+    watched: silent,
+    learning: 0,
+    omitted: 0,
+    omittedPublishers: 0,
+    ...more,
   });
 }
 
@@ -23,7 +37,9 @@ const merged = (...reports: Partial<SilenceReport>[]) => leadingReport(reports.m
 it('topics that two nodes report during a failover are listed once', () => {
   const alarms = [alarm('gateway', 2)];
   expect(merged({ state: 'standby' }, { state: 'paused', alarms }, { alarms })).toMatchObject({
-    ...{ say: '2 of 2 watched topics are silent', state: 'watching', notes: [] },
+    say: '2 of 2 watched topics are silent',
+    state: 'watching',
+    notes: [],
     items: [{ clientId: 'gateway', topicCount: 2 }],
   });
 });

@@ -28,8 +28,12 @@ interface HistoryRequest {
 
 export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
   return route({
-    ...{ method: 'GET', path: '/history', role: 'read', about: 'Returns the history of a numeric value in a topic' },
-    ...{ input: HistoryQuery, output: TopicHistory },
+    method: 'GET',
+    path: '/history',
+    role: 'read',
+    about: 'Returns the history of a numeric value in a topic',
+    input: HistoryQuery,
+    output: TopicHistory,
     answer: async ({ topic, field, since: sinceMs }) => {
       const untilMs = clock.wallTime();
       if (sinceMs >= untilMs) throw invalidField('since', 'must not be in the future');

@@ -50,8 +50,12 @@ export class TopicValueRecorder {
     const nowMs = this.#time.now();
     const lagMs = this.#time.behindMs();
     const known: RecordedSeries = this.#series.get(key) ?? {
-      ...{ topic, field, sinceMs: nowMs, number: new TimeSeries() },
-      ...{ periodMs: Number.NEGATIVE_INFINITY, readBytes: 0 },
+      topic,
+      field,
+      sinceMs: nowMs,
+      number: new TimeSeries(),
+      periodMs: Number.NEGATIVE_INFINITY,
+      readBytes: 0,
     };
     this.#series.delete(key);
     this.#series.set(key, known);

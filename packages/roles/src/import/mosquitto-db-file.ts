@@ -81,9 +81,14 @@ const IDENTIFIER_PROPERTY = 0x0b;
  * They count as sent, because the client may already have seen the packet id.
  */
 const OUTBOUND_STAGES: Readonly<Record<number, SourceDelivery['stage']>> = {
-  ...{ 1: 'queued', 11: 'queued' },
-  ...{ 2: 'sent', 3: 'sent', 4: 'sent', 5: 'sent' },
-  ...{ 6: 'released', 9: 'released' },
+  1: 'queued',
+  11: 'queued',
+  2: 'sent',
+  3: 'sent',
+  4: 'sent',
+  5: 'sent',
+  6: 'released',
+  9: 'released',
 };
 
 /** Decodes chunks. Every method throws a RuntimeError for bytes that Mosquitto cannot have written. */

@@ -94,7 +94,8 @@ describe('mosquitto.db', () => {
       const options = { noLocal: true, retainAsPublished: true, retainHandling: 2, identifier: 129 };
       expect([...source.sessions()]).toEqual([
         {
-          ...{ clientId: 'one', expiresAtMs: Number.POSITIVE_INFINITY },
+          clientId: 'one',
+          expiresAtMs: Number.POSITIVE_INFINITY,
           subscriptions: [{ topicFilter: 'a/#', qos: 2, ...options }],
           deliveries: [
             { message: 0, stage: 'sent', packetId: 6, qos: 2, retain: true, identifier: 129 },
@@ -102,7 +103,9 @@ describe('mosquitto.db', () => {
           ],
         },
         {
-          ...{ clientId: 'two', expiresAtMs: nowMs + 100_000, subscriptions: [] },
+          clientId: 'two',
+          expiresAtMs: nowMs + 100_000,
+          subscriptions: [],
           deliveries: [{ message: 1, stage: 'inbound', packetId: 9, qos: 2, retain: false }],
         },
       ]);

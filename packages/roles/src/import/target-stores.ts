@@ -30,7 +30,9 @@ export function fillStores(config: Config, fill: (stores: ImportStores) => Promi
     await using _meta = { [Symbol.asyncDispose]: () => meta.close() };
     const clientOf = (group: 'mqtt' | 'offset') => (settings.groups.includes(group) ? meta.group(group) : meta).client;
     const options = {
-      ...{ nodeId, clusterName, directory: journalDirectory },
+      nodeId,
+      clusterName,
+      directory: journalDirectory,
       segmentBytes: config.journal.segment_bytes,
       diskReserveBytes: config.journal.disk_reserve_bytes,
       replicationFactor: 1, // the journal adds replicas when the cluster is expanded

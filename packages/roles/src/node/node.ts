@@ -228,13 +228,24 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
 
   // The roles start in steps.
   await using steps = new StartSteps({
-    ...{ log, signal, deadlineMs: config.start.deadline_ms },
+    log,
+    signal,
+    deadlineMs: config.start.deadline_ms,
     level: log.show ? 'debug' : 'info',
   });
   context.adopt({ log, shutdownDeadlineMs: config.shutdown.deadline_ms, activity: () => steps.activity });
   const node: Node = {
     roles: new Set(config.roles),
-    ...{ app, loaded, config, log, steps, disk, directory, context, recoveryRequested, tls },
+    app,
+    loaded,
+    config,
+    log,
+    steps,
+    disk,
+    directory,
+    context,
+    recoveryRequested,
+    tls,
     metrics: createMetrics({ node: String(config.node_id) }),
     health: new Health({ checks: checksOf(config), starting: () => steps.inWords }),
     clock: systemClock,

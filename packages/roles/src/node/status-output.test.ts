@@ -2,9 +2,18 @@ import { expect, it } from '@jest/globals';
 import { formatStatus, type ServerStatus } from './status-output.js';
 
 const READY: ServerStatus = {
-  ...{ app: 'robust-server', version: '1.2.3', pid: 7, cluster: 'c', node: 1, dataPath: '/d', activity: 'serving' },
+  app: 'robust-server',
+  version: '1.2.3',
+  pid: 7,
+  cluster: 'c',
+  node: 1,
+  dataPath: '/d',
+  activity: 'serving',
   addresses: { mqtt: '[::]:1883', ws: '0.0.0.0:8083', tls: '192.0.2.7:8883', http: '[::]:8080' },
-  ...{ dashboard: true, connections: 3, messages: 'on disk', clients: 'from this machine' },
+  dashboard: true,
+  connections: 3,
+  messages: 'on disk',
+  clients: 'from this machine',
   health: { status: 'ready', checks: { storage: { ok: true } } },
 };
 

@@ -6,7 +6,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 export const KICK_MS = 3_000;
 
 export const kickBan = (client: string, clock: Clock): Ban => ({
-  ...{ kind: 'client', value: client, reason: 'disconnected by an operator' },
+  kind: 'client',
+  value: client,
+  reason: 'disconnected by an operator',
   untilMs: clock.wallTime() + KICK_MS,
 });
 

@@ -209,7 +209,10 @@ function damageOf(
   return {
     files: [...files.map(({ path, why }) => ({ path, why })), ...disks.flatMap((one) => one.files)],
     lostMessages: disks.flatMap((one) => (isRefilled(one) ? one.onlyHere : one.lost)),
-    ...{ lostChanges, lostKeys, mayLackChanges, refusal },
+    lostChanges,
+    lostKeys,
+    mayLackChanges,
+    refusal,
     refilled: disks.filter(isRefilled).map(({ directory }) => directory),
     needsRepair: files.length > 0 || disks.some(({ isRefused }) => isRefused),
   };

@@ -2,7 +2,12 @@ import { expect, it } from '@jest/globals';
 import { findLostNodes, nothingToRecover, type Survey } from './select-lost-nodes.js';
 
 const survey = (answering: readonly number[], silent: readonly number[]): Survey => ({
-  ...{ self: 1, runs: true, answering, silent, goneOn: [], last: { index: 9, term: 2 } },
+  self: 1,
+  runs: true,
+  answering,
+  silent,
+  goneOn: [],
+  last: { index: 9, term: 2 },
   voters: [1, ...answering, ...silent],
   addresses: new Map([[2, 'host:1228']]),
 });

@@ -118,10 +118,14 @@ export async function startBridgeRole(
   const waitsUntilMs = clock.now() + 10_000;
   const isReady = () => clock.now() > waitsUntilMs || storesDeadLetters(broker);
   const deps: StartBridgesDeps = {
-    ...{ clock, prng: prng.fork('bridges'), logger: log.child({ part: 'bridge' }) },
+    clock,
+    prng: prng.fork('bridges'),
+    logger: log.child({ part: 'bridge' }),
     clusterId: await broker.clusterId(),
     isOwner: (name) => isReady() && ownerOf(name, broker, config) === config.node_id,
-    ...{ broker, records, isShared: broker.cluster !== undefined },
+    broker,
+    records,
+    isShared: broker.cluster !== undefined,
   };
   const bridges = startBridges(config.bridges, deps);
   facts.startedBridges = bridges;

@@ -121,7 +121,9 @@ export async function startBrokerRole(
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
   const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
   const deps = {
-    ...{ steps: node.steps, onProgress: node.steps.progress, onWarnings: await reportWarnings(node) },
+    steps: node.steps,
+    onProgress: node.steps.progress,
+    onWarnings: await reportWarnings(node),
     datedBy: hasPeers ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,
@@ -308,7 +310,9 @@ async function validateReloaded(node: Node, next: Config): Promise<void> {
   const problems = await checkBroker(
     { auth: { acl }, limits, engine: { streams, watch } },
     {
-      ...{ clock: node.clock, logger: nullLogger, runningStreams: node.config.mqtt.topics.streams },
+      clock: node.clock,
+      logger: nullLogger,
+      runningStreams: node.config.mqtt.topics.streams,
       storages: [...otherStorages(node.config)],
     },
   );

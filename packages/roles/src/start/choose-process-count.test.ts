@@ -12,7 +12,8 @@ describe('auto', () => {
 
   it('is one process if processes cannot share a port, and reports why', () => {
     expect(processCount('auto', OLD)).toEqual({
-      ...{ processes: 1, here: 'listens' },
+      processes: 1,
+      here: 'listens',
       why: 'mqtt.processes = "auto" is 1 here: sharing a port between processes requires Node 22.12 or newer, but this is 22.11.0',
     });
     expect(processCount('auto', { ...MACHINE, platform: 'darwin' }).processes).toBe(1);

@@ -6,17 +6,15 @@ import { mustStoreMessages, warnOfMessages } from './message-storage-location.js
 
 const journal = (node: number, more: Partial<JournalNodeHoldings> = {}): JournalNodeHoldings => ({
   node,
-  ...{
-    mode: 'serves',
-    standing: 'live',
-    segments: 4,
-    shards: 1,
-    isSpare: false,
-    alone: 0,
-    filesToRemove: 0,
-    deadDisks: [],
-    ...more,
-  },
+  mode: 'serves',
+  standing: 'live',
+  segments: 4,
+  shards: 1,
+  isSpare: false,
+  alone: 0,
+  filesToRemove: 0,
+  deadDisks: [],
+  ...more,
 });
 const decide = (nodes: JournalNodeHoldings[], brokers: number[] = []) =>
   mustStoreMessages(4, { nodes, brokers: new Set(brokers) });

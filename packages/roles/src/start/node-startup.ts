@@ -107,7 +107,10 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     return undefined;
   });
   const deps = {
-    ...{ log: log.child({ part: 'http' }), clock, health, metrics },
+    log: log.child({ part: 'http' }),
+    clock,
+    health,
+    metrics,
     status: () => statusOf(node),
     clients: (matching: string) => fanOut().clients(matching),
     brokers: async () => {
@@ -224,7 +227,9 @@ export async function startRegistration(
       signal,
     },
     {
-      ...{ meta, clock, log: log.child({ part: 'registration' }) },
+      meta,
+      clock,
+      log: log.child({ part: 'registration' }),
       onReplaced: (error) => context.fail(error),
       note: steps.note,
       beforeLeaving: async () => {

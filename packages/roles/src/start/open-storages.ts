@@ -201,7 +201,9 @@ function openRemoteJournal(
   const findNodes = () => nodes.find();
   return RemoteShardStorage.open(
     {
-      ...{ clusterName: config.cluster_name, secret: config.grpc.secret, credentials: tls?.client },
+      clusterName: config.cluster_name,
+      secret: config.grpc.secret,
+      credentials: tls?.client,
       giveUpMs: BLOCKED_MS_MAX,
     },
     {

@@ -101,7 +101,10 @@ export class ExternalShardStorage extends ShardStorage {
     this.#detector =
       engine.rollbacks &&
       new RollbackDetector({
-        ...{ clock, logger, engine: engine.rollbacks, writer: this.#writer },
+        clock,
+        logger,
+        engine: engine.rollbacks,
+        writer: this.#writer,
         probe: () => engine.probe(),
         onRollback: (rollbacks, missing) => this.#onRollback(rollbacks, missing),
       });

@@ -11,7 +11,9 @@ function watch(server: { role: 'primary' | 'replica'; end: number; onAsked?: () 
   const clock = new ManualClock();
   const found: Rollback[] = [];
   const detector = new RollbackDetector({
-    ...{ clock, logger: nullLogger, writer: 'writer' },
+    clock,
+    logger: nullLogger,
+    writer: 'writer',
     engine: {
       progressOf: async () => {
         const { end } = server;

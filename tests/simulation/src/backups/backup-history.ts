@@ -43,8 +43,13 @@ export class BackupHistory extends History {
   constructor(deps: BackupHistoryDeps) {
     const zero = () => 0;
     super({
-      ...{ nowMs: deps.nowMs, violate: deps.violate, ordered: 'publisher', hasEnded: () => false },
-      ...{ calmSinceMs: zero, heardAgainMs: zero, willsWaitUntilMs: zero },
+      nowMs: deps.nowMs,
+      violate: deps.violate,
+      ordered: 'publisher',
+      hasEnded: () => false,
+      calmSinceMs: zero,
+      heardAgainMs: zero,
+      willsWaitUntilMs: zero,
     });
     this.#deps = deps;
   }

@@ -138,8 +138,15 @@ class BackupSimulation {
     // A session that is newer than the backup may be missing after the restore.
     const violate = (what: string) => history.isBackedUp(plan.clientId) && this.#violate(what);
     const deps = {
-      ...{ world: this.#world, network: this.#network, history, nodes: this.#addresses, violate },
-      ...{ processOn: String, calmSinceMs: () => 0, claimsMs: [], temper: 'patient' as const },
+      world: this.#world,
+      network: this.#network,
+      history,
+      nodes: this.#addresses,
+      violate,
+      processOn: String,
+      calmSinceMs: () => 0,
+      claimsMs: [],
+      temper: 'patient' as const,
       say: (who: string, text: string) => this.#say(who, text),
     };
     return new SimClient(plan, deps, this.#prng.fork(plan.clientId));
@@ -158,7 +165,9 @@ class BackupSimulation {
       { length: serving === 'alone' ? 1 : prng.between(firstId === 1 ? 2 : 1, 3) },
       (_, i) =>
         new SimNode(newHost(firstId + i), {
-          ...{ ...common, prng: prng.fork(`node ${i}`), sockets: 'broker' },
+          ...common,
+          prng: prng.fork(`node ${i}`),
+          sockets: 'broker',
           program: serving === 'alone' ? oneAtATime : sideBySide,
           find: (process) => nodes.find((node) => node.process === process),
           violated: (error) => this.#violate(errorMessage(error)),
@@ -198,8 +207,15 @@ class BackupSimulation {
     this.#timeline.restoredMs = this.#world.nowMs;
     this.#start();
     const reader = this.#client({
-      ...{ clientId: 'reader', expirySeconds: 0, filters: [{ filter: '#', qos: 0 }], topics: [] },
-      ...{ publishMs: 0, answerMs: 1, stayMs: 1e9, awayMs: 1, receiveMaximum: 100 },
+      clientId: 'reader',
+      expirySeconds: 0,
+      filters: [{ filter: '#', qos: 0 }],
+      topics: [],
+      publishMs: 0,
+      answerMs: 1,
+      stayMs: 1e9,
+      awayMs: 1,
+      receiveMaximum: 100,
     });
     reader.start();
     await this.#until('the restored cluster serves', () => reader.isSettled);
@@ -256,7 +272,9 @@ class BackupSimulation {
     const { messages, acknowledged, arrivals } = this.#history;
     const during = [...messages.values()].filter(({ ackedMs = 0 }) => beganMs < ackedMs && ackedMs < endedMs);
     return {
-      ...{ seed: this.#options.seed, trace: this.#world.trace, violation: this.#violation },
+      seed: this.#options.seed,
+      trace: this.#world.trace,
+      violation: this.#violation,
       simulatedMs: this.#world.nowMs,
       faults: Object.fromEntries(this.#first.nemesis.counts),
       calls: {

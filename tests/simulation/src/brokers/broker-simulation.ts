@@ -130,9 +130,12 @@ class BrokerSimulation {
       return new SimNode(host, { ...common, program, sockets, find, violated, prng: this.#prng.fork(`node ${i + 1}`) });
     });
     this.#nemesis = new BrokerNemesis({
-      ...{ ...common, nodes: this.#nodes, prng: this.#prng.fork('nemesis') },
+      ...common,
+      nodes: this.#nodes,
+      prng: this.#prng.fork('nemesis'),
       meanMs: setup.pick([1_500, 5_000, 12_000]),
-      ...{ serving, machines },
+      serving,
+      machines,
     });
     const hasStreams = seed >= REWINDS_FROM_SEED || (serving === 'together' && seed % 500 >= STREAMS_FROM_SEED);
     if (seed >= REWINDS_FROM_SEED) this.#rewinder = this.#newRewinder();
@@ -148,11 +151,16 @@ class BrokerSimulation {
     const isRewound = (arrival: Arrival) => this.#rewinder?.arrived(arrival) === true;
     this.#history = new History({ nowMs: () => world.nowMs, violate, isRewound, ...judging });
     this.#clientDeps = {
-      ...{ world, network: this.#network, history: this.#history, violate, say },
+      world,
+      network: this.#network,
+      history: this.#history,
+      violate,
+      say,
       temper: machines === 'stay away' ? 'hasty' : 'patient',
       nodes: this.#nodes.map(({ host }) => host.id),
       processOn: (node) => this.#nodes.find(({ host }) => host.id === node)?.process ?? '',
-      ...{ calmSinceMs, claimsMs: this.#storage.claimsMs },
+      calmSinceMs,
+      claimsMs: this.#storage.claimsMs,
     };
     const plans = [...drawClients(setup.fork('clients'), serving), ...(this.#rewinder ? [this.#rewinder.plan] : [])];
     this.#clients = plans.map((plan) => this.#client(plan));
@@ -294,8 +302,15 @@ class BrokerSimulation {
     const clientId = `reader ${nodes}`;
     const client = new SimClient(
       {
-        ...{ clientId, expirySeconds: 0, filters: [{ filter: '#', qos: 0 }], topics: [] },
-        ...{ publishMs: 0, answerMs: 1, stayMs: 1e9, awayMs: 1, receiveMaximum: 100 },
+        clientId,
+        expirySeconds: 0,
+        filters: [{ filter: '#', qos: 0 }],
+        topics: [],
+        publishMs: 0,
+        answerMs: 1,
+        stayMs: 1e9,
+        awayMs: 1,
+        receiveMaximum: 100,
       },
       { ...this.#clientDeps, nodes, history: new RetainedHistory(retained) },
       this.#prng.fork(clientId),
@@ -364,8 +379,13 @@ class RetainedHistory extends History {
   constructor(retained: Map<string, string>) {
     const zero = () => 0;
     super({
-      ...{ nowMs: zero, calmSinceMs: zero, heardAgainMs: zero, hasEnded: () => false },
-      ...{ willsWaitUntilMs: zero, violate: () => {}, ordered: 'publisher' },
+      nowMs: zero,
+      calmSinceMs: zero,
+      heardAgainMs: zero,
+      hasEnded: () => false,
+      willsWaitUntilMs: zero,
+      violate: () => {},
+      ordered: 'publisher',
     });
     this.#retained = retained;
   }

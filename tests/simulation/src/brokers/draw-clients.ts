@@ -15,7 +15,10 @@ export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[]
   const publishers = prng.between(1, 3);
   const pace = prng.pick([0.5, 1, 1, 3]);
   const plan = (clientId: string, more: Partial<ClientPlan>): ClientPlan => ({
-    ...{ clientId, expirySeconds: DAY_SECONDS, filters: [], topics: [] },
+    clientId,
+    expirySeconds: DAY_SECONDS,
+    filters: [],
+    topics: [],
     publishMs: 120 * pace,
     answerMs: prng.pick([0.5, 5, 50]),
     stayMs: prng.pick([3_000, 10_000, 60_000]),
@@ -33,7 +36,9 @@ export function drawClients(prng: Prng, serving: Serving): readonly ClientPlan[]
       ],
     }),
     plan('brief', {
-      ...{ expirySeconds: prng.between(4, 12), awayMs: prng.pick([1_000, 8_000, 25_000]), stayMs: 5_000 },
+      expirySeconds: prng.between(4, 12),
+      awayMs: prng.pick([1_000, 8_000, 25_000]),
+      stayMs: 5_000,
       filters: [{ filter: 't/#', qos: prng.pick([1, 2]) }],
     }),
     plan('live', {

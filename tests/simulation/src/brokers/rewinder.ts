@@ -60,9 +60,15 @@ export class Rewinder {
     const { prng } = deps;
     this.#deps = deps;
     this.plan = {
-      ...{ clientId: CLIENT, expirySeconds: 86_400, filters: [{ filter: 't/#', qos: 2 }], topics: [], publishMs: 0 },
-      ...{ answerMs: prng.pick([0.5, 10, 50]), receiveMaximum: prng.pick([1, 5, 100]) },
-      ...{ stayMs: prng.pick([1_000, 10_000]), awayMs: prng.pick([50, 500, 2_000]) },
+      clientId: CLIENT,
+      expirySeconds: 86_400,
+      filters: [{ filter: 't/#', qos: 2 }],
+      topics: [],
+      publishMs: 0,
+      answerMs: prng.pick([0.5, 10, 50]),
+      receiveMaximum: prng.pick([1, 5, 100]),
+      stayMs: prng.pick([1_000, 10_000]),
+      awayMs: prng.pick([50, 500, 2_000]),
     };
   }
 

@@ -311,8 +311,16 @@ export class SimClient {
       if (found !== undefined && isFailure(reason)) found.message.wasRefused = true;
     };
     return {
-      ...{ onConnack: nothing, onPublish: nothing, onPuback: onAnswer, onPubrec: onAnswer, onPubrel: nothing },
-      ...{ onPubcomp: nothing, onSuback: nothing, onUnsuback: nothing, onPingresp: nothing, onDisconnect: nothing },
+      onConnack: nothing,
+      onPublish: nothing,
+      onPuback: onAnswer,
+      onPubrec: onAnswer,
+      onPubrel: nothing,
+      onPubcomp: nothing,
+      onSuback: nothing,
+      onUnsuback: nothing,
+      onPingresp: nothing,
+      onDisconnect: nothing,
       onAuth: nothing,
     };
   }
@@ -393,7 +401,10 @@ export class SimClient {
     this.#subscribed = 'asked';
     const subscriptions = filters.map(({ filter, qos, group }) => ({
       topicFilter: group === undefined ? filter : `$share/${group}/${filter}`,
-      ...{ qos, noLocal: false, retainAsPublished: false, retainHandling: 0 as const },
+      qos,
+      noLocal: false,
+      retainAsPublished: false,
+      retainHandling: 0 as const,
     }));
     this.#write(encodeSubscribe({ packetId: 60_000, subscriptions, properties: undefined }, 5));
   }
@@ -456,7 +467,10 @@ export class SimClient {
     const packet: PublishPacket = {
       topicName: delaySeconds > 0 ? `$delayed/${delaySeconds}/${topic}` : topic,
       payload: Buffer.from(payload),
-      ...{ qos, retain, packetId, dup: time === 'again' && this.#marksAgain === 'yes' },
+      qos,
+      retain,
+      packetId,
+      dup: time === 'again' && this.#marksAgain === 'yes',
       properties: expirySeconds > 0 ? { messageExpiryInterval: expirySeconds } : undefined,
     };
     this.#write(encodePublish(packet, 5));

@@ -147,7 +147,11 @@ export class SimNode {
       };
     const logger = {
       level: 'info',
-      ...{ trace: () => {}, debug: () => {}, info: write('info'), warn: write('warn'), error: write('error') },
+      trace: () => {},
+      debug: () => {},
+      info: write('info'),
+      warn: write('warn'),
+      error: write('error'),
       child: () => logger,
     };
     return logger;

@@ -80,11 +80,20 @@ export class ToldClient {
     client.#listen();
     socket.write(
       encodeConnect({
-        ...{ protocolVersion: 5, clientId, cleanStart: !resumes, keepAlive: KEEP_ALIVE_SECONDS, bridge: false },
+        protocolVersion: 5,
+        clientId,
+        cleanStart: !resumes,
+        keepAlive: KEEP_ALIVE_SECONDS,
+        bridge: false,
         will: will && {
-          ...{ topicName: will.topic, payload: Buffer.from(will.payload), qos: 1, retain: true, properties: undefined },
+          topicName: will.topic,
+          payload: Buffer.from(will.payload),
+          qos: 1,
+          retain: true,
+          properties: undefined,
         },
-        ...{ username: undefined, password: undefined },
+        username: undefined,
+        password: undefined,
         properties: { sessionExpiryInterval: expirySeconds },
       }),
     );
@@ -115,7 +124,12 @@ export class ToldClient {
   publish({ topic, payload, qos, retain = false, expirySeconds, again }: ToldMessage): Promise<ReasonCode> {
     const packetId = again ?? ++this.#packetId;
     const packet: PublishPacket = {
-      ...{ topicName: topic, payload: Buffer.from(payload), qos, retain, packetId, dup: again !== undefined },
+      topicName: topic,
+      payload: Buffer.from(payload),
+      qos,
+      retain,
+      packetId,
+      dup: again !== undefined,
       properties: expirySeconds === undefined ? undefined : { messageExpiryInterval: expirySeconds },
     };
     this.#deps.say(this.clientId, `publishes ${payload} on ${topic}`);
@@ -157,7 +171,10 @@ export class ToldClient {
         onPubrel: (packetId: number) => this.#acknowledge(PacketType.pubcomp, packetId),
         onSuback: onAnswer,
         onUnsuback: onAnswer,
-        ...{ onPubcomp: nothing, onPingresp: nothing, onDisconnect: nothing, onAuth: nothing },
+        onPubcomp: nothing,
+        onPingresp: nothing,
+        onDisconnect: nothing,
+        onAuth: nothing,
       },
       5,
     );

@@ -73,9 +73,14 @@ class SilenceSimulation {
       for (let i = 0; i < 100; i++) {
         const isStopped = expected === 'regular' && prng.between(1, 5) === 1;
         const device: Device = {
-          ...{ topic: `${name}/${i}`, client: `${name}-${Math.floor(i / perClient)}`, expected, next: create(prng) },
+          topic: `${name}/${i}`,
+          client: `${name}-${Math.floor(i / perClient)}`,
+          expected,
+          next: create(prng),
           stopsAt: isStopped ? prng.between(WEEK, END - 3 * DAY) : Number.POSITIVE_INFINITY,
-          ...{ reconnectDelay: prng.between(2, 540), longestGap: 0, deadline: undefined },
+          reconnectDelay: prng.between(2, 540),
+          longestGap: 0,
+          deadline: undefined,
         };
         this.#devices.set(device.topic, device);
         this.#plan(device, device.next(prng.between(0, HOUR)));
@@ -110,7 +115,10 @@ class SilenceSimulation {
   #startMonitor(): SilenceMonitor {
     const [clock, retained, logger] = [this.#clock, this.#retained, nullLogger];
     const store = new AlarmStore({
-      ...{ storage: this.#storage, clock, logger, tenant: 'default' },
+      storage: this.#storage,
+      clock,
+      logger,
+      tenant: 'default',
       retained: { match: (filter) => retained.match(filter), settledSoon: async () => 'all' },
       publish: async (message) => {
         const { topicName, payload } = message;
@@ -128,7 +136,10 @@ class SilenceSimulation {
     };
     return new SilenceMonitor(
       {
-        ...{ clock, logger, peers: () => [], nextSecond: () => {} },
+        clock,
+        logger,
+        peers: () => [],
+        nextSecond: () => {},
         store: { load: (...given) => store.load(...given), save },
         events: { add: (_kind, { topic = '' }) => this.#onSilent(topic) },
       },

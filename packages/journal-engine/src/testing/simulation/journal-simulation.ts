@@ -128,7 +128,9 @@ class JournalSimulation {
     const world = this.#world;
     this.#meta = new SimMeta(world, this.#prng.fork('meta'), seed);
     this.#network = new SimReplicaNetwork({
-      ...{ world, prng: this.#prng.fork('network'), hosts: this.#hosts },
+      world,
+      prng: this.#prng.fork('network'),
+      hosts: this.#hosts,
       answered: (to, request, answer) => this.#guard(() => this.#oracle.checkAnswer(to, request, answer)),
     });
     const tier = this.#prng.fork('tier');
@@ -140,7 +142,10 @@ class JournalSimulation {
     this.#oracle = new JournalOracle({ inflightBytesMax, followerBytesMax, replicaBytesMax, appendBytesMax: 4 * KiB });
     this.#nodes = [...this.#hosts.values()].map((host) => this.#node(host, options));
     this.#clients = new SimClients({
-      ...{ world, nodes: this.#nodes, shards: this.#shards, recordBytesMax: RECORD_BYTES_MAX },
+      world,
+      nodes: this.#nodes,
+      shards: this.#shards,
+      recordBytesMax: RECORD_BYTES_MAX,
       prng: this.#prng.fork('clients'),
       clients: setup.between(2, 6),
       pauseMs: setup.pick([10, 40, 150]),
@@ -150,7 +155,11 @@ class JournalSimulation {
     });
     this.#writers = this.#newWriters(this.#prng.fork('writers'));
     this.#nemesis = new JournalNemesis({
-      ...{ world, nodes: this.#nodes, network: this.#network, meta: this.#meta, oracle: this.#oracle },
+      world,
+      nodes: this.#nodes,
+      network: this.#network,
+      meta: this.#meta,
+      oracle: this.#oracle,
       objects: this.#objects,
       prng: this.#prng.fork('nemesis'),
       meanMs: setup.pick([300, 1000, 3000]),
@@ -166,8 +175,13 @@ class JournalSimulation {
         awaited: (asked) => this.#awaited(asked),
       },
       {
-        ...{ nodes: this.#nodes, shards: this.#shards, network: this.#network, meta: this.#meta },
-        ...{ oracle: this.#oracle, clients: this.#clients, writers: this.#writers },
+        nodes: this.#nodes,
+        shards: this.#shards,
+        network: this.#network,
+        meta: this.#meta,
+        oracle: this.#oracle,
+        clients: this.#clients,
+        writers: this.#writers,
       },
     );
   }
@@ -205,7 +219,11 @@ class JournalSimulation {
 
   #node(host: SimHost, options: Omit<JournalOptions, 'directory' | 'nodeId'>): SimJournalNode {
     return new SimJournalNode(host, {
-      ...{ world: this.#world, network: this.#network, meta: this.#meta, objects: this.#objects, options },
+      world: this.#world,
+      network: this.#network,
+      meta: this.#meta,
+      objects: this.#objects,
+      options,
       prng: this.#prng.fork(`node ${host.id}`),
       disks: this.#disks,
       failed: (node, error) => this.#failed(node, error),

@@ -12,7 +12,9 @@ it('ignores a dead process, regardless of the next instance of its node', async 
   const client = meta.connect(host);
   const heard: string[] = [];
   new KeyWatch('told/', {
-    ...{ meta: client, clock: world.clock(host), prng: createPrng('watch') },
+    meta: client,
+    clock: world.clock(host),
+    prng: createPrng('watch'),
     changed: (events) => {
       heard.push(...events.map((event) => (event.type === 'put' ? event.kv.key : event.key)));
       void client.put('done', Buffer.from(`${heard.length}`));

@@ -66,16 +66,24 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
   const store = (): AccessStore => new AccessStore(meta());
   return [
     route({
-      ...{ method: 'GET', path: '/users', role: 'admin', about: 'Lists users' },
-      ...{ input: nothing, output: Users },
+      method: 'GET',
+      path: '/users',
+      role: 'admin',
+      about: 'Lists users',
+      input: nothing,
+      output: Users,
       answer: async () => {
         const users = await store().users();
         return { items: users.map(({ name, role }) => ({ name, ...(role && { role }) })) };
       },
     }),
     route({
-      ...{ method: 'POST', path: '/users', role: 'admin', about: 'Adds or updates a user' },
-      ...{ input: SetUser, output: Done },
+      method: 'POST',
+      path: '/users',
+      role: 'admin',
+      about: 'Adds or updates a user',
+      input: SetUser,
+      output: Done,
       changes: ({ name, password, role }) =>
         password === undefined && role !== undefined ? roleSet(name, role) : passwordSet(name, role),
       answer: async ({ name, password, role }) => {
@@ -90,8 +98,12 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/users', role: 'admin', about: 'Removes a user and closes its connections' },
-      ...{ input: RemoveUser, output: Done },
+      method: 'DELETE',
+      path: '/users',
+      role: 'admin',
+      about: 'Removes a user and closes its connections',
+      input: RemoveUser,
+      output: Done,
       changes: ({ name }) => userRemoved(name),
       answer: async ({ name, connections = 'close' }) => {
         if ((await store().removeUser(name, { connections })) === 'unknown') throw noUser(name);
@@ -102,8 +114,12 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'GET', path: '/changes', role: 'admin', about: 'Lists the audit log' },
-      ...{ input: nothing, output: Changes },
+      method: 'GET',
+      path: '/changes',
+      role: 'admin',
+      about: 'Lists the audit log',
+      input: nothing,
+      output: Changes,
       answer: async () => ({ items: [...(await changes().newest(CHANGES_SHOWN))] }),
     }),
   ];
@@ -124,8 +140,12 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
   ];
   return [
     route({
-      ...{ method: 'GET', path: '/rules', role: 'admin', about: 'Lists access rules in evaluation order' },
-      ...{ input: nothing, output: Rules },
+      method: 'GET',
+      path: '/rules',
+      role: 'admin',
+      about: 'Lists access rules in evaluation order',
+      input: nothing,
+      output: Rules,
       answer: async () => {
         const { acl } = config().mqtt;
         const items = (await store().rules()).map(({ name, rules }) => ({ name, rules: [...rules] }));
@@ -135,8 +155,12 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'POST', path: '/rules', role: 'admin', about: 'Adds or replaces a set of access rules' },
-      ...{ input: SetRules, output: Done },
+      method: 'POST',
+      path: '/rules',
+      role: 'admin',
+      about: 'Adds or replaces a set of access rules',
+      input: SetRules,
+      output: Done,
       changes: ({ name, rules }) => rulesSet(name, rules),
       answer: async ({ name, rules }) => {
         const warnings = await warningsOf({ name, rules });
@@ -145,21 +169,24 @@ function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{
-        method: 'POST',
-        path: '/rules/try',
-        role: 'admin',
-        about: 'Previews which clients a rule change would deny or allow',
-      },
-      ...{ input: SetRules, output: TriedRules },
+      method: 'POST',
+      path: '/rules/try',
+      role: 'admin',
+      about: 'Previews which clients a rule change would deny or allow',
+      input: SetRules,
+      output: TriedRules,
       answer: async ({ name, rules }) => {
         await asInput('rules', store().checkRules(name, rules));
         return warned(await tryRules(cluster, { name, rules }), await warningsOf({ name, rules }));
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/rules', role: 'admin', about: 'Removes a set of access rules' },
-      ...{ input: Named, output: Done },
+      method: 'DELETE',
+      path: '/rules',
+      role: 'admin',
+      about: 'Removes a set of access rules',
+      input: Named,
+      output: Done,
       changes: ({ name }) => rulesRemoved(name),
       answer: async ({ name }) => {
         const warnings = await warningsOf({ name, rules: [] });
@@ -188,7 +215,9 @@ async function tryRules(cluster: ClusterQueries, given: SetRules): Promise<Tried
   const beyond = answers.reduce((sum, response) => sum + response.more, 0);
   return {
     say: describePermissionChanges({ lost: lost.length, gained: gained.length, beyond }),
-    ...{ items, more: lost.length + gained.length + beyond - items.length, missing: [...missing] },
+    items,
+    more: lost.length + gained.length + beyond - items.length,
+    missing: [...missing],
   };
 }
 
@@ -196,18 +225,28 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
   const store = (): BanStore => new BanStore(meta(), clock);
   return [
     route({
-      ...{ method: 'GET', path: '/bans', role: 'operate', about: 'Lists bans' },
-      ...{ input: nothing, output: Bans },
+      method: 'GET',
+      path: '/bans',
+      role: 'operate',
+      about: 'Lists bans',
+      input: nothing,
+      output: Bans,
       answer: async () => ({
         items: (await store().list()).map(({ kind, value, untilMs, reason }) => ({
-          ...{ kind, value, reason },
+          kind,
+          value,
+          reason,
           ...(untilMs !== undefined && { untilMs }),
         })),
       }),
     }),
     route({
-      ...{ method: 'POST', path: '/bans', role: 'operate', about: 'Bans clients, users or addresses' },
-      ...{ input: AddBan, output: Done },
+      method: 'POST',
+      path: '/bans',
+      role: 'operate',
+      about: 'Bans clients, users or addresses',
+      input: AddBan,
+      output: Done,
       changes: banAdded,
       answer: async ({ kind, value, forMs, reason }) => {
         const untilMs = forMs === undefined ? undefined : clock.wallTime() + forMs;
@@ -217,8 +256,12 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/bans', role: 'operate', about: 'Removes a ban' },
-      ...{ input: BanQuery, output: Done },
+      method: 'DELETE',
+      path: '/bans',
+      role: 'operate',
+      about: 'Removes a ban',
+      input: BanQuery,
+      output: Done,
       changes: banRemoved,
       answer: async (ban) => {
         const outcome = await store().remove(ban);

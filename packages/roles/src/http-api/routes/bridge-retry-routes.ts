@@ -10,8 +10,12 @@ import { plural } from '../status-descriptions.js';
 export function bridgeRetryRoutes(cluster: ClusterQueries): ApiRoute[] {
   return [
     route({
-      ...{ method: 'POST', path: '/bridge/retry', role: 'operate', about: 'Retries a waiting bridge immediately' },
-      ...{ input: BridgeName, output: Done },
+      method: 'POST',
+      path: '/bridge/retry',
+      role: 'operate',
+      about: 'Retries a waiting bridge immediately',
+      input: BridgeName,
+      output: Done,
       changes: ({ name }) => `retried the bridge ${name}`,
       answer: async ({ name }) => {
         await queryOwner(cluster, { name, resend: false });
@@ -19,8 +23,12 @@ export function bridgeRetryRoutes(cluster: ClusterQueries): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'POST', path: '/bridge/resend', role: 'operate', about: 'Resends the dead letters of a bridge' },
-      ...{ input: BridgeName, output: Done },
+      method: 'POST',
+      path: '/bridge/resend',
+      role: 'operate',
+      about: 'Resends the dead letters of a bridge',
+      input: BridgeName,
+      output: Done,
       changes: ({ name }) => `resent the dead letters of the bridge ${name}`,
       answer: async ({ name }) => {
         const { letters = 0, unrouted = 0, hasMore } = await queryOwner(cluster, { name, resend: true });

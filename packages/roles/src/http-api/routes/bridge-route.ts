@@ -6,8 +6,12 @@ import type { ClusterQueries } from '../peer-query-fan-out.js';
 
 export function bridgeRoute(cluster: ClusterQueries): ApiRoute {
   return route({
-    ...{ method: 'GET', path: '/bridges', role: 'view', about: 'Lists the bridges to other systems' },
-    ...{ input: z.strictObject({}), output: Bridges },
+    method: 'GET',
+    path: '/bridges',
+    role: 'view',
+    about: 'Lists the bridges to other systems',
+    input: z.strictObject({}),
+    output: Bridges,
     answer: async () => {
       const { answers, missing } = await cluster.query('bridges', {});
       const items = answers.flatMap(({ node, bridges }) =>

@@ -39,8 +39,12 @@ export interface ClientDeps {
 export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
   return [
     route({
-      ...{ method: 'GET', path: '/clients', role: 'view', about: 'Lists clients and sessions' },
-      ...{ input: ClientsQuery, output: Clients },
+      method: 'GET',
+      path: '/clients',
+      role: 'view',
+      about: 'Lists clients and sessions',
+      input: ClientsQuery,
+      output: Clients,
       answer: async ({ node: only, top, ...query }) => {
         const { answers, missing } = await cluster.query('clients', { ...query, top });
         const meant = answers.filter(({ node }) => only === undefined || node === only);
@@ -55,8 +59,12 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'GET', path: '/client', role: 'view', about: 'Returns the details of a client' },
-      ...{ input: ClientQuery, output: Client },
+      method: 'GET',
+      path: '/client',
+      role: 'view',
+      about: 'Returns the details of a client',
+      input: ClientQuery,
+      output: Client,
       answer: async ({ id }, { role }) => {
         const [found, happened] = await Promise.all([
           findClient(cluster, id),
@@ -67,15 +75,23 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
         const { expirySeconds, keepAliveS, oldestMs, subscriptions, will, ...row } = client;
         return {
           ...rowOf(row, node),
-          ...{ keepAliveS, oldestMs, subscriptions, events: happened.items, missing: [...missing] },
+          keepAliveS,
+          oldestMs,
+          subscriptions,
+          events: happened.items,
+          missing: [...missing],
           sessionEndsS: expirySeconds === NEVER ? null : expirySeconds,
           ...(will === undefined ? {} : { will: role === 'view' ? { ...will, payload: undefined } : will }),
         };
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/client', role: 'operate', about: 'Disconnects a client' },
-      ...{ input: EndClientQuery, output: EndedClient },
+      method: 'DELETE',
+      path: '/client',
+      role: 'operate',
+      about: 'Disconnects a client',
+      input: EndClientQuery,
+      output: EndedClient,
       changes: clientDisconnected,
       answer: async ({ id, session }) => {
         const { client, node: owner, missing } = await findClient(cluster, id);
@@ -95,8 +111,12 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'GET', path: '/events', role: 'view', about: 'Lists events, newest first' },
-      ...{ input: EventsQuery, output: Events },
+      method: 'GET',
+      path: '/events',
+      role: 'view',
+      about: 'Lists events, newest first',
+      input: EventsQuery,
+      output: Events,
       answer: async ({ after, ...query }) =>
         findEvents(
           cluster,

@@ -58,13 +58,12 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
   };
   const routes = [
     route({
-      ...{
-        method: 'POST',
-        path: '/login',
-        role: undefined,
-        about: 'Logs in and sets a cookie that is valid for 12 hours',
-      },
-      ...{ input: LoginRequest, output: Login },
+      method: 'POST',
+      path: '/login',
+      role: undefined,
+      about: 'Logs in and sets a cookie that is valid for 12 hours',
+      input: LoginRequest,
+      output: Login,
       answer: async (given, _caller, { request, response }) => {
         const identity = await check(given, request);
         const { value, seconds } = await logins().sign('code' in given ? identity : { name: identity.name });
@@ -73,13 +72,21 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
       },
     }),
     route({
-      ...{ method: 'GET', path: '/login', role: 'view', about: 'Returns the logged-in user' },
-      ...{ input: z.strictObject({}), output: Login },
+      method: 'GET',
+      path: '/login',
+      role: 'view',
+      about: 'Returns the logged-in user',
+      input: z.strictObject({}),
+      output: Login,
       answer: async (_, { name, role }) => ({ name, role, version }),
     }),
     route({
-      ...{ method: 'POST', path: '/logout', role: undefined, about: 'Logs out and removes the cookie' },
-      ...{ input: z.strictObject({}), output: z.object({}) },
+      method: 'POST',
+      path: '/logout',
+      role: undefined,
+      about: 'Logs out and removes the cookie',
+      input: z.strictObject({}),
+      output: z.object({}),
       answer: async (_, _caller, { request, response }) => {
         const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
         response.setHeader(

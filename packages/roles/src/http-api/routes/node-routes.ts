@@ -20,8 +20,12 @@ export interface NodeRoutesDeps {
 export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDeps): ApiRoute[] {
   return [
     route({
-      ...{ method: 'POST', path: '/broker', role: 'operate', about: 'Drains a node, or returns it to service' },
-      ...{ input: BrokerOrder, output: Done },
+      method: 'POST',
+      path: '/broker',
+      role: 'operate',
+      about: 'Drains a node, or returns it to service',
+      input: BrokerOrder,
+      output: Done,
       changes: nodeCommandSent,
       answer: async ({ node, does }) => {
         await fanOut()
@@ -36,16 +40,24 @@ export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDep
       },
     }),
     route({
-      ...{ method: 'GET', path: '/settings', role: 'admin', about: 'Lists the settings of this node' },
-      ...{ input: z.strictObject({}), output: Settings },
+      method: 'GET',
+      path: '/settings',
+      role: 'admin',
+      about: 'Lists the settings of this node',
+      input: z.strictObject({}),
+      output: Settings,
       answer: async () => ({
         node: here,
         items: givenSettings(loaded).map(({ key, value, origin }) => ({ key, value, from: origin })),
       }),
     }),
     route({
-      ...{ method: 'POST', path: '/reload', role: 'admin', about: 'Reloads the configuration of this node' },
-      ...{ input: z.strictObject({}), output: Reloaded },
+      method: 'POST',
+      path: '/reload',
+      role: 'admin',
+      about: 'Reloads the configuration of this node',
+      input: z.strictObject({}),
+      output: Reloaded,
       changes: () => `reloaded the configuration of node ${here}`,
       answer: async () => {
         const read = reload();

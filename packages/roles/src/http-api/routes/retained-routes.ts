@@ -14,13 +14,19 @@ const VALUE_BYTES_MAX = 1024;
 export function retainedRoutes(broker: () => RunningBroker): ApiRoute[] {
   return [
     route({
-      ...{ method: 'GET', path: '/retained', role: 'read', about: 'Lists retained messages' },
-      ...{ input: RetainedQuery, output: RetainedList },
+      method: 'GET',
+      path: '/retained',
+      role: 'read',
+      about: 'Lists retained messages',
+      input: RetainedQuery,
+      output: RetainedList,
       answer: async (query) => {
         const { total, messages } = await broker().insight.retained.list(query);
         const next = messages.length === query.limit ? messages.at(-1)?.topicName : undefined;
         const items = messages.map(({ topicName, publishedAtMs, qos, publisherId, payload }) => ({
-          ...{ topic: topicName, atMs: publishedAtMs, qos },
+          topic: topicName,
+          atMs: publishedAtMs,
+          qos,
           ...(publisherId ? { publisher: publisherId } : {}),
           payload: payloadOf(payload, payload.length, VALUE_BYTES_MAX),
         }));
@@ -28,8 +34,12 @@ export function retainedRoutes(broker: () => RunningBroker): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/retained', role: 'operate', about: 'Removes retained messages' },
-      ...{ input: RemoveRetainedQuery, output: Done },
+      method: 'DELETE',
+      path: '/retained',
+      role: 'operate',
+      about: 'Removes retained messages',
+      input: RemoveRetainedQuery,
+      output: Done,
       changes: retainedRemoved,
       answer: async ({ filter, confirm }) => {
         const { retained } = broker().insight;
@@ -37,7 +47,8 @@ export function retainedRoutes(broker: () => RunningBroker): ApiRoute[] {
         if (total !== confirm) {
           const say = `${plural(total, 'retained message matches', 'retained messages match')} ${filter}, not ${confirm}`;
           throw new ApiFailure('WRONG_INPUT', `${say}.`, {
-            ...{ todo: 'List the messages again, and confirm the current count.', fields: [{ field: 'confirm', say }] },
+            todo: 'List the messages again, and confirm the current count.',
+            fields: [{ field: 'confirm', say }],
           });
         }
         const removed = await retained.remove(filter, total);

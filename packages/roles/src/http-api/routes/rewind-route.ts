@@ -26,8 +26,12 @@ const LISTED_MAX = 20;
 
 export function rewindRoute(deps: ClientDeps): ApiRoute {
   return route({
-    ...{ method: 'POST', path: '/client/rewind', role: 'operate', about: 'Delivers past messages to a client again' },
-    ...{ input: RewindRequest, output: Rewind },
+    method: 'POST',
+    path: '/client/rewind',
+    role: 'operate',
+    about: 'Delivers past messages to a client again',
+    input: RewindRequest,
+    output: Rewind,
     answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
       const request = { ...given, from: readStart(text, timeZone, deps.clock.wallTime()) };
       // The audit entry precedes the rewind, so that no crash loses it. A dry run keeps refusals out of the log.

@@ -17,8 +17,12 @@ const describeMissing = (missing: Readonly<SilentTopics['missing']>): string =>
 
 export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
   route({
-    ...{ method: 'GET', path: '/silent', role: 'view', about: 'Lists silent topics, grouped by client' },
-    ...{ input: z.strictObject({}), output: SilentTopics },
+    method: 'GET',
+    path: '/silent',
+    role: 'view',
+    about: 'Lists silent topics, grouped by client',
+    input: z.strictObject({}),
+    output: SilentTopics,
     answer: async () => {
       const { answers, missing } = await cluster.query('silent topics', { limit: LISTED_TOPICS_MAX });
       const leading = leadingReport(answers);
@@ -33,8 +37,12 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
     },
   }),
   route({
-    ...{ method: 'POST', path: '/silent/forget', role: 'operate', about: 'Forgets topics, and clears their alarms' },
-    ...{ input: ForgetTopics, output: Done },
+    method: 'POST',
+    path: '/silent/forget',
+    role: 'operate',
+    about: 'Forgets topics, and clears their alarms',
+    input: ForgetTopics,
+    output: Done,
     changes: ({ filter }) => `forgot the watched topics of ${filter}`,
     answer: async ({ filter }) => {
       const { answers, missing } = await cluster.query('forget topics', { filter });
@@ -46,8 +54,12 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
     },
   }),
   route({
-    ...{ method: 'POST', path: '/silent/resume', role: 'operate', about: 'Watches forgotten topics again' },
-    ...{ input: ForgetTopics, output: Done },
+    method: 'POST',
+    path: '/silent/resume',
+    role: 'operate',
+    about: 'Watches forgotten topics again',
+    input: ForgetTopics,
+    output: Done,
     changes: ({ filter }) => `resumed watching the topics of ${filter}`,
     answer: async ({ filter }) => {
       const { answers, missing } = await cluster.query('resume topics', { filter });

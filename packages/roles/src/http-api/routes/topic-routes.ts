@@ -30,8 +30,12 @@ export interface TopicDeps {
 export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
   return [
     route({
-      ...{ method: 'GET', path: '/topics', role: 'view', about: 'Lists topics with their rates and values' },
-      ...{ input: TopicsQuery, output: Topics },
+      method: 'GET',
+      path: '/topics',
+      role: 'view',
+      about: 'Lists topics with their rates and values',
+      input: TopicsQuery,
+      output: Topics,
       answer: async ({ under, ...query }, { role }) => {
         const { answers, missing } = await cluster.query('topics', {
           ...query,
@@ -45,23 +49,27 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
         return {
           items: rows.map((row) => rowFor(role, row)),
           ...(next === undefined ? {} : { next }),
-          ...{ seen: seenOf(answers), missing: [...missing] },
+          seen: seenOf(answers),
+          missing: [...missing],
         };
       },
     }),
     route({
-      ...{
-        method: 'GET',
-        path: '/topic',
-        role: 'read',
-        about: 'Returns the last message and the retained message of a topic',
-      },
-      ...{ input: TopicQuery, output: Topic },
+      method: 'GET',
+      path: '/topic',
+      role: 'read',
+      about: 'Returns the last message and the retained message of a topic',
+      input: TopicQuery,
+      output: Topic,
       answer: async ({ name }) => await topicDetail(cluster, name),
     }),
     route({
-      ...{ method: 'POST', path: '/publish', role: 'operate', about: 'Publishes a message and reports its deliveries' },
-      ...{ input: PublishRequest, output: Published },
+      method: 'POST',
+      path: '/publish',
+      role: 'operate',
+      about: 'Publishes a message and reports its deliveries',
+      input: PublishRequest,
+      output: Published,
       answer: async ({ topic, text, base64, qos, retain }) => {
         const payload = base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64');
         const here = broker();
@@ -78,7 +86,8 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
         });
         const receivers = answers.flatMap(({ node, receivers: found }) =>
           found.map(({ client, group, fate }) => ({
-            ...{ client: group?.name ?? client, node },
+            client: group?.name ?? client,
+            node,
             ...(group === undefined ? {} : { reason: `delivered to one of ${plural(group.members, 'client')}` }),
             ...OUTCOMES[fate],
           })),
@@ -108,7 +117,8 @@ export async function topicDetail(cluster: ClusterQueries, name: string): Promis
   const last = answers.flatMap((response) => response.last ?? []).sort((a, b) => b.atMs - a.atMs)[0];
   const retained = answers.flatMap((response) => response.retained ?? []).sort((a, b) => b.atMs - a.atMs)[0];
   return {
-    ...{ name, rate: answers.reduce((sum, { rate }) => sum + rate, 0) },
+    name,
+    rate: answers.reduce((sum, { rate }) => sum + rate, 0),
     ...(last === undefined ? {} : { last }),
     ...(retained === undefined ? {} : { retained }),
     missing: [...missing],

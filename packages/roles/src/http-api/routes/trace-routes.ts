@@ -15,8 +15,12 @@ const ENTRIES_MAX = 1_000;
 export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
   return [
     route({
-      ...{ method: 'GET', path: '/traces', role: 'operate', about: 'Lists traces' },
-      ...{ input: z.strictObject({}), output: Traces },
+      method: 'GET',
+      path: '/traces',
+      role: 'operate',
+      about: 'Lists traces',
+      input: z.strictObject({}),
+      output: Traces,
       answer: async () => {
         const { answers, missing } = await cluster.query('traces', {});
         const byId = new Map(answers.flatMap(({ traces }) => traces).map((trace) => [trace.id, trace]));
@@ -24,8 +28,12 @@ export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'POST', path: '/traces', role: 'operate', about: 'Starts a trace' },
-      ...{ input: BeginTrace, output: Trace },
+      method: 'POST',
+      path: '/traces',
+      role: 'operate',
+      about: 'Starts a trace',
+      input: BeginTrace,
+      output: Trace,
       changes: traceStarted,
       answer: async ({ minutes, ...options }) => {
         const trace = { ...options, id: randomBytes(6).toString('hex') };
@@ -40,16 +48,24 @@ export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
       },
     }),
     route({
-      ...{ method: 'DELETE', path: '/traces', role: 'operate', about: 'Stops a trace' },
-      ...{ input: EndTraceQuery, output: Done },
+      method: 'DELETE',
+      path: '/traces',
+      role: 'operate',
+      about: 'Stops a trace',
+      input: EndTraceQuery,
+      output: Done,
       answer: async ({ id }) => {
         await cluster.query('end trace', { id });
         return { say: 'The trace is stopped.' };
       },
     }),
     route({
-      ...{ method: 'GET', path: '/trace', role: 'operate', about: 'Lists the packets of a trace' },
-      ...{ input: TraceQuery, output: TraceEntries },
+      method: 'GET',
+      path: '/trace',
+      role: 'operate',
+      about: 'Lists the packets of a trace',
+      input: TraceQuery,
+      output: TraceEntries,
       answer: async ({ id, after }) => {
         const written = after.matchAll(/(\d+):(\d+)/g);
         const cursors = new Map(Array.from(written, ([, node, number]) => [Number(node), Number(number)]));
@@ -67,7 +83,8 @@ export async function readTrace(
   cursors: Map<number, number>,
 ): Promise<Pick<TraceEntries, 'items' | 'missing'>> {
   const { answers, missing } = await cluster.query('trace', (node) => ({
-    ...{ id, limit: ENTRIES_MAX },
+    id,
+    limit: ENTRIES_MAX,
     behind: cursors.get(node) ?? 0,
   }));
   for (const { node, entries } of answers) cursors.set(node, entries.at(-1)?.number ?? cursors.get(node) ?? 0);
