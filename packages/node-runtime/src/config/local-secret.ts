@@ -1,5 +1,5 @@
-// Without a secret, every local user can administer a node through its gRPC port. The Debian package therefore generates
-// the file `grpc.secret` beside the configuration. It is a separate file, so that it survives a replaced configuration.
+// Without a secret, every local user can administer a node through its gRPC port. The Debian package generates the
+// file `grpc.secret` beside the configuration. It is a separate file, so that it survives a replaced configuration.
 //
 // The file applies after validation. Nodes on different machines have different files, so they must still be given one
 // grpc.secret, or grpc.tls.
@@ -9,8 +9,14 @@ import { dirname, join } from 'node:path';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTextFileSync } from '@robustmq/stdx/text-file';
 import { RuntimeError } from '../errors.js';
-import type { LoadedConfig } from './load-config.js';
-import { SECRET_LENGTH_MIN } from './schema.js';
+import { SECRET_LENGTH_MIN, type Settings } from './schema.js';
+
+interface LoadedSettings {
+  readonly config: Pick<Settings, 'grpc'>;
+  readonly origins: ReadonlyMap<string, string>;
+  readonly file?: string | undefined;
+  readonly warnings?: readonly string[];
+}
 
 const SERVICE_DIRECTORY = '/etc/robustmq';
 const READABLE_BY_OTHERS = 0o004;
@@ -20,10 +26,13 @@ const EXPOSED = 'every local user can add an administrator or take a backup';
  * Applies the secret file if no other credential is set. Warns if a service in `serviceDirectory` is unprotected.
  * Throws CONFIG_UNREADABLE or CONFIG_INVALID.
  */
-export function withLocalSecret(loaded: LoadedConfig, serviceDirectory = SERVICE_DIRECTORY): LoadedConfig {
+export function withLocalSecret<Loaded extends LoadedSettings>(
+  loaded: Loaded,
+  serviceDirectory = SERVICE_DIRECTORY,
+): Loaded {
   const { config, file, origins, warnings = [] } = loaded;
   if (file === undefined || config.grpc.tls.ca !== undefined) return loaded;
-  const warned = (result: LoadedConfig, warning: string | undefined): LoadedConfig =>
+  const warned = (result: Loaded, warning: string | undefined): Loaded =>
     warning !== undefined && dirname(file) === serviceDirectory
       ? { ...result, warnings: [...warnings, warning] }
       : result;
