@@ -52,7 +52,7 @@ it('the Service can expose HTTP on any port, and exposes QUIC as UDP', () => {
 
 it('a pod waits for full replication before it stops, and still has time to shut down', () => {
   const { containers, terminationGracePeriodSeconds } = renderChart().set.spec.template.spec;
-  expect(containers[0].lifecycle?.preStop.exec.command.at(-1)).toContain('timeout 300 robust-server stop --when-safe');
+  expect(containers[0].lifecycle?.preStop.exec.command.join(' ')).toMatch(/^timeout 300 .* until .* stop --when-safe/);
   expect(terminationGracePeriodSeconds).toBe(330);
   expect(renderChart('replicationWaitSeconds: 0').set.spec.template.spec.containers[0].lifecycle).toBeUndefined();
 });
@@ -148,7 +148,10 @@ it('the objects match each other, and the ports and directories of the server', 
     await dashboard.endAsync();
 
     const preStop = ['stop', '--when-safe', '--config', join(directory, 'robustmq-1.toml')];
-    expect(await pods.exec(1, preStop)).toMatchObject({ code: 0, stdout: expect.stringContaining('stopped') });
+    // Like the hook, repeat the command if the metadata does not respond in time.
+    let stopped = await pods.exec(1, preStop);
+    for (let attempt = 0; stopped.code === 69 && attempt < 5; attempt++) stopped = await pods.exec(1, preStop);
+    expect(stopped).toEqual({ code: 0, stdout: expect.stringContaining('stopped'), stderr: expect.any(String) });
     await pods.end(1, 'SIGTERM');
     const moved = await pods.start(1);
     await moved.server.ready();

@@ -48,9 +48,11 @@ spec:
             preStop: # a ready pod may still be catching up, so wait for full replication before the next one stops
               exec:
                 command:
+                  - timeout
+                  - {{ int .Values.replicationWaitSeconds | quote }}
                   - sh
                   - -c
-                  - exec timeout {{ int .Values.replicationWaitSeconds }} robust-server stop --when-safe --config "/etc/robustmq/$POD_NAME.toml"
+                  - until robust-server stop --when-safe --config "/etc/robustmq/$POD_NAME.toml"; do sleep 2; done
           {{- end }}
           readinessProbe: # whether the pod accepts clients
             httpGet: { path: /health/ready, port: http }
