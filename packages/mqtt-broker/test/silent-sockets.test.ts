@@ -5,8 +5,8 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import type { CreateBrokerOptions } from '../src/create-broker-options.js';
 import { createBroker } from '../src/index.js';
-import type { BrokerOptions } from '../src/options.js';
 import { newAuthority, toFiles } from './test-certificates.js';
 
 const authority = await newAuthority('test authority');
@@ -14,7 +14,7 @@ const files = await toFiles(await authority.issue({ commonName: 'server', hosts:
 const tls = { certificates: [files] };
 const loopback = { host: '127.0.0.1', port: 0 } as const;
 
-const open = (options: BrokerOptions) =>
+const open = (options: CreateBrokerOptions) =>
   createBroker({
     logger: {},
     storage: new MemoryShardStorage({ clock: systemClock }),

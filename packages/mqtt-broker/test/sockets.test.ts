@@ -13,8 +13,8 @@ import mqtt, { type IConnackPacket } from 'mqtt';
 import { WebSocket } from 'ws';
 import { BROKER_VERSION } from '../src/broker-version.js';
 import { encodeConnect, encodePublish } from '../src/client/index.js';
+import type { CreateBrokerOptions } from '../src/create-broker-options.js';
 import { createBroker, MqttError } from '../src/index.js';
-import type { BrokerOptions } from '../src/options.js';
 import { unsentBytesOf } from '../src/transport/stream-transport.js';
 
 const loopback = { host: '127.0.0.1', port: 0 } as const;
@@ -32,7 +32,7 @@ const CONNECT = {
 } as const;
 const PUBLISH = { topicName: 't', qos: 1, retain: false, dup: false, properties: undefined } as const;
 
-const open = (options: BrokerOptions, more: { readonly logger?: Logger } = {}) =>
+const open = (options: CreateBrokerOptions, more: { readonly logger?: Logger } = {}) =>
   createBroker({
     logger: {},
     storage: new MemoryShardStorage({ clock: systemClock }),

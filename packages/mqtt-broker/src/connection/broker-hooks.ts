@@ -84,9 +84,9 @@ export interface BrokerHooks {
   readonly onSubscribe?: (request: SubscriptionRequest, client: ClientIdentity) => Maybe<SubscribeAnswer>;
   /**
    * Called before each delivery or redelivery to a client, and must return synchronously. A 'drop' is counted in the
-   * metrics. A drop, or a change of topic, payload, retain flag or properties, affects only this client. With this hook, a message
-   * is encoded for each subscriber instead of once. `message.retain` is the publisher's flag, and `delivery.retain` is
-   * the flag that the client receives.
+   * metrics. A drop, or a change of topic, payload, retain flag or properties, affects only this client. With this
+   * hook, a message is encoded for each subscriber instead of once. `message.retain` is the publisher's flag, and
+   * `delivery.retain` is the flag that the client receives.
    */
   readonly onDeliver?: (
     message: DeliveredMessage,

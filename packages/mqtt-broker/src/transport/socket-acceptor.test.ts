@@ -48,7 +48,6 @@ it('drops a socket that was reset before it had an address, if a PROXY header is
     certificates: 'ignored',
     allowHalfOpen: 'no',
     timeoutMs: 1000,
-    tcpKeepAliveMs: 1000,
     clock,
     refusals: new LimitedLog(clock, nullLogger),
   } as const);
