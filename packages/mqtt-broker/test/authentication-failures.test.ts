@@ -6,7 +6,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ScramAuthenticator } from '../src/access/scram-authenticator.js';
 import { formatScramVerifier, scramVerifierOf } from '../src/access/scram-verifier.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
-import { SessionRegistry } from '../src/session-lifecycle/session-registry.js';
+import { ConnectCoordinator } from '../src/session-lifecycle/connect-coordinator.js';
 import { TestBroker } from '../src/testing/index.js';
 import { ScramClient } from './scram-client.js';
 
@@ -46,9 +46,9 @@ it('A session expires if its CONNECT times out just after it was attached', asyn
   await using broker = await TestBroker.start();
   const fields = { clientId: 'c', cleanStart: false, properties: { sessionExpiryInterval: 10 } };
   const client = broker.open();
-  const { attach } = SessionRegistry.prototype;
-  const delayed = jest.spyOn(SessionRegistry.prototype, 'attach');
-  delayed.mockImplementationOnce(async function (this: SessionRegistry, request) {
+  const { attach } = ConnectCoordinator.prototype;
+  const delayed = jest.spyOn(ConnectCoordinator.prototype, 'attach');
+  delayed.mockImplementationOnce(async function (this: ConnectCoordinator, request) {
     const outcome = await attach.call(this, request);
     await broker.advance('1m');
     return outcome;

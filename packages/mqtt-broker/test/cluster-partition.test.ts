@@ -143,7 +143,7 @@ it('After a machine suspend or a forward clock jump, a broker is certain of its 
   );
   const isCertain = () => {
     check.refresh();
-    return [check.isCertain, !others.mayBeOffTheList];
+    return [check.isCertain, !others.mayBeEvicted];
   };
   expect(isCertain()).toEqual([true, true]);
   let questions = 0;

@@ -69,7 +69,7 @@ export const BACKUP_PLANTED_FAULTS = [
     name: 'stale-packet-ids',
     from: 11,
     what: 'a packet id from before the restore suppresses messages like any other',
-    file: 'packages/mqtt-broker/src/session/inbound-qos2.ts',
+    file: 'packages/mqtt-broker/src/session/incoming-packets.ts',
     changes: [['predatesRestore ? !(dup && isSame) : !(dup || isSame)', '!(dup || isSame)']],
   },
   {

@@ -28,7 +28,7 @@ export const BROKER_PLANTED_FAULTS = [
   {
     name: 'will-after-disconnect',
     what: 'a will is published although its client sent DISCONNECT',
-    file: `${BROKER}/session-lifecycle/session-registry.ts`,
+    file: `${BROKER}/session-lifecycle/session-lifecycle.ts`,
     changes: [["if (reason.keepsWill === 'no') this.#wills.discard(session);", '']],
   },
   {
@@ -60,7 +60,7 @@ export const BROKER_PLANTED_FAULTS = [
     name: 'ends-sessions-of-the-connected',
     what: 'a session that was connected during a kill is treated as long offline',
     from: 3,
-    file: `${BROKER}/session-lifecycle/session-registry.ts`,
+    file: `${BROKER}/session-lifecycle/session-lifecycle.ts`,
     changes: [
       [
         'session.offlineSinceMs;\n    session.offlineSinceMs ??= this.#deps.clock.wallTime();',

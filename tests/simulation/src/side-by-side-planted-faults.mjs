@@ -141,7 +141,12 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${MIGRATION}/session-sender.ts`,
     changes: [
       ['await waitUntil(clock, () => !isStoring(),', 'await waitUntil(clock, () => !isStoring() || true,'],
-      ['await this.#services.pendingWrites.settled(clientId);', '', `${BROKER}/session-lifecycle/session-registry.ts`],
+      ['await pendingWrites.settled(clientId);', ''],
+      [
+        'await this.#deps.pendingWrites.settled(session.clientId);',
+        '',
+        `${BROKER}/session-lifecycle/session-lifecycle.ts`,
+      ],
     ],
   },
   {
@@ -251,7 +256,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     what: 'the session log of a stopped broker is never removed',
     seconds: 5,
     file: `${MIGRATION}/orphan-session-adoption.ts`,
-    changes: [['await logs.remove(epoch);', 'void logs;']],
+    changes: [['await sessionLogs.remove(epoch);', 'void sessionLogs;']],
   },
   {
     name: 'retained-elsewhere-missed',

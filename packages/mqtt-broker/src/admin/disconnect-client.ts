@@ -1,4 +1,5 @@
 import { ReasonCode } from '../protocol/reason-codes.js';
+import type { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
 
 /**
@@ -6,25 +7,25 @@ import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
  * state.
  */
 export async function endClient(
-  registry: SessionRegistry,
   clientId: string,
   what: 'connection' | 'session',
+  { registry, lifecycle }: { readonly registry: SessionRegistry; readonly lifecycle: SessionLifecycle },
 ): Promise<'connected' | 'away' | 'unknown'> {
   const session = registry.get(clientId);
   if (session === undefined) return 'unknown';
   const { link } = session;
   if (link !== undefined) {
     const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
-    const ended = what === 'session' ? registry.detach(link, ends) : undefined; // before disconnect() detaches it
+    const ended = what === 'session' ? lifecycle.detach(link, ends) : undefined; // before disconnect() detaches it
     link.port.disconnect(ReasonCode.administrativeAction, 'an operator ended the connection');
     await ended;
     return 'connected';
   }
   if (what === 'session')
     await registry.withLock(clientId, async () => {
-      if (session.link !== undefined || session.state !== 'open') return; // reconnected or ended
+      if (session.link !== undefined || session.phase !== 'open') return; // reconnected or ended
       session.expirySeconds = 0;
-      await registry.resumeTimers(session);
+      await lifecycle.resumeTimers(session);
     });
   return 'away';
 }

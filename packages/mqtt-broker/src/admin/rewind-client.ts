@@ -1,29 +1,43 @@
 // Rewinds a client on an operator's request: finds the start in each stream, counts the messages from there,
-// disconnects the client, and stores the intent that session-lifecycle/session-rewind.ts applies.
+// disconnects the client, and stores the intent that session-lifecycle/session-rewinder.ts applies.
 
 import { at } from '@robustmq/stdx/at';
+import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn, waitAtMost } from '@robustmq/stdx/pause';
 import { parseTime } from '@robustmq/stdx/time-parser';
+import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
-import { OFFLINE_CLIENT } from '../access/permission-recheck.js';
+import { type CurrentPermissions, OFFLINE_CLIENT } from '../access/permission-recheck.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { CachedPageReader } from '../log/cached-page-reader.js';
+import type { MessageShards } from '../log/open-message-shards.js';
 import type { Stream, StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
 import { quoteTopic } from '../protocol/config-entry-parser.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import type { ActiveSubscription, Session } from '../session/session.js';
+import type { ActiveSubscription, FilterIndex, Session } from '../session/session.js';
 import { isFenced } from '../session/session-record-writer.js';
-import type { MetaTimeout } from '../session-lifecycle/metadata-write-timeout.js';
-import type { SessionServices, SessionServicesDeps } from '../session-lifecycle/session-component-wiring.js';
-import { isOver } from '../session-lifecycle/session-lifetime-rules.js';
+import type { MetadataWriteTimeout } from '../session-lifecycle/metadata-write-timeout.js';
+import { isOver, type SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
-import { completeRewind } from '../session-lifecycle/session-rewind.js';
+import type { SessionRewinder } from '../session-lifecycle/session-rewinder.js';
 
 interface RewindDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: MessageShards;
+  readonly storage: ShardStorage;
+  readonly events: LimitViolationReporter['events'];
+  readonly permissions: CurrentPermissions;
+  readonly reader: CachedPageReader;
+  readonly index: FilterIndex;
   readonly registry: SessionRegistry;
-  readonly services: SessionServices;
-  readonly metaTimeout: MetaTimeout;
+  readonly lifecycle: SessionLifecycle;
+  readonly rewinder: SessionRewinder;
+  readonly writeTimeout: MetadataWriteTimeout;
 }
 
 export interface RewindOptions {
@@ -62,7 +76,7 @@ const WITHOUT_WILL = { kind: 'disconnect', keepsWill: 'no', sessionExpirySeconds
 
 /** See EngineQueries.rewindClient(). */
 export async function rewindClient(id: string, options: RewindOptions, deps: RewindDeps): Promise<RewindResult> {
-  const { clock, shards, storage, reached } = deps.services.deps;
+  const { clock, shards, storage, events } = deps;
   const start = parseTime(String(options.from), { nowMs: clock.wallTime(), timeZone: 'UTC' });
   if (start.kind === 'invalid') return refuse('invalid-start', start.why);
   const client = `client ${JSON.stringify(id)}`;
@@ -105,47 +119,49 @@ export async function rewindClient(id: string, options: RewindOptions, deps: Rew
     if (offset < end) ranges.push({ shard, offset, to: end });
     if (offset < end && isFormer) warnings.add(`The former stream ${name} is included, but not in order with others.`);
   }
-  const { omitted, ...count } = await countMessages(session, ranges, deps.services.deps);
+  const { omitted, ...count } = await countMessages(session, ranges, deps);
   const busy = refuse('busy', `${client} is connecting or moving to another node: try again`);
-  if (session.state === 'ended') return busy; // it lost its subscriptions during the count
+  if (session.phase === 'ended') return busy; // it lost its subscriptions during the count
   const leftOut = omitted === 0 ? [] : [`Messages left out because of QoS 0, expiry or the access rules: ${omitted}.`];
   const filters = [...new Set(reads.map(({ filter }) => filter))];
   const report = { ...count, filters, warnings: [...leftOut, ...warnings] };
   if (count.messages === 0 && count.isCountComplete) return { outcome: 'unchanged', ...report };
   if (options.dryRun) return { outcome: 'dry-run', ...report };
   if ((await rewindSession(session, ranges, deps)) === 'busy') return busy;
-  reached.events.add('rewound', { client: id, user: session.username, reason: `rewound to ${options.from}` });
+  events.add('rewound', { client: id, user: session.username, reason: `rewound to ${options.from}` });
   return { outcome: 'rewound', ...report };
 }
 
 /** Disconnects the client and rewinds it. `busy` means that a CONNECT or a migration came first. Errors: MetaError. */
-async function rewindSession(session: Session, from: UnreadRange[], { registry, services, metaTimeout }: RewindDeps) {
-  await metaTimeout.untilWritable(); // a disconnected client could not reconnect
+async function rewindSession(session: Session, from: UnreadRange[], deps: RewindDeps) {
+  const { clock, logger, registry, lifecycle, rewinder, writeTimeout } = deps;
+  await writeTimeout.untilWritable(); // a disconnected client could not reconnect
   const { clientId, link } = session;
-  const { clock, logger } = services.deps;
   // The steps are queued for the client lock together, so that the client cannot reconnect between them.
-  const detached = link && registry.detach(link, WITHOUT_WILL);
-  const stored = registry.withLock(clientId, () => storeIntent(session, from, registry));
+  const detached = link && lifecycle.detach(link, WITHOUT_WILL);
+  const stored = registry.withLock(clientId, () => storeIntent(session, from, lifecycle));
   const applied = registry.withLock(clientId, async () => {
     if ((await stored) === 'busy') return;
-    await completeRewind(session, services).catch((error: unknown) =>
-      logger.warn({ clientId, error: errorMessage(error) }, 'a rewind could not be applied; retrying on reconnect'),
-    );
+    await rewinder
+      .complete(session)
+      .catch((error: unknown) =>
+        logger.warn({ clientId, error: errorMessage(error) }, 'a rewind could not be applied; retrying on reconnect'),
+      );
   });
   // Clients that are built on libmosquitto reconnect after a closed socket, but not after a DISCONNECT.
   link?.port.disconnect(ReasonCode.administrativeAction, 'an operator rewound the session', 'omit');
   return (await Promise.all([stored, detached, waitAtMost(clock, APPLY_MS_MAX, applied)]))[0];
 }
 
-async function storeIntent(session: Session, from: readonly UnreadRange[], registry: SessionRegistry) {
-  const isOwned = session.state === 'open' && !registry.isArriving(session) && !registry.isClosed;
+async function storeIntent(session: Session, from: readonly UnreadRange[], lifecycle: SessionLifecycle) {
+  const isOwned = session.phase === 'open' && !lifecycle.isArriving(session) && !lifecycle.isClosed;
   if (!isOwned || session.link !== undefined || isOver(session)) return 'busy';
   const before = session.rewind;
   const pending = new Map(before?.pending);
   for (const { shard, offset } of from) pending.set(shard, Math.min(offset, pending.get(shard) ?? offset));
   session.rewind = { atMs: before?.atMs ?? 0, pending };
   try {
-    await registry.saveOffline(session);
+    await lifecycle.saveOffline(session);
   } catch (error) {
     session.rewind = before; // the writer retries with this state
     if (isFenced(error)) return 'busy';
@@ -180,22 +196,22 @@ function streamsOf({ record, target }: ActiveSubscription, streams: StreamShards
 }
 
 /** Counts the messages that the client would receive, and the matching ones that it would not. */
-async function countMessages(session: Session, ranges: readonly UnreadRange[], deps: SessionServicesDeps) {
-  const { clock, messages, rights } = deps;
+async function countMessages(session: Session, ranges: readonly UnreadRange[], deps: RewindDeps) {
+  const { clock, reader, index, permissions } = deps;
   const identity = session.link?.port ?? { ...OFFLINE_CLIENT, clientId: session.clientId, username: session.username };
   const count = { messages: 0, omitted: 0 };
   const untilMs = clock.now() + COUNT_MS_MAX;
   for (const { shard, offset: first, to } of ranges)
     for (let from = first; from < to; await nextTurn(clock)) {
       const maxRecords = Math.min(PAGE_RECORDS.first + from - first, PAGE_RECORDS.max);
-      const reading = messages.reader.read(shard, { from, maxRecords, consumer: 'rewind' });
+      const reading = reader.read(shard, { from, maxRecords, consumer: 'rewind' });
       const isLate = (await waitAtMost(clock, Math.max(0, untilMs - clock.now()), reading)) === 'late';
       if (isLate || clock.now() >= untilMs) return { ...count, isCountComplete: false };
       const page = await reading;
       for (const { offset, message } of page.messages) {
-        if (offset >= to || !session.grantFor(message, { shard, offset }, messages.index)?.qos) continue;
+        if (offset >= to || !session.grantFor(message, { shard, offset }, index)?.qos) continue;
         const isQueued = message.qos > 0 && !message.isExpiredAt(expiryNow(clock, message));
-        count[isQueued && rights.mayRead(identity, message.topicName) === 'allow' ? 'messages' : 'omitted']++;
+        count[isQueued && permissions.mayRead(identity, message.topicName) === 'allow' ? 'messages' : 'omitted']++;
       }
       from = page.next;
     }

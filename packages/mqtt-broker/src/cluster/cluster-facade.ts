@@ -343,7 +343,7 @@ export class ClusterFacade {
    * Whether this broker may have been evicted without being notified. False if all peers are reachable: the metadata is
    * then assumed to be unavailable to all brokers, so none can be evicted.
    */
-  get mayBeOffTheList(): boolean {
+  get mayBeEvicted(): boolean {
     const { clock } = this.#deps;
     if (!isOver(this.#joined.leaseValidUntil, clock)) return false;
     const peers = [...(this.#peers?.values() ?? [])];

@@ -21,7 +21,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { ClientLock } from '../session/client-id-lock.js';
+import { ClientLock } from '../session/client-lock.js';
 import { object, text, wholeNumber } from '../session/json-field-validators.js';
 import type { ClusterFacade } from './cluster-facade.js';
 

@@ -1,6 +1,6 @@
 // Creates the cluster of a standalone broker: a fixed broker list with one member, which no peer can join.
 //
-//   - Every start uses the same epoch, BEFORE. The new process therefore owns the sessions and the session log without
+//   - Every start uses the same epoch, STANDALONE_EPOCH. The new process therefore owns the sessions and the session log without
 //     a write, and session records name no owner.
 //   - State that brokers normally share through the metadata (low watermarks, exclusive filters, the shard layout) is
 //     held in memory.
@@ -8,7 +8,7 @@
 //     same storage, it must claim that storage. It must also report the time until which no other broker can take over.
 
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
-import { BEFORE } from '../session/session-record.js';
+import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
 import { ClusterFacade, type ClusterFacadeDeps, type ClusterPlace, type Membership } from './cluster-facade.js';
 
@@ -18,7 +18,7 @@ export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' |
   readonly soleUntilWallMs?: () => number;
 }
 
-const SELF: ListedBroker = { node: 1, epoch: BEFORE, address: '', state: 'serving', unheard: new Map() };
+const SELF: ListedBroker = { node: 1, epoch: STANDALONE_EPOCH, address: '', state: 'serving', unheard: new Map() };
 
 const nothing = () => {};
 const done = () => Promise.resolve();
@@ -38,10 +38,10 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
   const { clock, logger, reached, soleUntilMs = never, soleUntilWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
-    epoch: BEFORE,
+    epoch: STANDALONE_EPOCH,
     all: [SELF],
     others: [],
-    instances: [BEFORE],
+    instances: [STANDALONE_EPOCH],
     ended: [],
     isSettling: false,
     isMetaUnresponsive: false,
@@ -57,7 +57,7 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
     get leaseValidUntil() {
       return { nowMs: soleUntilMs(), wallMs: soleUntilWallMs() };
     },
-    isListed: (epoch) => epoch === BEFORE,
+    isListed: (epoch) => epoch === STANDALONE_EPOCH,
     fencedMeta: (client) => client,
   };
   return new ClusterFacade(IDENTITY, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });

@@ -267,7 +267,7 @@ export class ConnectSteps {
 
   /**
    * Resolves once any older connection with this client id is closed, and the stored session belongs to this client.
-   * See session-registry.ts.
+   * See session-lifecycle.ts.
    */
   async #claimSession(will: Will | undefined) {
     this.#checkStillConnected();

@@ -12,6 +12,6 @@ export interface QoS2SnapshotEntry {
   /** 0 for a message that is `done`. */
   readonly packetId: number;
   readonly at: StoredAt;
-  /** The packet checksum of an inbound message, if known (inbound-qos2.ts). */
+  /** The packet checksum of an inbound message, if known (incoming-packets.ts). */
   readonly content?: number | undefined;
 }

@@ -12,7 +12,7 @@ import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { DelayedDuty } from '../delayed/delayed-publisher.js';
 import type { ClusterNumbers, ServingTogether } from '../engine-api/engine-contract.js';
 import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
-import { BEFORE } from '../session/session-record.js';
+import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { EngineSessions } from './engine-sessions.js';
 
 export interface ClusterWiringDeps {
@@ -58,7 +58,7 @@ export class ClusterWiring {
       peers,
       messagesSent,
       messagesReceived,
-      sessions: { given: takeover.given, taken: takeover.taken, adopted: sessions.adoption.taken },
+      sessions: { given: takeover.given, taken: takeover.taken, adopted: sessions.components.adoption.taken },
       waiting: { messages: awaitingPeers, filters: announcer.announcing, sessions: takeover.pendingRequests },
     };
   }
@@ -106,28 +106,28 @@ export class ClusterWiring {
     others.start({
       onMessage: (...given) => messages.path.onPeerMessage(...given),
       onFilterChanged: (filter) => messages.index.forgetMatches(filter),
-      give: (question, hand) => sessions.registry.handOver(question, hand),
-      ticketOf: (clientId) => sessions.registry.ticketOf(clientId),
+      give: (question, hand) => sessions.components.sender.handOver(question, hand),
+      ticketOf: (clientId) => sessions.components.registry.ticketOf(clientId),
       ends: () => messages.dispatched.ends(),
-      sessions: () => sessions.registry.durable,
+      sessions: () => sessions.components.registry.durable,
       retaining: () => messages.retained.pendingWrites(),
-      publisher: (clientId) => sessions.registry.get(clientId)?.link,
-      onGroupFrame: (frame, from) => sessions.groups.onFrame(frame, from),
+      publisher: (clientId) => sessions.components.registry.get(clientId)?.link,
+      onGroupFrame: (frame, from) => sessions.components.groups.onFrame(frame, from),
       onActivityFrame: (content, from) => messages.silence.onFrame(content, from),
       onChange: () => {
         messages.silence.onBrokersChanged();
-        sessions.groups.onBrokersChanged();
-        sessions.adoption.check();
+        sessions.components.groups.onBrokersChanged();
+        sessions.components.adoption.check();
         messages.delayed.reschedule();
         this.#deps.onBrokersChanged();
         this.#onChange();
       },
       onCheck: () => {
         messages.shares.onAnyCapacity(); // remote members may have capacity again
-        sessions.metaTimeout.check();
+        sessions.components.writeTimeout.check();
       },
     });
-    await sessions.adoption.run(BEFORE);
+    await sessions.components.adoption.run(STANDALONE_EPOCH);
     await new Promise<void>((resolve) => {
       this.#onChange = () => {
         if (others.isReady || this.#state === 'closed') resolve();

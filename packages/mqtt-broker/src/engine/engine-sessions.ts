@@ -8,17 +8,15 @@ import type { StoredAt } from '../log/message-position.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import type { RecoveredLog } from '../session/session-log-recovery.js';
-import { BEFORE } from '../session/session-record.js';
+import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
 import type { LoadedCheckpoint } from '../session-lifecycle/index-checkpoints.js';
-import { MetaTimeout } from '../session-lifecycle/metadata-write-timeout.js';
-import { Adoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
-import { SessionFetcher } from '../session-lifecycle/migration/session-fetcher.js';
-import { SessionReceiver } from '../session-lifecycle/migration/session-receiver.js';
-import { SessionServices, type SessionServicesDeps } from '../session-lifecycle/session-component-wiring.js';
+import {
+  createSessionComponents,
+  type SessionComponentDeps,
+  type SessionComponents,
+} from '../session-lifecycle/session-component-wiring.js';
 import type { OpenedLog } from '../session-lifecycle/session-log-manager.js';
-import { SessionRegistry } from '../session-lifecycle/session-registry.js';
-import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 
 /** The number of sessions whose cursors are read per batch at startup. */
 const RESTORE_BATCH_SIZE = 1024;
@@ -40,64 +38,25 @@ interface RecoveredState {
 
 /** The sessions of one broker instance. */
 export class EngineSessions {
-  readonly registry: SessionRegistry;
-  readonly adoption: Adoption;
-  readonly metaTimeout: MetaTimeout;
-  readonly #deps: SessionServicesDeps;
-  readonly #services: SessionServices;
+  readonly components: SessionComponents;
+  readonly #deps: SessionComponentDeps;
 
-  constructor(deps: SessionServicesDeps) {
+  constructor(deps: SessionComponentDeps) {
     this.#deps = deps;
-    this.#services = new SessionServices(deps);
-    this.registry = new SessionRegistry(this.#services);
-    const { clock, store, messages } = deps;
-    const { others, lowWatermarks } = deps.cluster;
-    const { registry } = this;
-    const { factory } = registry;
-    const { backlogScan: search, subscriptions, catchUp, checkpoints } = this.#services;
-    const metaTimeout = new MetaTimeout({ clock, others, store });
-    const parts = {
-      ...deps,
-      ...messages,
-      others,
-      lowWatermarks: lowWatermarks,
-      registry,
-      factory,
-      subscriptions,
-      catchUp,
-      checkpoints,
-    };
-    const moves = new SessionReceiver({ ...parts, metaTimeout });
-    const onAdopted = () => void search.run(); // reports its own failures
-    const adoption = new Adoption({
-      ...parts,
-      moves,
-      consumerOf: (clientId) => factory.consumerOf(clientId),
-      onAdopted,
-      onReturned: () => {
-        if (messages.offlineIndex.needsScan) onAdopted();
-      },
-    });
-    registry.remote = new SessionFetcher({ ...parts, moves, adoption, metaTimeout });
-    this.adoption = adoption;
-    this.metaTimeout = metaTimeout;
-  }
-
-  get groups(): GroupCoordinator {
-    return this.#services.groups;
+    this.components = createSessionComponents(deps);
   }
 
   /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
   async start({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
     const { messages, sessionLog, onProgress } = this.#deps;
-    const { groups, handshakes, backlogScan: search, unreleased, checkpoints } = this.#services;
+    const { groups, handshakes, backlogScan: search, unreleased, checkpoints } = this.components;
     if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
-    if (places === 'lowered') await sessionLog.snapshot(this.#services.logEnds(), handshakes.states());
+    if (places === 'lowered') await sessionLog.snapshot(this.components.logEnds(), handshakes.states());
     await this.#takeFromMany();
-    await this.registry.startTimers(onProgress);
+    await this.components.lifecycle.startTimers(onProgress);
     messages.cursors.start({
       groups: () => groups.owners(),
-      sessions: () => this.#services.deliveries(),
+      sessions: () => this.components.registry.deliveries(),
       settledEnds: () => messages.path.settledEnds(),
       areComplete: () => groups.hasAllCursors,
       onInterval: () => {
@@ -120,14 +79,14 @@ export class EngineSessions {
     const { onProgress } = this.#deps;
     for (let i = 0; i < sessions.length; i += RESTORE_BATCH_SIZE) {
       await this.#restorePage(sessions.slice(i, i + RESTORE_BATCH_SIZE), state);
-      onProgress?.(`recovering sessions, ${this.registry.size} of ${sessions.length} so far`);
+      onProgress?.(`recovering sessions, ${this.components.registry.size} of ${sessions.length} so far`);
     }
-    assert(this.registry.size === sessions.length, 'every stored session must be restored');
-    await this.groups.restore(onProgress);
+    assert(this.components.registry.size === sessions.length, 'every stored session must be restored');
+    await this.components.groups.restore(onProgress);
   }
 
   async #restorePage(page: readonly StoredSession[], state: RecoveredState): Promise<void> {
-    const { factory } = this.registry;
+    const { factory } = this.components;
     const durable = page.filter(({ record }) => record.beginnings.length > 0);
     const consumers = durable.map(({ clientId, record: { beginnings, holder } }) => {
       return { consumer: factory.consumerOf(clientId), beginnings, generation: holder?.since };
@@ -146,23 +105,23 @@ export class EngineSessions {
     { recovered, checkpoint }: RecoveredState,
   ): Promise<void> {
     const { clientId, record } = stored;
-    const { checkpoints } = this.#services;
+    const { checkpoints } = this.components;
     const { cursors, pendingRetained, replays } = this.#deps.messages;
     const subscriptions = await replays.pinned(clientId, stored.subscriptions);
     const resume = checkpoints.resumePoint(checkpoint, stored, positions);
     // No object spread: it creates a hidden class per object, which slows a startup with many sessions.
     const { positions: from, committed, unread } = resume;
     const found = { positions: from, committed, unread, recovered: recovered.get(clientId) };
-    const session = this.registry.factory.restore(stored, found);
+    const session = this.components.factory.restore(stored, found);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
-    const dropped = await this.#services.subscriptions.restore(session, subscriptions);
+    const dropped = await this.components.subscriptions.restore(session, subscriptions);
     checkpoints.restoreSession(session, resume);
     if (stored.subscriptionsAre === 'apart') {
       session.takeUnsaved(); // unchanged since they were stored
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     }
     if (subscriptions.some(({ retained }) => retained === 'owed')) pendingRetained.restored(session);
-    this.registry.restored(session, record);
+    this.components.lifecycle.restored(session, record);
   }
 
   /**
@@ -171,13 +130,13 @@ export class EngineSessions {
    */
   async #takeFromMany(): Promise<void> {
     const taken: Session[] = [];
-    for (const session of this.registry.values())
-      if (session.holder !== undefined && session.holder.broker !== BEFORE) taken.push(session);
+    for (const session of this.components.registry.values())
+      if (session.holder !== undefined && session.holder.broker !== STANDALONE_EPOCH) taken.push(session);
     for (let i = 0; i < taken.length; i += RESTORE_BATCH_SIZE) {
       this.#deps.onProgress?.(`taking over the sessions of other brokers, ${i} of ${taken.length} so far`);
       await Promise.all(
         taken.slice(i, i + RESTORE_BATCH_SIZE).map(async (session) => {
-          session.holder = session.holder && { ...session.holder, broker: BEFORE };
+          session.holder = session.holder && { ...session.holder, broker: STANDALONE_EPOCH };
           await session.writer.save();
         }),
       );
@@ -187,14 +146,14 @@ export class EngineSessions {
   /** Stops all delivery to clients. This is the first phase of shutdown; in-flight work must finish before close(). */
   async closeLinks(): Promise<void> {
     const { store, clock, logger, messages } = this.#deps;
-    const { backlogScan: search, groups, forwarded: borrowed, exclusive, recordCleanup } = this.#services;
-    this.adoption.close();
+    const { backlogScan: search, groups, forwarded: borrowed, exclusive, recordCleanup } = this.components;
+    this.components.adoption.close();
     search.close();
     store.expedite(clock, () => {
       logger.warn('client disconnects could not be recorded: the metadata does not respond');
     });
     await groups.close();
-    await this.registry.close();
+    await this.components.lifecycle.close();
     borrowed.close();
     await exclusive.close();
     recordCleanup.close();
@@ -202,35 +161,50 @@ export class EngineSessions {
   }
 
   async close(): Promise<void> {
-    assert(this.registry.isClosed, 'the registry must be closed before the final snapshot');
+    assert(this.components.lifecycle.isClosed, 'the registry must be closed before the final snapshot');
     await this.#deps.sessionLog.whenIdle();
     await this.#snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
-    const { ahead, groups, checkpoints } = this.#services;
+    const { handoverRecord, groups, checkpoints } = this.components;
     await checkpoints.close();
-    await ahead.leave(groups.owners());
+    await handoverRecord.leave(groups.owners());
     await this.#deps.messages.cursors.close();
   }
 
   /** Removes the subscriptions that connected clients may no longer read. Messages already sent are not recalled. */
   recheckSubscriptions(): void {
-    this.#services.recheck.begin();
+    this.components.recheck.begin();
   }
 
   /** See EngineQueries.rewindClient(). */
   rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
-    const { registry, metaTimeout } = this;
-    return rewindClient(clientId, options, { registry, metaTimeout, services: this.#services });
+    const { clock, logger, shards, storage, reached, rights: permissions } = this.#deps;
+    const { reader, index } = this.#deps.messages;
+    const { registry, lifecycle, rewinder, writeTimeout } = this.components;
+    return rewindClient(clientId, options, {
+      clock,
+      logger,
+      shards,
+      storage,
+      events: reached.events,
+      permissions,
+      reader,
+      index,
+      registry,
+      lifecycle,
+      rewinder,
+      writeTimeout,
+    });
   }
 
   /** Implements StoreIncoming of delayed-publisher.ts. Rejects if the packet id cannot be stored. */
   async storeIncoming(clientId: string, packetId: number, at: StoredAt): Promise<void> {
-    const session = this.registry.get(clientId);
-    if (session !== undefined) await this.#services.unreleased.persist(session, packetId, at);
+    const session = this.components.registry.get(clientId);
+    if (session !== undefined) await this.components.unreleased.persist(session, packetId, at);
   }
 
   async #snapshotIfDue(entriesMax?: number): Promise<void> {
     const { messages, sessionLog } = this.#deps;
     if (messages.hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
-    await sessionLog.snapshotIfDue(this.#services.logEnds(), () => this.#services.handshakes.states(), entriesMax);
+    await sessionLog.snapshotIfDue(this.components.logEnds(), () => this.components.handshakes.states(), entriesMax);
   }
 }

@@ -119,7 +119,7 @@ export async function createEngine(
     waiting: deps.waiting,
     seed: deps.seed ?? 'share',
     connectMsOf: (clientId): number | undefined => {
-      const session = sessions.registry.get(clientId);
+      const session = sessions.components.registry.get(clientId);
       return session?.link === undefined ? undefined : session.connectMs;
     },
   });
@@ -130,12 +130,12 @@ export async function createEngine(
   const onBrokersChanged = () => streams.check();
   const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions, onBrokersChanged });
   const streams: StreamChanges = new StreamChanges({ ...joining, ...joined, options, messages, clusterWiring });
-  const { registry } = sessions;
+  const { registry, lifecycle } = sessions.components;
   const insight = new EngineQueries({
     clock,
     reached,
     sessions: registry,
-    endClient: (clientId, what) => endClient(registry, clientId, what),
+    endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => sessions.rewindClient(clientId, rewind),
     ...messages,
     streams: shards.streams,
@@ -182,14 +182,14 @@ class Engine implements ObservedEngine {
 
   get stats(): EngineStats {
     const { stats, path, index, cursors, retained, delayed, delayedStore, replays, queueBudget } = this.#messages;
-    const { registry, groups } = this.#sessions;
+    const { registry, lifecycle, groups } = this.#sessions.components;
     const { foreign } = groups; // remote share group members, which their own brokers count
     const messagesKept = cursors.storedMessages;
     return {
       sessions: registry.size,
-      sessionsOnline: registry.online,
-      sessionsOnlineMost: registry.onlineMost,
-      sessionsExpired: registry.expired,
+      sessionsOnline: lifecycle.online,
+      sessionsOnlineMost: lifecycle.onlineMost,
+      sessionsExpired: lifecycle.expired,
       subscriptions: index.size - foreign + replays.size,
       sharedSubscriptions: index.sharedSize - foreign,
       replays: replays.size,
@@ -237,8 +237,8 @@ class Engine implements ObservedEngine {
     this.#clusterWiring.acceptClients(answer);
   }
 
-  drawTicket: SessionEngine['drawTicket'] = () => this.#sessions.registry.drawTicket();
-  attach: SessionEngine['attach'] = (request) => this.#sessions.registry.attach(request);
+  drawTicket: SessionEngine['drawTicket'] = () => this.#sessions.components.connectCoordinator.drawTicket();
+  attach: SessionEngine['attach'] = (request) => this.#sessions.components.connectCoordinator.attach(request);
 
   publish: SessionEngine['publish'] = async (message) => {
     const { path, delayed } = this.#messages;

@@ -70,7 +70,7 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
   const log = createLog(deps);
   const delivery = createDelivery(deps, log);
   const { retained, delayed: delayedStore, shards, options } = deps;
-  const { replays, consumers, shares, queueBudget, large, retainedReader } = delivery;
+  const { replays, consumers, shares, queueBudget, large } = delivery;
   const live = new LiveTopics(deps.clock);
   const path = new PublishPath({
     ...deps,
@@ -97,12 +97,6 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
     repeated: new RepeatedPublish({ ...deps, path }),
     delayedStore,
     delayed,
-    /** Resumes delivery to a session that has reconnected or has capacity again. */
-    onCapacity: (session: Session) => {
-      retainedReader.resume(session);
-      shares.onCapacity(session);
-      replays.resume(session);
-    },
     /** Resolves when all current publishes and retained writes have been stored or have failed. */
     settled: () => Promise.all([path.log.settled(), retained.settled()]),
     /** Resolves when all in-flight appends have finished. */

@@ -15,7 +15,7 @@ import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type RetainedDuplicateDeps, retainDuplicate } from '../retained/retain-qos2-duplicate.js';
-import type { IncomingPacket } from '../session/inbound-qos2.js';
+import type { IncomingPacket } from '../session/incoming-packets.js';
 import type { LinkToClient } from '../session/session.js';
 import { PendingPublish } from './pending-publish.js';
 import { messageOf, type PublishPath } from './publish-path.js';

@@ -12,15 +12,21 @@ import type { DetachReason } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { LinkToClient } from '../session/session.js';
 import { addressOf } from '../transport/transport.js';
-import type { NewOwner } from './session-lifetime-rules.js';
 
 /** A takeover delays the new connection's CONNACK by at most this long. */
 const LAST_PACKETS_MS = 1000;
 
-interface TakeoversDeps {
+/** The client that takes over a client id. */
+export interface NewOwner {
+  readonly cleanStart: boolean;
+  readonly username: string | undefined;
+  readonly address: string;
+}
+
+interface ClientIdTakeoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reached: LimitViolationReporter;
+  readonly events: LimitViolationReporter['events'];
 }
 
 /** Drains connections that are being taken over, and logs the takeover. */
@@ -28,13 +34,13 @@ export class ClientIdTakeover {
   readonly #clock: Clock;
   readonly #log: LimitedLog;
   /** Connections being drained, each with its completion callback. */
-  readonly #served = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
+  readonly #draining = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
 
-  readonly #reached: LimitViolationReporter;
+  readonly #events: LimitViolationReporter['events'];
 
-  constructor({ clock, logger, reached }: TakeoversDeps) {
+  constructor({ clock, logger, events }: ClientIdTakeoverDeps) {
     this.#clock = clock;
-    this.#reached = reached;
+    this.#events = events;
     this.#log = new LimitedLog(clock, logger);
   }
 
@@ -44,30 +50,30 @@ export class ClientIdTakeover {
    */
   lastPackets(link: LinkToClient): Promise<DetachReason | undefined> | undefined {
     if (link.port.isBehind !== true) return undefined;
-    assert(!this.#served.has(link), 'only one takeover can run per connection');
+    assert(!this.#draining.has(link), 'only one takeover can run per connection');
     return new Promise((resolve) => {
       const settle = (reason: DetachReason | undefined) => {
         timer.cancel();
-        this.#served.delete(link);
+        this.#draining.delete(link);
         resolve(reason);
       };
       const timer = this.#clock.setTimer(LAST_PACKETS_MS, () => settle(undefined));
-      this.#served.set(link, settle);
+      this.#draining.set(link, settle);
       queueMicrotask(() => link.publishNow()); // deferred: it may detach, which needs the client lock
     });
   }
 
   /** Called when a connection has closed by itself. */
   onEnded(link: LinkToClient, reason: DetachReason): void {
-    this.#served.get(link)?.(reason);
+    this.#draining.get(link)?.(reason);
   }
 
   /** Logs the takeover and returns the detach reason for the old connection. */
-  report({ port }: LinkToClient, { clientId, username, address }: NewOwner): DetachReason {
+  report({ port, session: { clientId } }: LinkToClient, { username, address }: NewOwner): DetachReason {
     const addresses = { address, before: addressOf(port.peer) };
     this.#log.say({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
     const client = { client: clientId, user: username, address };
-    this.#reached.events.add('taken over', { ...client, reason: `previously connected from ${addresses.before}` });
+    this.#events.add('taken over', { ...client, reason: `previously connected from ${addresses.before}` });
     return { kind: 'lost', cause: 'the session was taken over' };
   }
 }

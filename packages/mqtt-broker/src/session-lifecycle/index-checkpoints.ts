@@ -11,17 +11,20 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { JoinedCluster } from '../cluster/cluster-handle.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
 import { CheckpointStore } from '../log/checkpoint-store.js';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { CheckpointWriter, IndexCheckpoint } from '../log/index-checkpoint.js';
 import type { OpenShards } from '../log/opened-shard-types.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
-import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
+import type { CursorCommitter } from '../session/cursor-committer.js';
 import { indexedFilters, queuedOffsetsOf } from '../session/queued-offsets.js';
 import type { Session } from '../session/session.js';
 import type { SessionRecord } from '../session/session-record.js';
 import type { StoredSession } from '../session/session-store.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
 import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
 
 export interface IndexCheckpointsDeps {
@@ -30,8 +33,13 @@ export interface IndexCheckpointsDeps {
   readonly storage: ShardStorage;
   readonly options: { readonly tenant: string; readonly indexCheckpointBytes: number };
   readonly shards: OpenShards;
-  readonly cluster: JoinedCluster;
-  readonly messages: MessagePipeline;
+  readonly cluster: ClusterFacade;
+  readonly index: SessionIndex;
+  readonly offlineIndex: OfflineIndex;
+  readonly dispatched: DispatchedOffsets;
+  readonly cursors: Pick<CursorCommitter, 'storedMessages'>;
+  /** Returns cumulative counts of the records and bytes in the log. */
+  readonly logSize: () => { readonly records: number; readonly bytes: number };
   readonly sessions: () => Iterable<Session>;
   readonly groups: () => Iterable<ShareBacklog>;
 }
@@ -101,7 +109,7 @@ export class IndexCheckpoints {
     this.#deps = deps;
     this.#store = new CheckpointStore(deps.storage, deps.options.tenant, deps.shards.ids);
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
-    this.#baseline = deps.messages.logSize();
+    this.#baseline = deps.logSize();
     this.#startedAtMs = deps.clock.now();
   }
 
@@ -112,13 +120,13 @@ export class IndexCheckpoints {
 
   /** Returns the checkpoint of a standalone broker at its startup. Never rejects. */
   async loadOwn(): Promise<LoadedCheckpoint | undefined> {
-    this.#forGroups = await this.#loadWhere((epoch) => epoch === this.#deps.cluster.others.epoch);
+    this.#forGroups = await this.#loadWhere((epoch) => epoch === this.#deps.cluster.epoch);
     return this.#forGroups[0];
   }
 
   /** Loads the checkpoints of all stopped brokers, one of which may list the share groups. Never rejects. */
   async loadStopped(): Promise<void> {
-    this.#forGroups = await this.#loadWhere((epoch) => !this.#deps.cluster.others.isListed(epoch));
+    this.#forGroups = await this.#loadWhere((epoch) => !this.#deps.cluster.isListed(epoch));
   }
 
   /**
@@ -127,18 +135,17 @@ export class IndexCheckpoints {
    */
   async cleanUp(): Promise<void> {
     const { options, cluster, logger, clock } = this.#deps;
-    const { others } = cluster;
     this.#forGroups = [];
-    const running = String(others.listed.map(({ epoch }) => epoch));
+    const running = String(cluster.listed.map(({ epoch }) => epoch));
     const isDisabled = options.indexCheckpointBytes === 0;
     if (running === this.#cleanedFor || (isDisabled && clock.now() < this.#startedAtMs + DISABLED_GRACE_MS)) return;
     // Wait while a broker is joining. It may adopt the sessions of a former standalone broker, and then needs that
     // broker's checkpoint.
-    if (!others.isSettled || others.listed.some(({ state }) => state === 'joining')) return;
+    if (!cluster.isSettled || cluster.listed.some(({ state }) => state === 'joining')) return;
     this.#cleanedFor = running;
     try {
       for (const epoch of await this.#store.epochs())
-        if ((isDisabled && epoch === others.epoch) || (!others.isListed(epoch) && !others.isRemembered(epoch)))
+        if ((isDisabled && epoch === cluster.epoch) || (!cluster.isListed(epoch) && !cluster.isRemembered(epoch)))
           await this.#store.remove(epoch);
     } catch (error) {
       this.#cleanedFor = undefined;
@@ -148,9 +155,9 @@ export class IndexCheckpoints {
 
   /** Returns the checkpoints of these broker instances, newest first. */
   async #loadWhere(isWanted: (epoch: number) => boolean): Promise<LoadedCheckpoint[]> {
-    const { options, messages, logger } = this.#deps;
+    const { options, cursors, logger } = this.#deps;
     const loaded: LoadedCheckpoint[] = [];
-    if (options.indexCheckpointBytes === 0 || messages.cursors.storedMessages === 0) return loaded;
+    if (options.indexCheckpointBytes === 0 || cursors.storedMessages === 0) return loaded;
     try {
       for (const epoch of (await this.#store.epochs()).filter(isWanted).sort((a, b) => b - a)) {
         const stored = await this.#store.read(epoch);
@@ -182,7 +189,7 @@ export class IndexCheckpoints {
 
   /** Adds the backlog of a restored session to the offline index. Its subscriptions must be active. */
   restoreSession(session: Session, { positions, checkpoint }: ResumePoint): void {
-    const { index, offlineIndex } = this.#deps.messages;
+    const { index, offlineIndex } = this.#deps;
     if (session.durable === undefined) return;
     this.#scanFrom(positions, checkpoint?.index);
     if (checkpoint === undefined) return;
@@ -199,7 +206,7 @@ export class IndexCheckpoints {
     for (const checkpoint of this.#forGroups) {
       const ranges = this.#usable(checkpoint)?.rangesOf('group', backlog.consumer, cursors);
       if (ranges === undefined) continue;
-      this.#deps.messages.offlineIndex.restore(backlog.places, ranges);
+      this.#deps.offlineIndex.restore(backlog.places, ranges);
       this.#scanFrom(cursors, checkpoint.index);
       return;
     }
@@ -208,34 +215,34 @@ export class IndexCheckpoints {
 
   /** Called for a reader that this broker's checkpoint does not list: it came from another broker, or was rewound. */
   onArrived(): void {
-    this.#staleRecords = this.#deps.messages.cursors.storedMessages;
+    this.#staleRecords = this.#deps.cursors.storedMessages;
   }
 
   /** A checkpoint applies only once this broker has dispatched up to its ends. */
   #usable(checkpoint: LoadedCheckpoint | undefined): IndexCheckpoint | undefined {
-    const { endOf } = this.#deps.messages;
-    return checkpoint?.index.ends.every((end, shard) => end <= endOf(shard)) ? checkpoint.index : undefined;
+    const { dispatched } = this.#deps;
+    return checkpoint?.index.ends.every((end, shard) => end <= dispatched.endOf(shard)) ? checkpoint.index : undefined;
   }
 
   /** Schedules the scan for a reader, over the part of the log that the checkpoint does not cover. */
   #scanFrom(positions: readonly number[], checkpoint: IndexCheckpoint | undefined): void {
-    const { messages, cluster, shards } = this.#deps;
+    const { dispatched, offlineIndex, cluster, shards } = this.#deps;
     const ranges: UnreadRange[] = [];
-    messages.dispatched.ends().forEach((to, shard) => {
+    dispatched.ends().forEach((to, shard) => {
       const offset = Math.max(positions[shard] ?? shards.starts[shard] ?? 0, checkpoint?.ends[shard] ?? 0);
       if (offset < to) ranges.push({ shard, offset, to });
     });
-    messages.offlineIndex.addUnscanned(ranges);
+    offlineIndex.addUnscanned(ranges);
     const records = ranges.reduce((sum, { offset, to }) => sum + to - offset, 0);
-    if (cluster.others.admitsPeers) this.onArrived();
+    if (cluster.admitsPeers) this.onArrived();
     else this.#staleRecords = Math.max(this.#staleRecords, records);
   }
 
   /** Starts a checkpoint in the background if one is due. */
   writeIfDue(): void {
-    const { clock, messages } = this.#deps;
+    const { clock, offlineIndex } = this.#deps;
     if (this.#writing !== undefined || clock.now() < this.#notBeforeMs) return;
-    if (messages.offlineIndex.isScanning || !this.#isDue()) return;
+    if (offlineIndex.isScanning || !this.#isDue()) return;
     this.#writing = this.#write().finally(() => {
       this.#writing = undefined;
     });
@@ -254,9 +261,9 @@ export class IndexCheckpoints {
   }
 
   #isDue(): boolean {
-    const { options, messages } = this.#deps;
+    const { options, logSize } = this.#deps;
     if (options.indexCheckpointBytes === 0) return false;
-    const { records, bytes } = messages.logSize();
+    const { records, bytes } = logSize();
     const appended = records - this.#baseline.records;
     const grown = appended === 0 ? 0 : appended * RECORD_OVERHEAD_BYTES + bytes - this.#baseline.bytes;
     const toScan = grown + this.#staleRecords * UNSEEN_RECORD_BYTES;
@@ -264,9 +271,8 @@ export class IndexCheckpoints {
   }
 
   async #write(): Promise<void> {
-    const { clock, messages, cluster } = this.#deps;
-    const { offlineIndex, dispatched } = messages;
-    const size = messages.logSize();
+    const { clock, cluster, offlineIndex, dispatched, logSize } = this.#deps;
+    const size = logSize();
     const staleRecords = this.#staleRecords;
     const { additions } = offlineIndex;
     const ends = dispatched.ends().map((end, shard) => Math.min(end, offlineIndex.firstUnscanned(shard) ?? end));
@@ -280,7 +286,7 @@ export class IndexCheckpoints {
       // added to its filters after the filters were collected.
       if (offlineIndex.additions !== additions) return;
       if (writer.bytes > BYTES_MAX) throw new RangeError(`the checkpoint exceeds ${BYTES_MAX} bytes`);
-      if (writer.bytes > 0) await this.#store.write(cluster.others.epoch, { ends, body: writer.finish() });
+      if (writer.bytes > 0) await this.#store.write(cluster.epoch, { ends, body: writer.finish() });
       this.#baseline = size;
     } catch (error) {
       this.#staleRecords = Math.max(this.#staleRecords, staleRecords);
@@ -294,15 +300,15 @@ export class IndexCheckpoints {
    * the session needs.
    */
   *#collect(writer: CheckpointWriter, ends: readonly number[]): Generator<void> {
-    const { sessions, groups, messages } = this.#deps;
+    const { sessions, groups, index } = this.#deps;
     const added = new Set<string>();
     for (const backlog of groups()) yield writer.add('group', backlog.consumer, backlog.pendingRanges());
     for (const session of sessions()) {
       const { durable, clientId } = session;
       if (writer.bytes > BYTES_MAX) return;
-      if (durable === undefined || session.state !== 'open') continue;
+      if (durable === undefined || session.phase === 'ended') continue;
       const reliesOnIndex = ends.some((end, shard) => (durable.offlineSince(shard) ?? end) < end);
-      for (const [filter, subscribers] of reliesOnIndex ? indexedFilters(session, messages.index) : []) {
+      for (const [filter, subscribers] of reliesOnIndex ? indexedFilters(session, index) : []) {
         const ranges = subscribers.attachment === undefined ? undefined : queuedOffsetsOf(subscribers)?.byShard;
         if (ranges === undefined || added.has(filter)) continue;
         added.add(filter);

@@ -13,9 +13,9 @@ import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionStore } from '../session/session-store.js';
 
-export interface MetaTimeoutDeps {
+export interface MetadataWriteTimeoutDeps {
   readonly clock: Clock;
-  readonly others: Pick<ClusterFacade, 'isMetaUnresponsive' | 'probeMeta'>;
+  readonly cluster: Pick<ClusterFacade, 'isMetaUnresponsive' | 'probeMeta'>;
   readonly store: Pick<SessionStore, 'oldestCall' | 'endCalls' | 'writeWaitedMs'>;
 }
 
@@ -29,8 +29,8 @@ const RETRY_MS = 250;
 /** Longer than an election, but only half of the CONNACK timeout that impatient clients use. */
 const CALL_MS_MAX = 5_000;
 
-export class MetaTimeout {
-  readonly #deps: MetaTimeoutDeps;
+export class MetadataWriteTimeout {
+  readonly #deps: MetadataWriteTimeoutDeps;
   /** Functions that abort the pending calls made outside the session store. */
   readonly #ends = new Set<(error: MetaError) => void>();
   /** The oldest pending call at the last check. */
@@ -38,18 +38,18 @@ export class MetaTimeout {
   /** When the metadata service was first seen unresponsive, or when calls were last aborted. */
   #sinceMs = Number.POSITIVE_INFINITY;
 
-  constructor(deps: MetaTimeoutDeps) {
+  constructor(deps: MetadataWriteTimeoutDeps) {
     this.#deps = deps;
   }
 
   /** Aborts metadata calls that have waited too long. Must be called several times a second. */
   check(): void {
-    const { clock, others, store } = this.#deps;
+    const { clock, cluster, store } = this.#deps;
     const oldest = store.oldestCall ?? this.#ends.values().next().value;
     // Probe the metadata service now, because the next lease renewal may be seconds away.
-    if (oldest !== undefined && oldest === this.#oldest) others.probeMeta();
+    if (oldest !== undefined && oldest === this.#oldest) cluster.probeMeta();
     this.#oldest = oldest;
-    this.#sinceMs = others.isMetaUnresponsive ? Math.min(this.#sinceMs, clock.now()) : Number.POSITIVE_INFINITY;
+    this.#sinceMs = cluster.isMetaUnresponsive ? Math.min(this.#sinceMs, clock.now()) : Number.POSITIVE_INFINITY;
     if (clock.now() - this.#sinceMs < UNRESPONSIVE_MS_MAX) return;
     this.#sinceMs = clock.now(); // new calls get the full timeout
     const error = timeoutError('unknown');
@@ -77,15 +77,15 @@ export class MetaTimeout {
    * queued.
    */
   untilWritable(): Promise<void> | undefined {
-    const { others, store } = this.#deps;
-    if (others.isMetaUnresponsive) return this.#untilResponsive();
+    const { cluster, store } = this.#deps;
+    if (cluster.isMetaUnresponsive) return this.#untilResponsive();
     return store.writeWaitedMs > CALL_MS_MAX ? Promise.reject(tooMany()) : undefined;
   }
 
   async #untilResponsive(): Promise<void> {
-    const { clock, others } = this.#deps;
+    const { clock, cluster } = this.#deps;
     const endMs = clock.now() + UNRESPONSIVE_MS_MAX;
-    while (others.isMetaUnresponsive) {
+    while (cluster.isMetaUnresponsive) {
       if (clock.now() >= endMs) throw timeoutError('later');
       await pause(clock, RETRY_MS);
     }

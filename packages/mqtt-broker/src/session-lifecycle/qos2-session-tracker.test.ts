@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { IncomingPackets } from '../session/inbound-qos2.js';
+import { IncomingPackets } from '../session/incoming-packets.js';
 import type { Session } from '../session/session.js';
 import { Qos2SessionTracker } from './qos2-session-tracker.js';
 
@@ -17,7 +17,7 @@ function sessionOf(clientId: string, lifetime: 'durable' | 'transient' = 'durabl
     lifetime,
     durable,
     epoch: 1,
-    state: 'open',
+    phase: 'offline',
     incoming,
     get hasIncoming() {
       return incoming.size > 0;
@@ -36,7 +36,7 @@ it('A snapshot visits only sessions with QoS 2 packets in flight', () => {
   for (const session of [idle, storing, stored, ended, sessionOf('transient', 'transient')]) handshakes.begin(session);
   storing.incoming.set(1, { kind: 'received', at: undefined });
   stored.incoming.set(1, { kind: 'received', at: { shard: 0, offset: 7 } });
-  ended.state = 'ended';
+  ended.phase = 'ended';
   const states = () => [...handshakes.states()].map(({ clientId }) => clientId);
   expect(states()).toEqual(['stored']);
   expect(asked).toEqual(['idle', 'storing', 'stored']);

@@ -1,6 +1,6 @@
 import type { Session } from '../session/session.js';
 import type { SessionState } from '../session/session-log-entry.js';
-import { stateOf } from './unreleased-qos2.js';
+import { stateOf } from './unreleased-packets.js';
 
 /**
  * Tracks the persistent sessions that may have QoS 2 packets in flight. A session log snapshot is taken synchronously,
@@ -17,7 +17,7 @@ export class Qos2SessionTracker {
   /** Yields the sessions that may have QoS 2 packets in flight. Sessions may be added during iteration. */
   *sessions(): Generator<Session> {
     for (const session of this.#sessions)
-      if (session.state === 'open') yield session;
+      if (session.phase !== 'ended') yield session;
       else this.#sessions.delete(session);
   }
 

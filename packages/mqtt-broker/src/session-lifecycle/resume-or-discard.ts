@@ -4,13 +4,13 @@ import type { WillPublisher } from '../will/will-publisher.js';
 
 /** Decides whether a local session is resumed or discarded when its client connects to this broker or to a peer. */
 export function resumeOrDiscard(
-  session: Session | undefined,
+  session: Session,
   client: { readonly cleanStart: boolean; readonly username: string | undefined },
   wills: Pick<WillPublisher, 'discard'>,
   refusals: LimitedLog,
 ): 'resume' | 'discard' {
   if (client.cleanStart || belongsToAnotherUser(session, client, refusals)) return 'discard';
-  if (session === undefined || !isUnknownToClient(session)) return 'resume';
+  if (!isUnknownToClient(session)) return 'resume';
   wills.discard(session); // a delayed will is cancelled on reconnect [MQTT-3.1.3-9]
   return 'discard';
 }
@@ -20,13 +20,13 @@ export function resumeOrDiscard(
  * knowing a client id gives no access to its queued messages.
  */
 function belongsToAnotherUser(
-  session: Session | undefined,
+  session: Session,
   { username }: { readonly username: string | undefined },
   refusals: LimitedLog,
 ): boolean {
-  const owner = session?.username;
+  const owner = session.username;
   if (owner === undefined || owner === username) return false;
-  const fields = { clientId: session?.clientId, owner, username };
+  const fields = { clientId: session.clientId, owner, username };
   refusals.say(fields, 'a session belongs to another user, so it is discarded instead of resumed');
   return true;
 }

@@ -45,7 +45,7 @@ export interface SessionFactoryDeps {
   readonly dispatched: DispatchedOffsets;
   readonly index: SessionIndex;
   readonly offlineIndex: OfflineIndex;
-  readonly rights: CurrentPermissions;
+  readonly permissions: CurrentPermissions;
   readonly pendingRetained: UndeliveredRetainedTracker;
   readonly cursors: CursorCommitter;
   readonly onCapacity: (session: Session) => void;
@@ -111,7 +111,7 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
   }
 
   mayRead(client: ClientIdentity, topicName: string): boolean {
-    return this.#broker.rights.mayRead(client, topicName) === 'allow';
+    return this.#broker.permissions.mayRead(client, topicName) === 'allow';
   }
 
   mayHaveBeenSent(at: StoredAt): boolean {

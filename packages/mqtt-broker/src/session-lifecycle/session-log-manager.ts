@@ -8,10 +8,10 @@ import type { OpenShards } from '../log/opened-shard-types.js';
 import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { loadSessions } from '../session/load-sessions.js';
 import { type RecoveredLog, type RecoveryDeps, recoverSessionLog } from '../session/session-log-recovery.js';
-import { BEFORE } from '../session/session-record.js';
+import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { SessionStore, StoredSession } from '../session/session-store.js';
 
-export interface SessionLogsDeps {
+export interface SessionLogManagerDeps {
   readonly storage: ShardStorage;
   readonly logger: Logger;
   readonly tenant: string;
@@ -35,9 +35,9 @@ export interface OpenedLog extends RecoveredLog {
 const NOTHING: RecoveredLog = { sessions: new Map(), snapshotAt: 0, messageEnds: 0, scannedBytes: 0, places: 'true' };
 
 export class SessionLogManager {
-  readonly #deps: SessionLogsDeps;
+  readonly #deps: SessionLogManagerDeps;
 
-  constructor(deps: SessionLogsDeps) {
+  constructor(deps: SessionLogManagerDeps) {
     this.#deps = deps;
   }
 
@@ -49,7 +49,7 @@ export class SessionLogManager {
     const { storage, shards, onProgress } = this.#deps;
     const id = await storage.createShard(this.#nameOf(epoch), { cleanup: 'keep' });
     const { end } = await storage.describeShard(id);
-    if (epoch !== BEFORE) return { ...NOTHING, places: 'lowered', id, end };
+    if (epoch !== STANDALONE_EPOCH) return { ...NOTHING, places: 'lowered', id, end };
     const inherited = await loadSessions(store, shards.ends, onProgress);
     return { ...(await this.#recoverAll(id, inherited)), inherited, id, end };
   }
@@ -60,7 +60,7 @@ export class SessionLogManager {
     const byHolder = new Map<number, Map<string, number>>();
     for (const { clientId, record } of stored) {
       const { holder } = record;
-      if (holder === undefined || holder.broker === BEFORE) continue;
+      if (holder === undefined || holder.broker === STANDALONE_EPOCH) continue;
       byHolder.set(holder.broker, (byHolder.get(holder.broker) ?? new Map()).set(clientId, holder.since));
     }
     // Built lazily, because the log usually mentions few of the clients.
@@ -94,7 +94,7 @@ export class SessionLogManager {
 
   /** Deletes the session log of a stopped broker. Errors: StorageError. */
   async remove(epoch: number): Promise<void> {
-    assert(epoch !== BEFORE, 'the standalone session log must not be removed');
+    assert(epoch !== STANDALONE_EPOCH, 'the standalone session log must not be removed');
     const { storage } = this.#deps;
     const name = this.#nameOf(epoch);
     for (const id of await storage.listShards(name))
@@ -106,13 +106,23 @@ export class SessionLogManager {
   }
 
   #recover(id: ShardId, ends: readonly number[], firstEpochOf: RecoveryDeps['firstEpochOf']): Promise<RecoveredLog> {
-    const messageShards = this.#deps.shards.ids.slice(0, ends.length); // a shard may have been added since
-    return recoverSessionLog(id, { ...this.#deps, messageShards, ends, firstEpochOf });
+    const { storage, logger, shards, delayedShard, losses, onProgress } = this.#deps;
+    const messageShards = shards.ids.slice(0, ends.length); // a shard may have been added since
+    return recoverSessionLog(id, {
+      storage,
+      logger,
+      messageShards,
+      ends,
+      delayedShard,
+      firstEpochOf,
+      losses,
+      onProgress,
+    });
   }
 
   #nameOf(epoch: number): string {
     const name = `mqtt/${this.#deps.tenant}/session-log`;
-    return epoch === BEFORE ? name : `${name}/${epoch}`;
+    return epoch === STANDALONE_EPOCH ? name : `${name}/${epoch}`;
   }
 }
 
@@ -123,8 +133,8 @@ export class SessionLogManager {
 function sinceOfHere(stored: readonly StoredSession[]): ReadonlyMap<string, number> {
   const since = new Map<string, number>();
   for (const { clientId, record } of stored) {
-    const { holder = { broker: BEFORE, since: record.born } } = record;
-    if (holder.broker === BEFORE) since.set(clientId, holder.since);
+    const { holder = { broker: STANDALONE_EPOCH, since: record.born } } = record;
+    if (holder.broker === STANDALONE_EPOCH) since.set(clientId, holder.since);
   }
   return since;
 }

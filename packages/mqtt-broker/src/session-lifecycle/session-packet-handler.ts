@@ -36,20 +36,22 @@ import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
 import type { RepeatedPublish } from '../publish/duplicate-qos2-publish.js';
 import type { PublishPath } from '../publish/publish-path.js';
-import { contentOf } from '../session/inbound-qos2.js';
+import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { Subscriptions } from '../subscribe/subscribe-handler.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
-import type { SessionServices } from './session-component-wiring.js';
-import type { UnreleasedPackets } from './unreleased-qos2.js';
+import type { SessionLifecycle } from './session-lifecycle.js';
+import type { SessionRegistry } from './session-registry.js';
+import type { SessionRouting } from './session-routing.js';
+import type { UnreleasedPackets } from './unreleased-packets.js';
 
-export interface SessionLinkDeps {
+export interface SessionPacketHandlerDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
   readonly logger: Logger;
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   readonly options: ResolvedEngineOptions;
-  readonly rights: CurrentPermissions;
+  readonly permissions: CurrentPermissions;
   readonly ownership: ReplacedBrokerCheck;
   readonly publishPath: PublishPath;
   readonly repeated: RepeatedPublish;
@@ -57,19 +59,13 @@ export interface SessionLinkDeps {
   readonly subscriptions: Subscriptions;
   readonly unreleased: UnreleasedPackets;
   readonly handshakes: Qos2SessionTracker;
-  readonly services: SessionServices;
-  readonly sessions: LinkOwner;
-}
-
-/** The part of the session registry that connections use. */
-export interface LinkOwner {
-  /** Runs a step under the client lock, after all pending steps for that client. */
-  withLock<T>(clientId: string, step: () => Promise<T>): Promise<T>;
-  detach(link: LinkToClient, reason: DetachReason): Promise<void>;
+  readonly routing: Pick<SessionRouting, 'onStarted' | 'onLeaving'>;
+  readonly registry: Pick<SessionRegistry, 'withLock'>;
+  readonly lifecycle: Pick<SessionLifecycle, 'detach'>;
 }
 
 /** Why reading is paused: a full backlog, too many pending requests, or a pending response from peers. */
-type HoldReason = Backlog | 'requests' | 'others';
+type HoldReason = Backlog | 'requests' | 'peers';
 
 /** Limit on the pending SUBSCRIBE and UNSUBSCRIBE requests of one connection. */
 const REQUESTS_MAX = 64;
@@ -86,7 +82,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   readonly profile: WireProfile;
   readonly acks: AckQueue;
   published = 0;
-  readonly #deps: SessionLinkDeps;
+  readonly #deps: SessionPacketHandlerDeps;
   /** Topic names shorter than this are within all limits and skip the check. */
   readonly #topicLengthUnchecked: number;
   #state: 'attached' | 'started' | 'retired' = 'attached';
@@ -101,7 +97,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   constructor(
     session: Session,
     connection: { readonly port: SessionPort; readonly profile: WireProfile },
-    deps: SessionLinkDeps,
+    deps: SessionPacketHandlerDeps,
   ) {
     this.session = session;
     this.port = connection.port;
@@ -127,7 +123,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     if (this.session.hasIncoming) this.session.incoming.connectionBegins();
     this.port.outbox.isKnownSlow = this.session.hasSlowLink;
     this.session.delivery.start(this);
-    this.#deps.services.onStarted(this.session);
+    this.#deps.routing.onStarted(this.session);
   }
 
   onPublish(packet: PublishPacket, terms?: PublishDecisions): void {
@@ -135,7 +131,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     const payload = isLarge && terms === undefined ? this.#sendAhead(packet) : undefined;
     if (payload === undefined) this.#publish(packet, terms);
     else {
-      this.holdReading('others');
+      this.holdReading('peers');
       this.#pendingLarge = { packet, payload };
       void payload.there.then(() => this.#publishLarge());
     }
@@ -163,7 +159,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     this.#pendingLarge = undefined;
     this.#deps.ownership.refresh();
     this.#publish(packet, undefined);
-    this.releaseReading('others');
+    this.releaseReading('peers');
   }
 
   #publish(packet: PublishPacket, terms: PublishDecisions | undefined): void {
@@ -191,7 +187,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     const save = async () => {
       if (session.link !== undefined) await session.writer.save(); // else the disconnect wrote the record
     };
-    this.#deps.sessions.withLock(session.clientId, save).catch(() => {
+    this.#deps.registry.withLock(session.clientId, save).catch(() => {
       session.isUntold = true; // retry on the next message
     });
   }
@@ -258,11 +254,11 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     assert(this.port.isLeaving, 'the client must be disconnecting');
     if (this.#state !== 'started') return;
     this.session.delivery.leave();
-    this.#deps.services.onLeaving(this.session);
+    this.#deps.routing.onLeaving(this.session);
   }
 
   detach(reason: DetachReason): Promise<void> {
-    return this.#state === 'retired' ? Promise.resolve() : this.#deps.sessions.detach(this, reason);
+    return this.#state === 'retired' ? Promise.resolve() : this.#deps.lifecycle.detach(this, reason);
   }
 
   retire(): void {
@@ -308,15 +304,15 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
    * packets take effect in order.
    */
   async #acquireAndSubscribe(packet: SubscribePacket, refusals?: readonly (ReasonCode | undefined)[]): Promise<void> {
-    const { subscriptions, rights } = this.#deps;
-    this.holdReading('others');
-    const asOf = rights.changes;
+    const { subscriptions, permissions } = this.#deps;
+    this.holdReading('peers');
+    const asOf = permissions.changes;
     const answers = await subscriptions.acquireExclusive(this.session, packet, refusals);
-    const judged = rights.changes === asOf ? answers : answers.map((code, i) => code ?? this.#judge(packet, i));
+    const judged = permissions.changes === asOf ? answers : answers.map((code, i) => code ?? this.#judge(packet, i));
     const isHere = this.#state !== 'retired';
     const subscribed = isHere ? subscriptions.subscribe(this, packet, judged) : undefined;
     subscriptions.leaveUnused(this.session, packet);
-    this.releaseReading('others');
+    this.releaseReading('peers');
     await subscribed;
   }
 
@@ -327,7 +323,8 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   #judge({ subscriptions }: SubscribePacket, i: number): ReasonCode | undefined {
     const request = at(subscriptions, i);
     const { topicFilter } = request;
-    if (this.#deps.rights.maySubscribe(this.port, withoutPrefix(topicFilter), request) === 'allow') return undefined;
+    if (this.#deps.permissions.maySubscribe(this.port, withoutPrefix(topicFilter), request) === 'allow')
+      return undefined;
     const { clientId } = this.session;
     this.#deps.logger.warn({ clientId, topicFilter }, 'a subscription is no longer allowed: refused');
     return ReasonCode.notAuthorized;
@@ -402,7 +399,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {
     const reason = ReasonCode.topicNameInvalid;
-    this.#deps.reached.reached('topic', {
+    this.#deps.limitReporter.reached('topic', {
       clientId: this.session.clientId,
       topic: topicName,
       bytes: Buffer.byteLength(topicName),

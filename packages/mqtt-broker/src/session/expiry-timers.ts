@@ -89,13 +89,13 @@ export function setOfflineExpiries(
   sessions: Iterable<Session>,
   clock: Clock,
 ): Session[] {
-  const others: Session[] = [];
+  const remaining: Session[] = [];
   for (const session of sessions) {
     const leftMs = remainingForOffline(session, clock);
     if (leftMs > 0) timers.set(session, leftMs);
-    else others.push(session);
+    else remaining.push(session);
   }
-  return others;
+  return remaining;
 }
 
 function remainingForOffline(session: Session, clock: Clock): number {

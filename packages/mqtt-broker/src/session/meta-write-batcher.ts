@@ -57,7 +57,7 @@ interface Waiting extends SessionWrite {
 type Outcome = Pick<TransactionResult, 'succeeded' | 'revision'>;
 
 /** Sends the session record writes of one broker. */
-export class WriteBatcher {
+export class MetaWriteBatcher {
   readonly #clock: Clock;
   readonly #transact: (transaction: Transaction) => Promise<TransactionResult>;
   /** Returns whether an error means that the metadata service is unavailable, so that queued writes should fail too. */

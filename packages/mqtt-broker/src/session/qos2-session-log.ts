@@ -112,7 +112,10 @@ export class Qos2SessionLog {
       onReleased: ({ outcome }: PendingStep) => outcome?.then(),
       onFailed: (step: PendingStep, error: unknown) => this.#onFailed(step, error),
     };
-    this.#log = new ShardAppender({ ...deps, handler, ...RECLAIM }, [{ id: from.id, end: from.end }]);
+    const { storage, clock } = deps;
+    this.#log = new ShardAppender({ storage, clock, handler, priority: RECLAIM.priority }, [
+      { id: from.id, end: from.end },
+    ]);
   }
 
   /** Appends a step and calls `outcome.then` once it is stored. If the write fails, the client is disconnected. */

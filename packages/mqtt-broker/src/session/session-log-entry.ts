@@ -21,7 +21,7 @@
 //     4 bytes      m, then m of: 1 byte (1 outbound sent, 2 outbound released, 3 outbound done, 4 inbound),
 //                  2 bytes packet id, 2 + 8 bytes message shard and offset
 //     remainder    per retained inbound packet: 2 bytes packet id, 8 bytes publish time in ms;
-//                  per inbound packet with a checksum (inbound-qos2.ts): 2 bytes 0, 4 bytes packet id,
+//                  per inbound packet with a checksum (incoming-packets.ts): 2 bytes 0, 4 bytes packet id,
 //                  4 bytes checksum. Older releases read this as the time of packet id 0, which is never used.
 //
 // Numbers are big-endian. Appends are atomic, so a snapshot needs no end marker. Storage checks the integrity of every

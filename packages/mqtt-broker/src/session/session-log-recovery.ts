@@ -15,7 +15,7 @@ import { OffsetSets } from '../log/offset-sets.js';
 import { StoredMessage } from '../log/stored-message-codec.js';
 import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
-import { contentOf } from './inbound-qos2.js';
+import { contentOf } from './incoming-packets.js';
 import { isBeyond } from './load-sessions.js';
 import {
   decodeSessionLogEntry,
@@ -30,7 +30,7 @@ export interface RecoveredSession {
   readonly done: StoredAt[];
   /** Inbound messages that are waiting for PUBREL, by packet id. */
   readonly inbound: Map<number, StoredAt>;
-  /** Checksums of the `inbound` messages by packet id (inbound-qos2.ts). Older releases wrote none. */
+  /** Checksums of the `inbound` messages by packet id (incoming-packets.ts). Older releases wrote none. */
   readonly contents: Map<number, number>;
 }
 

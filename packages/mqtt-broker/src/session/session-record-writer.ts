@@ -18,7 +18,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { MqttError } from '../protocol/errors.js';
 import { isUnsent } from './meta-write-batcher.js';
-import { BEFORE, type SessionRecord } from './session-record.js';
+import { type SessionRecord, STANDALONE_EPOCH } from './session-record.js';
 import { NO_REVISION, type SessionStore, type StoredSession, type SubscriptionChanges } from './session-store.js';
 
 /** Retry delay for an offline client. The session store limits how many sessions write concurrently. */
@@ -316,7 +316,7 @@ export class SessionRecordWriter {
 
 /** Returns whether the session is in a cluster, where a peer may have acquired and ended it meanwhile. */
 function isClustered({ holder }: SessionRecord): boolean {
-  return holder !== undefined && holder.broker !== BEFORE;
+  return holder !== undefined && holder.broker !== STANDALONE_EPOCH;
 }
 
 export function isFenced(error: unknown): boolean {

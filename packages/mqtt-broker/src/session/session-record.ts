@@ -33,7 +33,7 @@ export interface WillRecord {
 /**
  * The epoch that a standalone broker uses at every start (single-node-cluster.ts). Also stands for an unknown owner.
  */
-export const BEFORE = 0;
+export const STANDALONE_EPOCH = 0;
 
 /** The broker that owns a session in a cluster. */
 export interface SessionHolder {
@@ -47,14 +47,14 @@ export interface SessionHolder {
 }
 
 /**
- * Returns the owner of a new session, or undefined for BEFORE. A session with an owner needs consumer group
+ * Returns the owner of a new session, or undefined for STANDALONE_EPOCH. A session with an owner needs consumer group
  * generations, which some storage backends lack.
  */
 export function holderFor(broker: number, since: number): SessionHolder | undefined {
-  return broker === BEFORE ? undefined : { broker, since };
+  return broker === STANDALONE_EPOCH ? undefined : { broker, since };
 }
 
-/** See session-lifecycle/session-rewind.ts. */
+/** See session-lifecycle/session-rewinder.ts. */
 export interface RewindRecord {
   /** When the last rewind was applied. It changes with each rewind, and so invalidates older index checkpoints. */
   readonly atMs: number;

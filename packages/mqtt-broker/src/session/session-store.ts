@@ -31,7 +31,13 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/data-loss-record.js';
 import { MqttError } from '../protocol/errors.js';
-import { bytesOf, OPERATION_BYTES_MAX, OPERATIONS_MAX, type SessionWrite, WriteBatcher } from './meta-write-batcher.js';
+import {
+  bytesOf,
+  MetaWriteBatcher,
+  OPERATION_BYTES_MAX,
+  OPERATIONS_MAX,
+  type SessionWrite,
+} from './meta-write-batcher.js';
 import { sessionsPrefix } from './session-keys.js';
 import {
   decodeSessionRecord,
@@ -147,7 +153,7 @@ export class SessionStore {
   readonly #prefix: string;
   readonly #subscriptionsPrefix: string;
   readonly #lossesPrefix: string;
-  readonly #writes: WriteBatcher;
+  readonly #writes: MetaWriteBatcher;
   /** Bounded by the number of sessions, because each session has at most one pending call. */
   readonly #waiting = new BoundedQueue<QueuedCall>(Number.MAX_SAFE_INTEGER);
   readonly #calls = new Set<InFlightCall>();
@@ -162,7 +168,7 @@ export class SessionStore {
     this.#subscriptionsPrefix = `mqtt/${tenant}/subs/`;
     this.#lossesPrefix = lossesPrefix(tenant);
     const transact = (transaction: Transaction) => this.#limited(() => meta.transact(transaction));
-    this.#writes = new WriteBatcher(deps.clock, transact, isUnavailable);
+    this.#writes = new MetaWriteBatcher(deps.clock, transact, isUnavailable);
   }
 
   /**
@@ -410,11 +416,11 @@ export class SessionStore {
   async remove(clientId: string, subscriptions: Iterable<number>, revision: number): Promise<void> {
     const operations: Operation[] = [{ delete: { key: this.#prefix + clientId } }];
     for (const number of subscriptions) operations.push({ delete: { key: this.#subscriptionKey(clientId, number) } });
-    const [first = [], ...others] = inChunks(operations);
+    const [first = [], ...rest] = inChunks(operations);
     await this.#replace(clientId, { then: first }, revision);
     // The remaining deletes apply only while no record exists, because a new session may already use the same keys. If
     // they are skipped, the next start removes the leftover keys.
-    for (const then of others)
+    for (const then of rest)
       await this.#writes.write({ clientId, when: this.#hasRevision(clientId, NO_REVISION), then });
   }
 

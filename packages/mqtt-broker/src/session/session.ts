@@ -26,7 +26,7 @@ import { type SubscriptionTarget, topicMatches } from '../protocol/topic-filter.
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import { NO_SLOT, type Subscription } from '../routing/subscription.js';
 import { type ImportedQueue, rangeAt } from './imported-queue.js';
-import { IncomingPackets } from './inbound-qos2.js';
+import { IncomingPackets } from './incoming-packets.js';
 import type { RewindRecord, SessionHolder, SessionRecord, WillRecord } from './session-record.js';
 import type { SessionRecordWriter } from './session-record-writer.js';
 import type { SubscriptionChanges } from './session-store.js';
@@ -122,7 +122,7 @@ export class Session implements GroupMember {
   /** Whether an earlier connection was sent more than its network link could carry (inflight-byte-limiter.ts). */
   hasSlowLink = false;
   slot = NO_SLOT;
-  state: 'open' | 'ended' = 'open';
+  phase: 'open' | 'ended' = 'open';
   /** The user who owns the session, or undefined if it is anonymous. */
   username: string | undefined;
   /** The session's first epoch. `epoch` is the latest, and increases with every connection. */
@@ -187,7 +187,7 @@ export class Session implements GroupMember {
 
   /** Writes the session's changes. A failure is logged, and the next change retries the write. */
   async writeChanges(log: FailureLog, changed: 'record' | 'subscriptions' = 'record'): Promise<void> {
-    if (this.state === 'ended') return;
+    if (this.phase === 'ended') return;
     try {
       await (changed === 'record' ? this.writer.save() : this.writer.saveSubscriptions());
     } catch (error) {
@@ -216,8 +216,8 @@ export class Session implements GroupMember {
   hold(subscription: ActiveSubscription): void {
     const { record } = subscription;
     const before = this.subscriptions.get(record.topicFilter)?.record;
-    const others = this.subscriptionCount - (before === undefined ? 0 : 1);
-    if (this.#subscriptions === undefined || others === 0)
+    const otherCount = this.subscriptionCount - (before === undefined ? 0 : 1);
+    if (this.#subscriptions === undefined || otherCount === 0)
       this.#subscriptions = subscription.target.kind === 'plain' ? record : subscription;
     else this.#subscriptions = byFilter(this.#subscriptions).set(record.topicFilter, subscription);
     this.subscriptionsAtQoS0 += countAtQoS0(record) - countAtQoS0(before);

@@ -3,13 +3,13 @@ import { MetaError } from '@robustmq/meta-raft/client';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { SessionRecordWriter } from './session-record-writer.js';
-import { RecordCleanup } from './stale-record-cleanup.js';
+import { StaleRecordCleanup } from './stale-record-cleanup.js';
 
-it('RecordCleanup tracks a bounded number of records that cannot be removed, and logs the overflow', async () => {
+it('StaleRecordCleanup tracks a bounded number of records that cannot be removed, and logs the overflow', async () => {
   const clock = new ManualClock();
   const lines: unknown[] = [];
   const logger: Logger = { ...nullLogger, warn: (fields: unknown) => void lines.push(fields) };
-  const records = new RecordCleanup(clock, logger);
+  const records = new StaleRecordCleanup(clock, logger);
   let tried = 0;
   const error = new MetaError('DEADLINE', 'failure injected by a test');
   const remove = () => {

@@ -1,5 +1,5 @@
 // Deletes leftover session records, with retries. These belong to clean sessions that were stored only for their will,
-// or were left by a refused CONNECT. All other sessions end only after their record is deleted (session-registry.ts).
+// or were left by a refused CONNECT. All other sessions end only after their record is deleted (session-lifecycle.ts).
 //
 // A leftover record is harmful: startup would treat the session as live and publish a will that the client has
 // discarded [MQTT-3.14.4-3]. A newer session of the same client may replace the record before a retry. The old writer
@@ -15,7 +15,7 @@ const RETRY_MS = 5000;
 /** Bounds the retry queue during a metadata outage. Further records remain until the next start. */
 const PENDING_MAX = 100_000;
 
-export class RecordCleanup {
+export class StaleRecordCleanup {
   readonly #clock: Clock;
   readonly #abandoned: LimitedLog;
   readonly #pending = new Set<SessionRecordWriter>();

@@ -488,7 +488,7 @@ export class Subscriptions {
 
   /** Activates a subscription immediately. Resolves when its state outside the session record is stored. */
   async #activate(session: Session, { target, record, replay }: Activated): Promise<void> {
-    assert(session.state === 'open', 'an ended session must not subscribe');
+    assert(session.phase !== 'ended', 'an ended session must not subscribe');
     const before = subscriptionInEitherForm(session, record.topicFilter, target);
     const kindBefore = before && this.#kindOf(session, before);
     if (before !== undefined && before.record.topicFilter !== record.topicFilter) this.#dropOtherForm(session, before);
@@ -570,7 +570,7 @@ export class Subscriptions {
     const fields = { clientId: session.clientId, topicFilter: before?.record.topicFilter };
     const isLost = before?.target.kind === 'exclusive' && this.#isHeldByAnother(before.target.filter, session);
     if (isLost) this.#deps.logger.warn(fields, 'a subscription has ended: another client now holds it exclusively');
-    if (before === undefined || isLost || session.state === 'ended') {
+    if (before === undefined || isLost || session.phase === 'ended') {
       this.#withdraw(session, taken.topicFilter);
       return;
     }

@@ -3,7 +3,7 @@
 // Invariants:
 //   - A will is stored in the session record from CONNECT until it is published, discarded or abandoned. If the broker
 //     stops or crashes first, the will becomes due at the next startup. The session does not end while it holds the
-//     will (session-registry.ts).
+//     will (session-lifecycle.ts).
 //   - If the client resumes its session while storage is rejecting the will, the record holds both the old and the new
 //     will. If the client starts a new session instead, the old will is lost when this broker stops.
 //   - Each will has its own producer id, so that persistent sessions do not receive it twice if the broker crashes

@@ -1,11 +1,13 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
+import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
+import type { PublishPath } from '../../publish/publish-path.js';
 
-export interface CatchUpDeps {
+export interface LogEndCatchUpDeps {
   readonly clock: Clock;
-  readonly messages: Pick<MessagePipeline, 'path' | 'dispatched'>;
+  readonly publishPath: Pick<PublishPath, 'onGrown'>;
+  readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
   /** Returns the current log end offsets of the message shards, including appends by peers. Errors: StorageError. */
   readonly endsNow: () => Promise<readonly number[]>;
 }
@@ -21,10 +23,10 @@ export const SETTLED_MS_MAX = 3_000;
  * Waits until this broker has dispatched as much of the log as its peers have. The cursors of a session from a peer are
  * then not ahead of this broker.
  */
-export class CatchUp {
-  readonly #deps: CatchUpDeps;
+export class LogEndCatchUp {
+  readonly #deps: LogEndCatchUpDeps;
 
-  constructor(deps: CatchUpDeps) {
+  constructor(deps: LogEndCatchUpDeps) {
     this.#deps = deps;
   }
 
@@ -35,10 +37,9 @@ export class CatchUp {
 
   /** Resolves when this broker has dispatched up to `ends`. Errors: SESSION_ELSEWHERE if storage takes too long. */
   async to(ends: readonly number[]): Promise<void> {
-    const { clock, messages } = this.#deps;
-    const { dispatched, path } = messages;
+    const { clock, dispatched, publishPath } = this.#deps;
     // A peer may have opened a new shard before this broker.
-    for (const shard of dispatched.ends().keys()) path.onGrown(shard, ends[shard] ?? 0);
+    for (const shard of dispatched.ends().keys()) publishPath.onGrown(shard, ends[shard] ?? 0);
     const isReached = () => ends.every((end, shard) => (dispatched.ends()[shard] ?? 0) >= end);
     await waitUntil(clock, isReached, 'this node is lagging behind the message log');
   }

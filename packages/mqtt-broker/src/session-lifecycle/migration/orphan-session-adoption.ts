@@ -18,28 +18,28 @@ import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../../cluster/log-trim-watermarks.js';
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
 import type { Session } from '../../session/session.js';
-import { BEFORE, type SessionHolder } from '../../session/session-record.js';
+import { type SessionHolder, STANDALONE_EPOCH } from '../../session/session-record.js';
 import { isFenced } from '../../session/session-record-writer.js';
 import type { OwnedSession, SessionStore, StoredSession } from '../../session/session-store.js';
 import type { IndexCheckpoints } from '../index-checkpoints.js';
 import type { SessionLogManager } from '../session-log-manager.js';
 import type { SessionRegistry } from '../session-registry.js';
-import type { CatchUp } from './log-end-catch-up.js';
+import type { LogEndCatchUp } from './log-end-catch-up.js';
 import { SessionPrefetch, type SessionPrefetchDeps } from './session-prefetch.js';
 import type { SessionReceiver, StoppedBrokerState } from './session-receiver.js';
 
-export interface AdoptionDeps {
+export interface OrphanSessionAdoptionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: ClusterFacade;
+  readonly cluster: ClusterFacade;
   readonly registry: Pick<SessionRegistry, 'withLock' | 'get'>;
-  readonly moves: SessionReceiver;
-  readonly catchUp: CatchUp;
+  readonly receiver: SessionReceiver;
+  readonly catchUp: LogEndCatchUp;
   readonly checkpoints: Pick<IndexCheckpoints, 'load'>;
   readonly store: Pick<SessionStore, 'ownedBy' | 'read' | 'readWithSubscriptions' | 'readMany' | 'write'>;
   readonly cursors: SessionPrefetchDeps['cursors'];
   readonly consumerOf: SessionPrefetchDeps['consumerOf'];
-  readonly logs: Pick<SessionLogManager, 'recover' | 'remove' | 'endsNow'>;
+  readonly sessionLogs: Pick<SessionLogManager, 'recover' | 'remove' | 'endsNow'>;
   readonly lowWatermarks: Pick<LowWatermarks, 'of' | 'forget'>;
   /** Called after sessions were adopted, because they may have queued messages. */
   readonly onAdopted: () => void;
@@ -76,8 +76,8 @@ interface OrphanedState extends StoppedBrokerState {
   takenMs: number;
 }
 
-export class Adoption {
-  readonly #deps: AdoptionDeps;
+export class OrphanSessionAdoption {
+  readonly #deps: OrphanSessionAdoptionDeps;
   readonly #orphaned = new Map<number, Promise<OrphanedState>>();
   /** The sessions of each stopped broker, by broker epoch. Set as soon as they have been read. */
   readonly #clients = new Map<number, ReadonlyMap<string, OwnedSession>>();
@@ -85,18 +85,18 @@ export class Adoption {
   readonly #ended = new AbortController();
   taken = 0;
 
-  constructor(deps: AdoptionDeps) {
+  constructor(deps: OrphanSessionAdoptionDeps) {
     this.#deps = deps;
   }
 
   /** Starts adopting the sessions of all stopped brokers. */
   check(): void {
-    for (const { epoch } of this.#deps.others.ended) void this.run(epoch);
+    for (const { epoch } of this.#deps.cluster.ended) void this.run(epoch);
   }
 
   /** Resolves when no session record names the stopped broker and its state is deleted. Never rejects. */
   run(epoch: number): Promise<void> {
-    if (epoch === this.#deps.others.epoch) return Promise.resolve(); // this broker continues that instance
+    if (epoch === this.#deps.cluster.epoch) return Promise.resolve(); // this broker continues that instance
     const running = this.#running.get(epoch) ?? this.#run(epoch).finally(() => this.#running.delete(epoch));
     this.#running.set(epoch, running);
     return running;
@@ -117,7 +117,7 @@ export class Adoption {
    * is the epoch of the session's last owner, if known.
    */
   async adoptPrepared(clientId: string, holder?: number): Promise<Session | undefined> {
-    for (const { epoch } of this.#deps.others.ended) {
+    for (const { epoch } of this.#deps.cluster.ended) {
       if (epoch !== holder && this.#clients.get(epoch)?.has(clientId) !== true) continue;
       const session = await this.#takePrepared(clientId, epoch);
       if (session === undefined) continue;
@@ -142,12 +142,12 @@ export class Adoption {
 
   /** `places` is undefined if the cursors have not been read yet. */
   async #take(stored: StoredSession, epoch: number, cursors?: readonly number[]): Promise<Session | undefined> {
-    assert(epoch !== this.#deps.others.epoch, 'a broker must not adopt its own sessions');
+    assert(epoch !== this.#deps.cluster.epoch, 'a broker must not adopt its own sessions');
     if (!this.#isOrphanOf(stored.record.holder, epoch)) return undefined;
     const orphaned = await this.#orphanedBy(epoch);
     const session = refersToLostMessages(stored, orphaned.ends)
       ? await this.#takeLowered(stored, orphaned)
-      : await this.#deps.moves.adopt(stored, orphaned, cursors);
+      : await this.#deps.receiver.adopt(stored, orphaned, cursors);
     if (session === undefined) return undefined;
     orphaned.takenMs = this.#deps.clock.now();
     this.taken++;
@@ -157,11 +157,11 @@ export class Adoption {
 
   /** Adopts a session that refers to messages that storage lost while no broker was running (load-sessions.ts). */
   async #takeLowered(session: StoredSession, orphaned: OrphanedState): Promise<Session | undefined> {
-    const { store, moves } = this.#deps;
+    const { store, receiver } = this.#deps;
     const lowered = await capOffsets(store, { session, ends: orphaned.ends }).catch((error: unknown) => {
       if (!isFenced(error)) throw error; // fenced: a peer adopted it first
     });
-    return lowered ? await moves.adopt(lowered, orphaned) : undefined;
+    return lowered ? await receiver.adopt(lowered, orphaned) : undefined;
   }
 
   /**
@@ -169,13 +169,13 @@ export class Adoption {
    * owner.
    */
   instanceOf(holder: SessionHolder | undefined): number {
-    return holder !== undefined && this.#deps.others.isRemembered(holder.broker) ? holder.broker : BEFORE;
+    return holder !== undefined && this.#deps.cluster.isRemembered(holder.broker) ? holder.broker : STANDALONE_EPOCH;
   }
 
   /** Returns true if it is certain that no stopped broker owned a session of this client. */
   hasNothingOf(clientId: string): boolean {
-    const { others } = this.#deps;
-    return !others.isSettling && others.ended.every(({ epoch }) => this.#clients.get(epoch)?.has(clientId) === false);
+    const { cluster } = this.#deps;
+    return !cluster.isSettling && cluster.ended.every(({ epoch }) => this.#clients.get(epoch)?.has(clientId) === false);
   }
 
   close(): void {
@@ -209,13 +209,13 @@ export class Adoption {
   async #takeOffline(epoch: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
-    const others = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), 'away'), 'own');
+    const peerShares = await this.#takeShare(epoch, clientsOf(await this.#orphanedBy(epoch), 'away'), 'own');
     const peersFromMs = clock.now() + OWN_MS;
     while (!signal.aborted && clock.now() < peersFromMs) {
-      if (!(await this.#hasOrphans(others, epoch))) return;
+      if (!(await this.#hasOrphans(peerShares, epoch))) return;
       await pause(clock, POLL_MS, signal);
     }
-    await this.#takeShare(epoch, others, 'all');
+    await this.#takeShare(epoch, peerShares, 'all');
   }
 
   /**
@@ -235,50 +235,50 @@ export class Adoption {
    * sessions.
    */
   #mayWait(beganMs: number): boolean {
-    const { clock, others } = this.#deps;
-    return clock.now() - beganMs < GRACE_MS_MAX && others.listed.every(({ state }) => state !== 'joining');
+    const { clock, cluster } = this.#deps;
+    return clock.now() - beganMs < GRACE_MS_MAX && cluster.listed.every(({ state }) => state !== 'joining');
   }
 
   /** Adopts the remaining sessions, starting with this broker's share. */
   async #takeRemaining(epoch: number, beganMs: number): Promise<void> {
     const { clock } = this.#deps;
     const { signal } = this.#ended;
-    let others: readonly string[] = [];
+    let peerShares: readonly string[] = [];
     let takenAtScan = -1;
     let peersFromMs = Number.POSITIVE_INFINITY;
     for (let round = 0; !signal.aborted; round++) {
       if (!this.#mayWait(beganMs)) peersFromMs = Math.min(peersFromMs, clock.now() + OWN_MS);
       const part = clock.now() < peersFromMs ? 'own' : 'all';
-      if (part === 'all' || !(await this.#hasOrphans(others, epoch))) {
+      if (part === 'all' || !(await this.#hasOrphans(peerShares, epoch))) {
         // If nothing was adopted since the last scan, this scan is only a poll and reports no progress.
         const found = await this.#find(epoch, this.taken > takenAtScan ? this.#deps.onProgress : undefined);
         takenAtScan = this.taken;
         if (found.length === 0) return;
-        others = await this.#takeShare(epoch, found, part);
+        peerShares = await this.#takeShare(epoch, found, part);
       }
       await pause(clock, Math.min(RETRY_MS.first * 2 ** round, RETRY_MS.longest), signal);
     }
   }
 
   async #forget(epoch: number): Promise<void> {
-    const { others, logs, lowWatermarks, onAdopted } = this.#deps;
+    const { cluster, sessionLogs, lowWatermarks, onAdopted } = this.#deps;
     onAdopted(); // for sessions adopted on CONNECT
     this.#clients.delete(epoch); // first, so that no lookup reads the state deleted below
-    if (epoch !== BEFORE) {
-      await logs.remove(epoch); // the single-broker log is never deleted
+    if (epoch !== STANDALONE_EPOCH) {
+      await sessionLogs.remove(epoch); // the single-broker log is never deleted
       await lowWatermarks.forget(epoch);
-      await others.forget(epoch);
+      await cluster.forget(epoch);
     }
     this.#orphaned.delete(epoch); // last, or a late client would reload everything
   }
 
   /** Returns the client ids whose records name the stopped broker. */
-  async #find(epoch: number, onProgress: AdoptionDeps['onProgress']): Promise<string[]> {
+  async #find(epoch: number, onProgress: OrphanSessionAdoptionDeps['onProgress']): Promise<string[]> {
     const { held } = await this.#orphanedBy(epoch);
     return held.size === 0 ? [] : [...(await this.#ownedBy(epoch, onProgress)).keys()];
   }
 
-  #ownedBy(epoch: number, onProgress?: AdoptionDeps['onProgress']): Promise<Map<string, OwnedSession>> {
+  #ownedBy(epoch: number, onProgress?: OrphanSessionAdoptionDeps['onProgress']): Promise<Map<string, OwnedSession>> {
     return this.#deps.store.ownedBy((holder) => this.#isOrphanOf(holder, epoch), onProgress);
   }
 
@@ -290,9 +290,9 @@ export class Adoption {
 
   /** Adopts this broker's share of the sessions, or all of them. Returns the client ids left to peers. */
   async #takeShare(epoch: number, found: readonly string[], part: 'own' | 'all'): Promise<readonly string[]> {
-    const { others, registry } = this.#deps;
-    const brokers = others.listed.map((broker) => broker.epoch);
-    const isMine = (clientId: string) => part === 'all' || chosenFor(clientId, brokers) === others.epoch;
+    const { cluster, registry } = this.#deps;
+    const brokers = cluster.listed.map((broker) => broker.epoch);
+    const isMine = (clientId: string) => part === 'all' || chosenFor(clientId, brokers) === cluster.epoch;
     const mine = found.filter(isMine);
     const { signal } = this.#ended;
     const { prepared } = await this.#orphanedBy(epoch);
@@ -311,7 +311,7 @@ export class Adoption {
   }
 
   #isOrphanOf(holder: SessionHolder | undefined, epoch: number): boolean {
-    if (holder !== undefined && this.#deps.others.isListed(holder.broker)) return false;
+    if (holder !== undefined && this.#deps.cluster.isListed(holder.broker)) return false;
     return this.instanceOf(holder) === epoch;
   }
 
@@ -324,11 +324,13 @@ export class Adoption {
   }
 
   async #read(epoch: number): Promise<OrphanedState> {
-    const { clock, others, logs, lowWatermarks, catchUp } = this.#deps;
+    const { clock, cluster, sessionLogs, lowWatermarks, catchUp, store, cursors, consumerOf } = this.#deps;
     const held = await this.#ownedBy(epoch, this.#deps.onProgress);
     this.#clients.set(epoch, held); // can only shrink: the stopped broker writes nothing
-    const lostAtMs = others.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
-    const prepared = new SessionPrefetch(this.#deps, ({ record }) => this.#isOrphanOf(record.holder, epoch));
+    const lostAtMs = cluster.ended.find((instance) => instance.epoch === epoch)?.lostAtMs;
+    const prepared = new SessionPrefetch({ store, cursors, consumerOf }, ({ record }) =>
+      this.#isOrphanOf(record.holder, epoch),
+    );
     const orphaned = {
       lostAtMs,
       recovered: new Map(),
@@ -341,9 +343,9 @@ export class Adoption {
     };
     if (held.size === 0) return orphaned;
     const [{ sessions }, lowWatermark, ends, checkpoint] = await Promise.all([
-      logs.recover(epoch, (clientId) => held.get(clientId)?.since),
+      sessionLogs.recover(epoch, (clientId) => held.get(clientId)?.since),
       lowWatermarks.of(epoch),
-      logs.endsNow(),
+      sessionLogs.endsNow(),
       this.#deps.checkpoints.load(epoch),
     ]);
     await catchUp.to(ends);

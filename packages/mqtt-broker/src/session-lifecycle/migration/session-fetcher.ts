@@ -6,29 +6,21 @@ import { pause } from '@robustmq/stdx/pause';
 import { LEASE_MS } from '../../cluster/broker-membership.js';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import { type ConnectTicket, REPLY_MS_MAX, type SessionRequest } from '../../cluster/session-takeover.js';
-import type { AttachOutcome, AttachRequest } from '../../engine-api/engine-contract.js';
 import { CONNECTION_OPTIONS } from '../../limits/option-tables.js';
 import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
-import type { Session } from '../../session/session.js';
-import { BEFORE } from '../../session/session-record.js';
-import { isFenced } from '../../session/session-record-writer.js';
+import { STANDALONE_EPOCH } from '../../session/session-record.js';
 import { NO_REVISION, type SessionStore } from '../../session/session-store.js';
-import type { MetaTimeout } from '../metadata-write-timeout.js';
-import { isOver, needsRecord } from '../session-lifetime-rules.js';
-import type { RemoteSessions, SessionRegistry } from '../session-registry.js';
-import type { Adoption } from './orphan-session-adoption.js';
+import type { OrphanSessionAdoption } from './orphan-session-adoption.js';
 import type { SessionReceiver } from './session-receiver.js';
 
 export interface SessionFetcherDeps {
   readonly clock: Clock;
-  readonly others: ClusterFacade;
-  readonly registry: SessionRegistry;
-  readonly moves: SessionReceiver;
-  readonly adoption: Adoption;
+  readonly cluster: ClusterFacade;
+  readonly receiver: SessionReceiver;
+  readonly adoption: OrphanSessionAdoption;
   readonly store: Pick<SessionStore, 'read'>;
   readonly dispatched: Pick<DispatchedOffsets, 'recordEnd'>;
-  readonly metaTimeout: MetaTimeout;
 }
 
 /** The session record as read by an earlier attempt that could not acquire the session. */
@@ -57,72 +49,30 @@ assert(FETCH_MS_MAX < CONNECTION_OPTIONS.admissionTimeoutMs.standard, 'a fetch m
 
 const NOTHING: Fetched = { settle: () => {} };
 
-export class SessionFetcher implements RemoteSessions {
+export class SessionFetcher {
   readonly #deps: SessionFetcherDeps;
 
   constructor(deps: SessionFetcherDeps) {
     this.#deps = deps;
   }
 
-  async attach(request: AttachRequest): Promise<AttachOutcome> {
-    const { registry, metaTimeout } = this.#deps;
-    const { clientId } = request.connect;
-    // before any takeover
-    if (needsRecord(request) && !registry.isStoredAsConnected(clientId)) await metaTimeout.untilWritable();
-    const known = registry.get(clientId);
-    // A local session may be over although its record could not be deleted. A peer may have resumed the session from
-    // that record, so discard the local copy and ask the peers.
-    if (known !== undefined && isOver(known)) await registry.discard(known);
-    return await (registry.get(clientId) === undefined ? this.#fetchAndAttach(request) : this.#attachOwn(request));
-  }
-
-  /** Attaches the client to its local session. If a peer owns the session by now, fetches it from that peer. */
-  async #attachOwn(request: AttachRequest): Promise<AttachOutcome> {
-    const { registry } = this.#deps;
-    try {
-      return await registry.attachLocal(request);
-    } catch (error) {
-      if (!isFenced(error)) throw error;
-      const session = registry.get(request.connect.clientId);
-      if (session !== undefined) registry.release(session);
-      return await this.#fetchAndAttach(request);
-    }
-  }
-
-  async #fetchAndAttach(request: AttachRequest): Promise<AttachOutcome> {
-    const { clientId, cleanStart } = request.connect;
-    const question = { clientId, cleanStart, username: request.port.username };
-    const fetched = await this.#fetch(question, request.ticket);
-    let outcome: 'taken' | 'returned' = 'returned';
-    try {
-      const attached = await this.#deps.registry.attachLocal(request);
-      outcome = 'taken';
-      return attached;
-    } finally {
-      fetched.settle(outcome);
-    }
-  }
-
-  locate(session: Session): void {
-    void this.#deps.moves.resolveUnadmitted(session, { settle: () => {} });
-  }
-
   /**
    * Closes the client's connection on any peer, and activates the session here if it is resumed. The caller must call
-   * `settle` once it knows whether the client was attached. Errors: SESSION_ELSEWHERE, MetaError.
+   * `settle` once it knows whether the client was attached. Requires the client lock. Errors: SESSION_ELSEWHERE,
+   * MetaError.
    */
-  async #fetch(request: SessionRequest, ticket: ConnectTicket): Promise<Fetched> {
-    const { clock, others, moves, adoption, dispatched } = this.#deps;
+  async fetch(request: SessionRequest, ticket: ConnectTicket): Promise<Fetched> {
+    const { clock, cluster, receiver, adoption, dispatched } = this.#deps;
     const { clientId } = request;
     const endMs = clock.now() + FETCH_MS_MAX;
     const seen: SeenRecord = { revision: NO_REVISION, readMs: 0 };
     for (;;) {
       const wasUnowned = adoption.hasNothingOf(clientId); // else a peer may adopt it after responding
-      const asked = await others.takeover.request(request, ticket);
+      const asked = await cluster.takeover.request(request, ticket);
       // New subscriptions start after the messages that the client may have received in an earlier session.
       for (const [shard, offset] of asked.ends.entries()) dispatched.recordEnd({ shard, offset });
       if (asked.session !== undefined) {
-        const { session, announced } = await moves.receive(clientId, asked.session).catch((error: unknown) => {
+        const { session, announced } = await receiver.receive(clientId, asked.session).catch((error: unknown) => {
           asked.settle('returned');
           throw error;
         });
@@ -132,12 +82,12 @@ export class SessionFetcher implements RemoteSessions {
             asked.settle(outcome, epoch);
             return;
           }
-          moves.taken(session);
+          receiver.taken(session);
           void announced.then(taken, taken); // the old broker retains the filters until then
         };
         return {
           settle: (outcome) => {
-            if (outcome === 'returned') void moves.resolveUnadmitted(session, { settle });
+            if (outcome === 'returned') void receiver.resolveUnadmitted(session, { settle });
             else settle(outcome);
           },
         };
@@ -158,8 +108,8 @@ export class SessionFetcher implements RemoteSessions {
    * Returns `found` if the session is now local or does not exist. Errors: SESSION_ELSEWHERE, MetaError, StorageError.
    */
   async #findOrphaned(clientId: string, without: readonly number[], seen: SeenRecord): Promise<'found' | 'not yet'> {
-    const { clock, others, adoption, store } = this.#deps;
-    const isUnreachable = seen.holder !== undefined && others.isListed(seen.holder) && !without.includes(seen.holder);
+    const { clock, cluster, adoption, store } = this.#deps;
+    const isUnreachable = seen.holder !== undefined && cluster.isListed(seen.holder) && !without.includes(seen.holder);
     // While the owner is unreachable, read the record only every POLL_MS. A new owner would normally answer the
     // takeover request itself. The record is needed only if that new owner has stopped too.
     if (isUnreachable && clock.now() - seen.readMs < POLL_MS) return 'not yet';
@@ -167,17 +117,17 @@ export class SessionFetcher implements RemoteSessions {
     const stored = await store.read(clientId);
     const holder = stored?.record.holder;
     if (stored === undefined) return 'found';
-    if (holder !== undefined && others.isListed(holder.broker)) {
+    if (holder !== undefined && cluster.isListed(holder.broker)) {
       const isNew = seen.revision !== stored.revision;
       seen.revision = stored.revision;
       seen.holder = holder.broker;
-      if (holder.broker === others.epoch) return 'found'; // stale record
+      if (holder.broker === cluster.epoch) return 'found'; // stale record
       // The peer may have acquired the session since it responded.
       if (without.includes(holder.broker)) return isNew ? 'not yet' : 'found';
       return 'not yet'; // unreachable: it will respond or leave the broker list
     }
     const instance = adoption.instanceOf(holder);
-    if (instance !== BEFORE && !others.ended.some(({ epoch }) => epoch === instance)) return 'not yet'; // it may still write
+    if (instance !== STANDALONE_EPOCH && !cluster.ended.some(({ epoch }) => epoch === instance)) return 'not yet'; // it may still write
     return (await adoption.adopt(clientId, instance)) === undefined ? 'not yet' : 'found';
   }
 }

@@ -14,8 +14,8 @@ import { pause } from '@robustmq/stdx/pause';
 import type { LowWatermarks } from '../../cluster/log-trim-watermarks.js';
 import { REPLY_MS_MAX, type TakeoverResult } from '../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../cluster/session-transfer-format.js';
-import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
-import { pending } from '../../retained/undelivered-retained-tracker.js';
+import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
+import { pending, type UndeliveredRetainedTracker } from '../../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../../session/cursor-committer.js';
 import { refersToLostMessages, withOffsetsCapped } from '../../session/load-sessions.js';
 import type { Qos2SessionLog } from '../../session/qos2-session-log.js';
@@ -23,26 +23,31 @@ import type { Session } from '../../session/session.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
 import { isFenced, isTransient } from '../../session/session-record-writer.js';
 import type { StoredSession } from '../../session/session-store.js';
+import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
 import type { Subscriptions } from '../../subscribe/subscribe-handler.js';
 import type { IndexCheckpoints, LoadedCheckpoint } from '../index-checkpoints.js';
-import type { MetaTimeout } from '../metadata-write-timeout.js';
+import type { MetadataWriteTimeout } from '../metadata-write-timeout.js';
 import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
+import type { SessionLifecycle } from '../session-lifecycle.js';
 import type { SessionRegistry } from '../session-registry.js';
-import { stateOf } from '../unreleased-qos2.js';
-import { PENDING_WRITES_MS_MAX } from './await-pending-writes.js';
-import { type CatchUp, SETTLED_MS_MAX } from './log-end-catch-up.js';
+import { stateOf } from '../unreleased-packets.js';
+import { type LogEndCatchUp, SETTLED_MS_MAX } from './log-end-catch-up.js';
+import { PENDING_WRITES_MS_MAX } from './pending-writes.js';
 
 export interface SessionReceiverDeps {
   readonly clock: Clock;
-  readonly registry: SessionRegistry;
+  readonly registry: Pick<SessionRegistry, 'withLock'>;
+  readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
   readonly subscriptions: Subscriptions;
-  readonly messages: MessagePipeline;
+  readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
+  readonly replays: Pick<ReplaySubscriptions, 'pinned'>;
+  readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'restored'>;
   readonly cursors: CursorCommitter;
   readonly sessionLog: Qos2SessionLog;
   readonly lowWatermarks: LowWatermarks;
-  readonly metaTimeout: MetaTimeout;
-  readonly catchUp: CatchUp;
+  readonly writeTimeout: MetadataWriteTimeout;
+  readonly catchUp: LogEndCatchUp;
   readonly checkpoints: IndexCheckpoints;
 }
 
@@ -70,10 +75,10 @@ export class SessionReceiver {
     clientId: string,
     moved: TransferredSession,
   ): Promise<{ readonly session: Session; readonly announced: Promise<void> }> {
-    const { messages, registry, lowWatermarks, metaTimeout } = this.#deps;
+    const { dispatched, lifecycle, lowWatermarks, writeTimeout } = this.#deps;
     const { ends: endsThere, received } = moved;
     await this.#deps.catchUp.to(endsThere);
-    const positions = messages.dispatched.ends();
+    const positions = dispatched.ends();
     assert(
       endsThere.every((end, shard) => (positions[shard] ?? 0) >= end),
       'messages dispatched by the peer must not be repeated',
@@ -93,7 +98,7 @@ export class SessionReceiver {
     } as const;
     const recovered = recoveredFrom(moved.handshakes);
     const places = { positions, unread, recovered, sentBelow: moved.sentBelow };
-    const { session, announced } = this.#enforce(stored, places);
+    const { session, announced } = this.#activate(stored, places);
     if (session.durable !== undefined) this.#deps.checkpoints.onArrived();
     // These subscription records may not be stored yet.
     session.restoreUnsaved(new Map(pending(session).map(({ record }) => [record.number, record])));
@@ -102,10 +107,10 @@ export class SessionReceiver {
       session.incoming.set(packetId, { kind: 'received', at: recovered.inbound.get(packetId) });
     for (const [packetId, content] of moved.contents) session.incoming.recordContent(packetId, content);
     try {
-      if (session.durable !== undefined) await metaTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
+      if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
       await this.#logState(session);
     } catch (error) {
-      registry.release(session);
+      lifecycle.release(session);
       throw error;
     }
     return { session, announced };
@@ -120,13 +125,13 @@ export class SessionReceiver {
     { lostAtMs, recovered, lowWatermark, checkpoint }: StoppedBrokerState,
     places?: readonly number[],
   ): Promise<Session | undefined> {
-    const { registry, cursors, messages, lowWatermarks, metaTimeout, checkpoints } = this.#deps;
+    const { lifecycle, cursors, replays, lowWatermarks, writeTimeout, checkpoints } = this.#deps;
     const { clientId } = stored;
     // The cursors of an idle session are rarely committed, so they may be below the low watermark.
     const positions = raisedTo(lowWatermark, places ?? (await this.#positionsOf(stored)));
-    const pinned = { ...stored, subscriptions: await messages.replays.pinned(clientId, stored.subscriptions) };
+    const pinned = { ...stored, subscriptions: await replays.pinned(clientId, stored.subscriptions) };
     const resume = checkpoints.resumePoint(checkpoint, stored, positions);
-    const { session, announced } = this.#enforce(pinned, { ...resume, recovered: recovered.get(clientId) });
+    const { session, announced } = this.#activate(pinned, { ...resume, recovered: recovered.get(clientId) });
     checkpoints.restoreSession(session, resume);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
     const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
@@ -135,22 +140,22 @@ export class SessionReceiver {
     if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.
-      if (session.durable !== undefined) await metaTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
+      if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
       await announced;
       await this.#logState(session);
       await this.#claim(session);
     } catch (error) {
-      registry.release(session);
+      lifecycle.release(session);
       if (isFenced(error)) return undefined;
       throw error;
     }
     this.taken(session);
     const isStoredAsConnected = session.offlineSinceMs === undefined;
     session.offlineSinceMs = offlineSinceMs;
-    await registry.resumeTimers(session);
-    if (session.will !== will) await registry.writeRecord(session);
-    else if (isStoredAsConnected && session.state === 'open') registry.deferOfflineWrite(session);
-    return session.state === 'open' ? session : undefined;
+    await lifecycle.resumeTimers(session);
+    if (session.will !== will) await lifecycle.writeRecord(session);
+    else if (isStoredAsConnected && session.phase === 'open') lifecycle.deferOfflineWrite(session);
+    return session.phase === 'open' ? session : undefined;
   }
 
   async #positionsOf({ clientId, record }: StoredSession): Promise<readonly number[]> {
@@ -160,7 +165,7 @@ export class SessionReceiver {
 
   /** Called once the record of a received session names this broker. */
   taken(session: Session): void {
-    this.#deps.registry.arrived(session);
+    this.#deps.lifecycle.arrived(session);
     this.#deps.subscriptions.reacquireExclusive(session);
   }
 
@@ -182,22 +187,22 @@ export class SessionReceiver {
   }
 
   async #tryToClaim(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
-    const { registry } = this.#deps;
+    const { lifecycle } = this.#deps;
     // A peer, possibly the sender, wrote the record first. Without a record, the session has simply ended.
-    if (session.state === 'ended') return session.hasRecord ? 'returned' : 'taken';
-    if (!registry.isArriving(session)) return 'taken'; // its client has connected meanwhile
+    if (session.phase === 'ended') return session.hasRecord ? 'returned' : 'taken';
+    if (!lifecycle.isArriving(session)) return 'taken'; // its client has connected meanwhile
     const { will } = session;
     try {
       await session.writer.save();
-      registry.arrived(session);
-      await registry.resumeTimers(session);
-      if (session.will !== will) await registry.writeRecord(session);
+      lifecycle.arrived(session);
+      await lifecycle.resumeTimers(session);
+      if (session.will !== will) await lifecycle.writeRecord(session);
       return 'taken';
     } catch (error) {
-      if (isTransient(error) && !registry.isClosed) return 'unknown';
+      if (isTransient(error) && !lifecycle.isClosed) return 'unknown';
       // A transient error here means that this broker is shutting down. The record may name this broker as the owner,
       // so keep the messages until a peer adopts the session.
-      if (!isTransient(error)) registry.release(session);
+      if (!isTransient(error)) lifecycle.release(session);
       return 'returned';
     }
   }
@@ -206,18 +211,18 @@ export class SessionReceiver {
    * Activates a received session synchronously, so that no message is dispatched in between. `announced` resolves when
    * all peers know its filters.
    */
-  #enforce(
+  #activate(
     stored: PersistedSession,
     found: RestoredPositions,
   ): { readonly session: Session; readonly announced: Promise<void> } {
-    const { registry, factory, subscriptions, messages } = this.#deps;
+    const { lifecycle, factory, subscriptions, pendingRetained } = this.#deps;
     const session = factory.restore(stored, found);
-    registry.receive(session, stored.record);
+    lifecycle.receive(session, stored.record);
     const announced = subscriptions.restore(session, stored.subscriptions).then((dropped) => {
       if (dropped.length > 0) session.restoreUnsaved(new Map(dropped.map((number) => [number, undefined])));
     });
     if (stored.subscriptionsAre === 'apart') session.takeUnsaved(); // already stored unchanged
-    messages.pendingRetained.restored(session);
+    pendingRetained.restored(session);
     announced.catch(() => {}); // the caller gets the error
     return { session, announced };
   }
@@ -227,13 +232,13 @@ export class SessionReceiver {
    * owner, and then no peer would adopt the session. Errors: SESSION_FENCED, MetaError.
    */
   async #claim({ writer }: Session): Promise<void> {
-    const { clock, registry } = this.#deps;
+    const { clock, lifecycle } = this.#deps;
     for (;;) {
       try {
         await writer.save();
         return;
       } catch (error) {
-        if (!isTransient(error) || registry.isClosed) throw error;
+        if (!isTransient(error) || lifecycle.isClosed) throw error;
         await pause(clock, CLAIM_RETRY_MS);
       }
     }

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { IncomingPackets } from '../../session/inbound-qos2.js';
+import { IncomingPackets } from '../../session/incoming-packets.js';
 import { pack } from './session-sender.js';
 
 it('does not transfer a session while it is unknown which messages of its client are stored', async () => {
@@ -8,8 +8,9 @@ it('does not transfer a session while it is unknown which messages of its client
   const dispatched = { ends: () => [7] };
   const clock = new ManualClock();
   const cursors = { suspend: () => {} };
-  const messages = {
-    dispatched: dispatched,
+  const deps = {
+    clock,
+    dispatched,
     hasAbandonedAppend: () => hasAbandonedAppend,
     replays: { commit: async () => {} },
     cursors,
@@ -21,7 +22,7 @@ it('does not transfer a session while it is unknown which messages of its client
     writer: { whenIdle: async () => {}, revision: 1 },
     record: () => ({}),
   } as never;
-  expect(await pack(session, { clock, messages })).toMatchObject({ ends: [7], revision: 1 });
+  expect(await pack(session, deps)).toMatchObject({ ends: [7], revision: 1 });
   hasAbandonedAppend = true;
-  await expect(pack(session, { clock, messages })).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
+  await expect(pack(session, deps)).rejects.toMatchObject({ code: 'SESSION_ELSEWHERE' });
 });

@@ -4,77 +4,82 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { HandoverOutcome } from '../../cluster/session-takeover.js';
+import type { HandOverSession, PeerSessionRequest } from '../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../cluster/session-transfer-format.js';
-import type { MessagePipeline } from '../../pipeline/message-pipeline-wiring.js';
+import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
+import type { CursorCommitter } from '../../session/cursor-committer.js';
 import type { Session } from '../../session/session.js';
 import { isFenced } from '../../session/session-record-writer.js';
-import { stateOf } from '../unreleased-qos2.js';
+import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
+import type { RetainedOnSubscribe } from '../../subscribe/retained-on-subscribe.js';
+import type { SessionLifecycle, TransferOutcome } from '../session-lifecycle.js';
+import type { SessionRegistry } from '../session-registry.js';
+import { stateOf } from '../unreleased-packets.js';
 import { waitUntil } from './log-end-catch-up.js';
+import type { PendingWrites } from './pending-writes.js';
+import type { SessionReceiver } from './session-receiver.js';
 
-/**
- * How far to advance the session epoch after a failed handover, so that it exceeds the epochs that the requester may
- * have used. A requester that runs an older version uses up to two: one when the session arrives, and one for the
- * connection.
- */
-const RECEIVER_EPOCHS = 3;
-
-interface HandoverDeps {
+interface PackDeps {
   readonly clock: Clock;
+  readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
+  readonly cursors: Pick<CursorCommitter, 'suspend'>;
+  readonly replays: Pick<ReplaySubscriptions, 'commit'>;
+  readonly retainedOnSubscribe: Pick<RetainedOnSubscribe, 'recordForHandover'>;
+  /** Returns whether an append was abandoned with an unknown outcome. */
+  readonly hasAbandonedAppend: () => boolean;
+}
+
+interface SessionSenderDeps extends PackDeps {
   readonly logger: Logger;
-  readonly messages: MessagePipeline;
+  readonly registry: SessionRegistry;
+  readonly lifecycle: SessionLifecycle;
+  readonly receiver: Pick<SessionReceiver, 'resolveUnadmitted'>;
+  readonly pendingWrites: PendingWrites;
 }
 
-/** A peer's request for a session. */
-interface Handover {
-  readonly hand: (session: TransferredSession) => Promise<HandoverOutcome>;
-  /** The epoch of the requesting broker. */
-  readonly asker: number;
-  /** Returns an epoch above all session epochs known to this broker. */
-  readonly above: () => number;
-}
+type Reply = Parameters<HandOverSession>[1];
 
-/**
- * Hands the session to the requesting broker and returns who owns it afterwards. Never rejects.
- *
- *   - `gone`: a peer, not necessarily the requester.
- *   - `here`: this broker, because the session was never sent.
- *   - `kept`: this broker, because it rewrote the record. A late claim by the requester fails.
- */
-export async function handOverSession(
-  session: Session,
-  { hand, asker, above }: Handover,
-  deps: HandoverDeps,
-): Promise<'taken' | 'gone' | 'here' | 'kept' | 'unknown'> {
-  const { logger } = deps;
-  const { clientId, writer } = session;
-  let packed: TransferredSession;
-  try {
-    packed = await pack(session, deps);
-  } catch (error) {
-    logHandoverFailure(logger, clientId, error);
-    return isFenced(error) ? 'gone' : 'here';
+export class SessionSender {
+  readonly #deps: SessionSenderDeps;
+
+  constructor(deps: SessionSenderDeps) {
+    this.#deps = deps;
   }
-  const { is, epoch } = await hand(packed);
-  if (is === 'taken') return 'taken';
-  session.epoch = Math.max(session.epoch + RECEIVER_EPOCHS, above());
-  // it may have written the record first
-  if (is === 'returned') writer.doubt({ broker: asker, epoch: epoch ?? Number.MAX_VALUE });
-  try {
-    await writer.save();
-    return 'kept';
-  } catch (error) {
-    if (isFenced(error)) return 'gone';
-    const why = { clientId, error: errorMessage(error) };
-    logger.warn(why, 'the owner of a session that a peer requested is not known yet');
-    return 'unknown';
-  }
-}
 
-/** Logs a failed handover. The peer gets no response and refuses its client. */
-export function logHandoverFailure(logger: Logger, clientId: string, error: unknown): void {
-  logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be handed over to a peer');
+  /** Answers a peer's request for a session (see HandOverSession). Never rejects. */
+  async handOver(request: PeerSessionRequest, reply: Reply): Promise<void> {
+    const { clientId } = request;
+    await this.#deps.registry
+      .withLock(clientId, () => this.#handOver(request, reply))
+      .catch((error: unknown) => this.#logFailure(clientId, error));
+  }
+
+  async #handOver({ clientId, cleanStart, username, asker }: PeerSessionRequest, reply: Reply): Promise<void> {
+    const { registry, lifecycle, receiver, pendingWrites } = this.#deps;
+    if (lifecycle.isClosed) return; // a peer adopts the session after this broker stops
+    const known = registry.get(clientId);
+    const session = known && (await lifecycle.takeOver(known, { cleanStart, username, address: 'another node' }));
+    if (session === undefined) {
+      await pendingWrites.settled(clientId); // preserves the client's publish order
+      await reply(undefined);
+    } else if ((await lifecycle.handOver(session, asker, () => this.#transfer(session, reply))) === 'unresolved')
+      void receiver.resolveUnadmitted(session, { settle: () => {} });
+  }
+
+  async #transfer(session: Session, reply: Reply): Promise<TransferOutcome> {
+    try {
+      return await reply(await pack(session, this.#deps));
+    } catch (error) {
+      this.#logFailure(session.clientId, error);
+      return { is: isFenced(error) ? 'fenced' : 'unsent' };
+    }
+  }
+
+  /** The peer gets no response and refuses its client. */
+  #logFailure(clientId: string, error: unknown): void {
+    this.#deps.logger.warn({ clientId, error: errorMessage(error) }, 'a session could not be handed over to a peer');
+  }
 }
 
 /**
@@ -83,7 +88,7 @@ export function logHandoverFailure(logger: Logger, clientId: string, error: unkn
  */
 export async function pack(
   session: Session,
-  { clock, messages }: Omit<HandoverDeps, 'logger'>,
+  { clock, dispatched, cursors, replays, retainedOnSubscribe, hasAbandonedAppend }: PackDeps,
 ): Promise<TransferredSession> {
   const { durable, incoming, writer } = session;
   assert(durable, 'a migrating session must be persistent');
@@ -92,22 +97,22 @@ export async function pack(
     Array.from(incoming.entries()).some(([, { kind }]) => kind === 'storing' || kind === 'releasing');
   await waitUntil(clock, () => !isStoring(), 'messages of the client are still being stored');
   await waitUntil(clock, () => !durable.holdsReplays, 'the session log does not have all messages for the client yet');
-  await messages.replays.commit(session); // the peer reads the replay cursors from storage
-  if (messages.hasAbandonedAppend())
+  await replays.commit(session); // the peer reads the replay cursors from storage
+  if (hasAbandonedAppend())
     throw new MqttError(
       'SESSION_ELSEWHERE',
       'this broker is stopping, and only its log shows which messages are stored',
     );
   await writer.whenIdle();
   if (writer.revision === undefined) await writer.save(); // the peer needs a revision to replace
-  messages.cursors.suspend(durable);
+  cursors.suspend(durable);
   return {
     record: session.record(),
     revision: writer.revision,
     subscriptions: Array.from(session.subscriptions.values(), ({ record }) =>
-      messages.retainedOnSubscribe.recordForHandover(record),
+      retainedOnSubscribe.recordForHandover(record),
     ),
-    ends: messages.dispatched.ends(),
+    ends: dispatched.ends(),
     unread: durable.unackedRanges(),
     sentBelow: durable.sentBelow(),
     handshakes: stateOf(session)?.kept ?? [],

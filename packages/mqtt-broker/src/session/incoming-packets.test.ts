@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { IncomingPackets } from './inbound-qos2.js';
+import { IncomingPackets } from './incoming-packets.js';
 
 const CONTENT = 7;
 

@@ -13,7 +13,7 @@ import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { StoredAt } from '../log/message-position.js';
 import { spansGap } from '../log/offset-gaps.js';
 import type { PublishPacket } from '../protocol/packets.js';
-import type { IncomingPacket } from '../session/inbound-qos2.js';
+import type { IncomingPacket } from '../session/incoming-packets.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { Session } from '../session/session.js';
 import type { SessionState } from '../session/session-log-entry.js';

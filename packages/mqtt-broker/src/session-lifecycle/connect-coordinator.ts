@@ -1,0 +1,147 @@
+// Runs the session-related part of CONNECT for an authenticated client: takes the client lock, fetches the session if a
+// peer may have it, takes over the client id, and connects the session or a new one.
+
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import { type ConnectTicket, overtaken } from '../cluster/session-takeover.js';
+import { type AttachOutcome, type AttachRequest, CLOSED_BEFORE_CONNACK } from '../engine-api/engine-contract.js';
+import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import { wireProfile } from '../protocol/encode.js';
+import { MqttError } from '../protocol/errors.js';
+import type { Session } from '../session/session.js';
+import { isFenced } from '../session/session-record-writer.js';
+import type { SubscriptionRecheck } from '../subscribe/subscription-reauthorization.js';
+import { closedBecause } from '../transport/connection-closed-error.js';
+import { addressOf } from '../transport/transport.js';
+import type { MetadataWriteTimeout } from './metadata-write-timeout.js';
+import type { SessionFetcher } from './migration/session-fetcher.js';
+import type { SessionFactory } from './session-factory.js';
+import { isOver, type SessionLifecycle } from './session-lifecycle.js';
+import { SessionPacketHandler, type SessionPacketHandlerDeps } from './session-packet-handler.js';
+import type { SessionRegistry } from './session-registry.js';
+
+interface ConnectCoordinatorDeps {
+  /** The limit on persistent sessions in the cluster. */
+  readonly sessionsMax: number;
+  readonly cluster: Pick<ClusterFacade, 'takeover' | 'remoteSessions'>;
+  readonly limitReporter: LimitViolationReporter;
+  readonly registry: SessionRegistry;
+  readonly lifecycle: SessionLifecycle;
+  readonly factory: SessionFactory;
+  readonly fetcher: SessionFetcher;
+  readonly writeTimeout: MetadataWriteTimeout;
+  readonly recheck: SubscriptionRecheck;
+  /** Shared by the packet handlers of all connections. */
+  readonly packetHandlerDeps: SessionPacketHandlerDeps;
+}
+
+export class ConnectCoordinator {
+  readonly #deps: ConnectCoordinatorDeps;
+
+  constructor(deps: ConnectCoordinatorDeps) {
+    this.#deps = deps;
+  }
+
+  drawTicket(): ConnectTicket {
+    return this.#deps.cluster.takeover.allocateTicket();
+  }
+
+  /** See SessionEngine.attach(). */
+  async attach(request: AttachRequest): Promise<AttachOutcome> {
+    const { cluster, registry } = this.#deps;
+    const { clientId } = request.connect;
+    cluster.takeover.begin(clientId, request.ticket);
+    try {
+      return await registry.withLock(clientId, () => this.#attachLocked(request));
+    } finally {
+      cluster.takeover.end(clientId, request.ticket);
+    }
+  }
+
+  /**
+   * Attaches the client. If the client has disconnected meanwhile, it is detached again before the lock is released.
+   * Its next CONNECT then finds a valid record.
+   */
+  async #attachLocked(request: AttachRequest): Promise<AttachOutcome> {
+    const { registry, lifecycle } = this.#deps;
+    // Processing an abandoned CONNECT would only delay the client's next one.
+    if (!request.isWaiting()) throw closedBecause(CLOSED_BEFORE_CONNACK.cause);
+    const outcome = await this.#findAndAttach(request);
+    const link = registry.get(request.connect.clientId)?.link;
+    if (link !== undefined && !request.isWaiting()) await lifecycle.disconnect(link, CLOSED_BEFORE_CONNACK);
+    return outcome;
+  }
+
+  async #findAndAttach(request: AttachRequest): Promise<AttachOutcome> {
+    const { registry, lifecycle, writeTimeout } = this.#deps;
+    const { clientId, will } = request.connect;
+    const needsRecord = request.sessionExpirySeconds > 0 || will !== undefined;
+    // A client that would be refused must not take over a working connection first.
+    if (needsRecord && !lifecycle.isStoredAsConnected(clientId)) await writeTimeout.untilWritable();
+    const known = registry.get(clientId);
+    // A local session may be over although its record could not be deleted. A peer may have resumed the session from
+    // that record, so discard the local copy and ask the peers.
+    if (known !== undefined && isOver(known)) await lifecycle.discard(known);
+    return await (registry.get(clientId) === undefined ? this.#fetchAndAttach(request) : this.#attachOwn(request));
+  }
+
+  /** Attaches the client to its local session. If a peer owns the session by now, fetches it from that peer. */
+  async #attachOwn(request: AttachRequest): Promise<AttachOutcome> {
+    const { registry, lifecycle } = this.#deps;
+    try {
+      return await this.#attachLocal(request);
+    } catch (error) {
+      if (!isFenced(error)) throw error;
+      const session = registry.get(request.connect.clientId);
+      if (session !== undefined) lifecycle.release(session);
+      return await this.#fetchAndAttach(request);
+    }
+  }
+
+  async #fetchAndAttach(request: AttachRequest): Promise<AttachOutcome> {
+    const { clientId, cleanStart } = request.connect;
+    const { username } = request.port;
+    const fetched = await this.#deps.fetcher.fetch({ clientId, cleanStart, username }, request.ticket);
+    let outcome: 'taken' | 'returned' = 'returned';
+    try {
+      const attached = await this.#attachLocal(request);
+      outcome = 'taken';
+      return attached;
+    } finally {
+      fetched.settle(outcome);
+    }
+  }
+
+  /** Attaches a client whose session is local or does not exist. */
+  async #attachLocal(request: AttachRequest): Promise<AttachOutcome> {
+    const { registry, lifecycle, recheck, packetHandlerDeps } = this.#deps;
+    if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
+    const { port, connect, ticket } = request;
+    const { clientId, cleanStart } = connect;
+    const known = registry.get(clientId);
+    // An older CONNECT must not take over the client's newer connection.
+    if (known !== undefined && known.ticket > ticket.number) throw overtaken(clientId);
+    const isWanted = known?.link === undefined ? request.isWaiting : undefined; // a takeover must always be written
+    const resumed =
+      known &&
+      (await lifecycle.takeOver(known, { cleanStart, username: port.username, address: addressOf(port.peer) }));
+    const session = resumed ?? this.#create(request);
+    const claimed = lifecycle.connect(session, request, isWanted);
+    if (claimed !== undefined) await claimed;
+    const prechecked = resumed && recheck.precheck(resumed, port);
+    if (prechecked !== undefined) await prechecked;
+    const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, packetHandlerDeps);
+    lifecycle.admit(link, ticket);
+    recheck.recheck(session);
+    return { sessionPresent: resumed !== undefined, link };
+  }
+
+  /** Errors: QUOTA_EXCEEDED if the cluster has reached its limit on persistent sessions. */
+  #create({ connect: { clientId }, sessionExpirySeconds }: AttachRequest): Session {
+    const { registry, cluster, factory, limitReporter, sessionsMax } = this.#deps;
+    if (sessionExpirySeconds === 0) return factory.create(clientId, 'transient');
+    const sessions = registry.durable + cluster.remoteSessions;
+    if (sessions < sessionsMax) return factory.create(clientId, 'durable');
+    limitReporter.reached('sessions', { clientId, sessions, bound: sessionsMax });
+    throw new MqttError('QUOTA_EXCEEDED', 'the session limit is reached');
+  }
+}
