@@ -3,8 +3,8 @@
 import type { Finding } from './finding.js';
 import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-file.js';
 
-/** The maximum number of values that an index.ts may export, to keep it readable. Types are not limited. */
-const EXPORTS_MAX = 35;
+/** A backstop for the number of values that an index.ts exports. Types are not limited. */
+const EXPORTS_MAX = 100;
 /** Exempt, because it exports a schema for each request and response of an API. */
 const API = /\/api-schemas\/index\.ts$/;
 

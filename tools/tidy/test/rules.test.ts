@@ -115,7 +115,7 @@ describe('statements', () => {
   });
 
   it('counts the exports of an index', () => {
-    const names = Array.from({ length: 49 }, (_, i) => `a${i}`).join(', ');
+    const names = Array.from({ length: 101 }, (_, i) => `a${i}`).join(', ');
     expect(rules(checkStatements(file(`export { ${names} } from './a.js';`, 'packages/wal/src/index.ts')))).toEqual([
       'exports',
     ]);
