@@ -15,6 +15,7 @@ import { apiReference } from './api-reference.mjs';
 import { BUNDLED, nativeIn } from './bundling.mjs';
 import { commandsReference } from './commands-reference.mjs';
 import { metricsReference } from './metrics-reference.mjs';
+import { placeholder } from './placeholder.mjs';
 import { processErrors } from './process-errors.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -131,10 +132,10 @@ async function programsReference() {
 }
 
 async function routesReference() {
-  const folder = join(root, 'packages/roles/src/http-api');
-  const files = readdirSync(folder, { recursive: true }).filter((file) => /(?<!\.test)\.ts$/.test(file));
-  const sources = files.map((file) => readFileSync(join(folder, file), 'utf8'));
-  return apiReference(sources, await load('packages/roles/src/api-schemas/index.ts'));
+  const { openApiDocument } = await load('packages/roles/src/http-api/dashboard.ts');
+  const { signal } = new AbortController();
+  const node = { __proto__: placeholder, context: { stopSignal: signal }, recoveryRequested: signal };
+  return apiReference(openApiDocument(node, placeholder));
 }
 
 async function load(entry) {

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { HttpHandler } from '@robustmq/node-runtime';
 import * as z from 'zod';
-import { Flow, FlowQuery, LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
+import { LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
 import { AuditLog } from '../node/audit-log.js';
 import type { ClusterFanOut } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
@@ -13,10 +13,10 @@ import { type ApiRoute, route, serveApi } from './api-server.js';
 import { diagnosisRoute } from './client-diagnosis.js';
 import { LiveStreams } from './event-stream.js';
 import { streamSources } from './event-stream-sources.js';
-import { currentFlow } from './flow-diagram-route.js';
+import { flowRoute } from './flow-diagram-route.js';
 import { type Identity, LoginSessions } from './login-sessions.js';
 import { MassDisconnects } from './mass-disconnect-detector.js';
-import { withOpenApi } from './openapi.js';
+import { describeApi, withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
 import { ClusterQueries } from './peer-query-fan-out.js';
 import { accessRoutes } from './routes/access-routes.js';
@@ -44,8 +44,31 @@ const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async ()
 
 /** `fanOut` is called on each request, because its result changes once the metadata is available. */
 export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboard {
-  const { app, config, clock, facts, context, recoveryRequested, addresses, log } = node;
+  const { app, config, clock, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;
+  const { routes, identify, changes } = createApi(node, fanOut);
+  const api = serveApi(routes, {
+    program: app.name,
+    clock,
+    log: log.child({ part: 'dashboard' }),
+    hosts: [config.advertise_host, ...config.http.hosts],
+    identify,
+    recordChange: (change) => changes().add(change),
+  });
+  const pages = servePages(app.pages ?? []);
+  return {
+    handler: async (request, response) => (await api(request, response)) || (await pages(request, response)),
+    identify,
+  };
+}
+
+/** The source of docs/reference/http-api.md. It calls no route, so `node` need not be running. */
+export function openApiDocument(node: Node, fanOut: () => ClusterFanOut): object {
+  return describeApi(createApi(node, fanOut).routes, node.app.version);
+}
+
+function createApi(node: Node, fanOut: () => ClusterFanOut) {
+  const { app, config, clock, facts, context, recoveryRequested, addresses } = node;
   const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
   const cluster = new ClusterQueries(clock, fanOut, silentNodes);
   let known: LoginSessions | undefined;
@@ -71,10 +94,7 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     backups: async () => await facts.backups?.report(),
   };
   const stopping = AbortSignal.any([context.stopSignal, recoveryRequested]);
-  const streams = new LiveStreams(clock, {
-    parts: streamSources({ clock, cluster, overview: ofCluster }),
-    stopping,
-  });
+  const streams = new LiveStreams(clock, { parts: streamSources({ clock, cluster, overview: ofCluster }), stopping });
   const broker = () => brokerOf(facts.broker);
   const routes: ApiRoute[] = [
     ...loginRoutes,
@@ -99,31 +119,10 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
     ...silentRoutes(cluster),
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
-    route({
-      method: 'GET',
-      path: '/flow',
-      role: 'view',
-      about: 'Returns the message flow between clients',
-      input: FlowQuery,
-      output: Flow,
-      answer: (query) => currentFlow(cluster, query),
-    }),
+    flowRoute(cluster),
     ...liveRoutes(streams, identify),
   ];
-  const hosts = [config.advertise_host, ...config.http.hosts];
-  const api = serveApi(withOpenApi(routes, app.version), {
-    program: app.name,
-    clock,
-    log: log.child({ part: 'dashboard' }),
-    hosts,
-    identify,
-    recordChange: (change) => changes().add(change),
-  });
-  const pages = servePages(app.pages ?? []);
-  return {
-    handler: async (request, response) => (await api(request, response)) || (await pages(request, response)),
-    identify,
-  };
+  return { routes: withOpenApi(routes, app.version), identify, changes };
 }
 
 function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiRoute[] {

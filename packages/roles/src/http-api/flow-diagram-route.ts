@@ -1,12 +1,24 @@
 // GET /flow: publishers, topics and receivers, for the whole cluster, a branch or a topic.
 
-import type { Flow } from '../api-schemas/index.js';
+import { Flow, FlowQuery } from '../api-schemas/index.js';
+import { type ApiRoute, route } from './api-server.js';
 import type { ClusterQueries } from './peer-query-fan-out.js';
 import type { DeliveryOutcome, QueryResult } from './peer-query-schemas.js';
 import { int } from './status-descriptions.js';
 
 const SIDE_MAX = 8;
 const GROUPS_MAX = 8;
+
+export const flowRoute = (cluster: ClusterQueries): ApiRoute =>
+  route({
+    method: 'GET',
+    path: '/flow',
+    role: 'view',
+    about: 'Returns the message flow between clients',
+    input: FlowQuery,
+    output: Flow,
+    answer: (query) => currentFlow(cluster, query),
+  });
 
 export async function currentFlow(
   cluster: ClusterQueries,

@@ -19,7 +19,7 @@ export function withOpenApi(routes: readonly ApiRoute[], version: string): reado
       input: z.strictObject({}),
       output: z.looseObject({ openapi: z.string() }),
       answer: () => {
-        page ??= Promise.resolve(describe(all, version));
+        page ??= Promise.resolve(describeApi(all, version));
         return page;
       },
     }),
@@ -27,7 +27,7 @@ export function withOpenApi(routes: readonly ApiRoute[], version: string): reado
   return all;
 }
 
-function describe(routes: readonly ApiRoute[], version: string) {
+export function describeApi(routes: readonly ApiRoute[], version: string) {
   const { written, refTo } = namedSchemas();
   const paths: Record<string, Record<string, object>> = {};
   for (const { method, path, role, about, input, output, kind } of routes) {

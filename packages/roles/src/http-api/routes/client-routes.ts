@@ -85,31 +85,7 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
         };
       },
     }),
-    route({
-      method: 'DELETE',
-      path: '/client',
-      role: 'operate',
-      about: 'Disconnects a client',
-      input: EndClientQuery,
-      output: EndedClient,
-      changes: clientDisconnected,
-      answer: async ({ id, session }) => {
-        const { client, node: owner, missing } = await findClient(cluster, id);
-        if (client === undefined) throw noClient(id, missing);
-        const isOffline = client.state === 'away';
-        if (!isOffline) await addKickBan(id, meta(), clock); // otherwise most clients reconnect at once
-        const ended = await cluster.query('end client', { id, session });
-        const failed = ended.missing.find(({ node }) => node === owner);
-        if (failed)
-          throw new ApiFailure(
-            'NODE_UNAVAILABLE',
-            `Node ${failed.node}, which has ${id}, did not confirm the request: ${failed.reason}.`,
-          );
-        const gone = session ? ' Its session and queued messages are deleted.' : '';
-        if (isOffline) return { say: `${id} was offline.${gone}` };
-        return { say: `${id} is disconnected.${gone} It can reconnect after ${KICK_MS / 1000} seconds.` };
-      },
-    }),
+    disconnectRoute({ cluster, clock, meta }),
     route({
       method: 'GET',
       path: '/events',
@@ -125,6 +101,34 @@ export function clientRoutes({ cluster, clock, meta }: ClientDeps): ApiRoute[] {
         ),
     }),
   ];
+}
+
+function disconnectRoute({ cluster, clock, meta }: ClientDeps): ApiRoute {
+  return route({
+    method: 'DELETE',
+    path: '/client',
+    role: 'operate',
+    about: 'Disconnects a client',
+    input: EndClientQuery,
+    output: EndedClient,
+    changes: clientDisconnected,
+    answer: async ({ id, session }) => {
+      const { client, node: owner, missing } = await findClient(cluster, id);
+      if (client === undefined) throw noClient(id, missing);
+      const isOffline = client.state === 'away';
+      if (!isOffline) await addKickBan(id, meta(), clock); // otherwise most clients reconnect at once
+      const ended = await cluster.query('end client', { id, session });
+      const failed = ended.missing.find(({ node }) => node === owner);
+      if (failed)
+        throw new ApiFailure(
+          'NODE_UNAVAILABLE',
+          `Node ${failed.node}, which has ${id}, did not confirm the request: ${failed.reason}.`,
+        );
+      const gone = session ? ' Its session and queued messages are deleted.' : '';
+      if (isOffline) return { say: `${id} was offline.${gone}` };
+      return { say: `${id} is disconnected.${gone} It can reconnect after ${KICK_MS / 1000} seconds.` };
+    },
+  });
 }
 
 type FoundClient = NonNullable<QueryResult<'client'>['client']>;

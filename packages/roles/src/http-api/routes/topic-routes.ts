@@ -63,48 +63,52 @@ export function topicRoutes({ cluster, broker }: TopicDeps): ApiRoute[] {
       output: Topic,
       answer: async ({ name }) => await topicDetail(cluster, name),
     }),
-    route({
-      method: 'POST',
-      path: '/publish',
-      role: 'operate',
-      about: 'Publishes a message and reports its deliveries',
-      input: PublishRequest,
-      output: Published,
-      answer: async ({ topic, text, base64, qos, retain }) => {
-        const payload = base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64');
-        const here = broker();
-        const { answers, missing } = await cluster.query('receivers', {
-          topic,
-          qos,
-          bytes: payload.length,
-          publisher: '',
-        });
-        const deletion = retain && payload.length === 0 ? await deletionOf(cluster, topic) : undefined;
-        await here.publish({ topicName: topic, payload, qos, retain }).catch((error: unknown) => {
-          if (!(error instanceof MqttError) || error.next !== 'never') throw error;
-          throw new ApiFailure('WRONG_INPUT', error.message, { fields: [{ field: 'topic', say: error.message }] });
-        });
-        const receivers = answers.flatMap(({ node, receivers: found }) =>
-          found.map(({ client, group, fate }) => ({
-            client: group?.name ?? client,
-            node,
-            ...(group === undefined ? {} : { reason: `delivered to one of ${plural(group.members, 'client')}` }),
-            ...OUTCOMES[fate],
-          })),
-        );
-        const count = (outcome: string) => receivers.filter((one) => one.outcome === outcome).length;
-        const more = answers.reduce((sum, response) => sum + response.more, 0);
-        const counts = { got: count('got') + more, will: count('will'), not: count('not') };
-        const order = { not: 0, will: 1, got: 2 } as const;
-        return {
-          say: describePublish(counts, { topic, isRetained: retain && payload.length > 0, deletion }),
-          ...counts,
-          receivers: receivers.sort((a, b) => order[a.outcome] - order[b.outcome]).slice(0, RECEIVERS_MAX),
-          missing: [...missing],
-        };
-      },
-    }),
+    publishRoute({ cluster, broker }),
   ];
+}
+
+function publishRoute({ cluster, broker }: TopicDeps): ApiRoute {
+  return route({
+    method: 'POST',
+    path: '/publish',
+    role: 'operate',
+    about: 'Publishes a message and reports its deliveries',
+    input: PublishRequest,
+    output: Published,
+    answer: async ({ topic, text, base64, qos, retain }) => {
+      const payload = base64 === undefined ? Buffer.from(text) : Buffer.from(base64, 'base64');
+      const here = broker();
+      const { answers, missing } = await cluster.query('receivers', {
+        topic,
+        qos,
+        bytes: payload.length,
+        publisher: '',
+      });
+      const deletion = retain && payload.length === 0 ? await deletionOf(cluster, topic) : undefined;
+      await here.publish({ topicName: topic, payload, qos, retain }).catch((error: unknown) => {
+        if (!(error instanceof MqttError) || error.next !== 'never') throw error;
+        throw new ApiFailure('WRONG_INPUT', error.message, { fields: [{ field: 'topic', say: error.message }] });
+      });
+      const receivers = answers.flatMap(({ node, receivers: found }) =>
+        found.map(({ client, group, fate }) => ({
+          client: group?.name ?? client,
+          node,
+          ...(group === undefined ? {} : { reason: `delivered to one of ${plural(group.members, 'client')}` }),
+          ...OUTCOMES[fate],
+        })),
+      );
+      const count = (outcome: string) => receivers.filter((one) => one.outcome === outcome).length;
+      const more = answers.reduce((sum, response) => sum + response.more, 0);
+      const counts = { got: count('got') + more, will: count('will'), not: count('not') };
+      const order = { not: 0, will: 1, got: 2 } as const;
+      return {
+        say: describePublish(counts, { topic, isRetained: retain && payload.length > 0, deletion }),
+        ...counts,
+        receivers: receivers.sort((a, b) => order[a.outcome] - order[b.outcome]).slice(0, RECEIVERS_MAX),
+        missing: [...missing],
+      };
+    },
+  });
 }
 
 /** Returns what an empty retained message will do. */
