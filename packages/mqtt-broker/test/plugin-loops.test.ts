@@ -37,7 +37,7 @@ it.each(Object.entries(LOOPS))('a loop through %s yields to the event loop', asy
   const client = await broker.connect();
   await client.subscribe('t');
   client.publish({ topicName: 't' });
-  while (calls < 1500) await nextIteration();
+  while (calls < 500) await nextIteration();
   expect(calls).toBeLessThan(10_000);
   limit = 0;
 });
@@ -49,7 +49,7 @@ it('a chain of messages is cut, also between two plug-ins, and later calls work'
       aedes.on('publish', async (packet) => packet.topic === from && aedes.publish({ topic, payload: await 'x' }));
   await using broker = await start([copying('a', 'b'), copying('b', 'a')]);
   (await broker.connect()).publish({ topicName: 'a' });
-  while (!broker.logged.some((line) => line.startsWith('plug-in p1: a publish loop was stopped')))
+  while (!broker.logged.some((line) => line.includes(': a publish loop was stopped')))
     await nextIteration();
   expect(await published(broker.broker.aedes)).toBeUndefined();
 });
@@ -64,6 +64,19 @@ it('a loop that multiplies its calls ends, even if it ignores errors', async () 
   ]);
   await broker.close(); // waits for unfinished calls
   expect(broker.logged).toContainEqual(expect.stringContaining('plug-in p1: calls are refused'));
+});
+
+it('a loop through storage ends if it multiplies its messages', async () => {
+  const packet = { topic: 't', payload: 'x', qos: 1 } as const;
+  await using broker = await start([
+    (aedes) => aedes.subscribe('t', () => Array.from({ length: 200 }, () => aedes.publish(packet))),
+  ]);
+  const reader = await broker.connect({ cleanStart: false, properties: { sessionExpiryInterval: 60 } });
+  await reader.subscribe('t', { qos: 1 });
+  reader.disconnect();
+  broker.broker.aedes.publish(packet);
+  while (!broker.logged.some((line) => line.startsWith('plug-in p1: calls are refused'))) await broker.advance('1ms');
+  expect(broker.broker.aedes.counter).toBeLessThan(25_000);
 });
 
 it('a burst keeps its order and its payloads', async () => {

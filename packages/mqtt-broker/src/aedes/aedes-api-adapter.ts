@@ -48,6 +48,7 @@ import {
   naming,
   passedErrors,
   pluginOf,
+  reactingTo,
   recordPlugin,
   runAsBroker,
   runAsPlugin,
@@ -149,12 +150,13 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     this.admitsAnonymous = deps.role === 'hooks';
     for (const name of Object.keys(DEFAULT_HANDLERS) as (keyof Handlers)[]) this.#watchHandler(name); // keys() says string
     this.#onHandlersChanged();
-    (this as EventEmitter).on('newListener', (event, listener) => {
-      // the event is untyped
-      recordPlugin(event, listener);
-      if (event === 'publish') this.#observeMessages();
-      if (event === 'ack') this.observesAcks = true;
-    });
+    (this as EventEmitter).on('newListener', (event, listener) => this.#onNewListener(event, listener)); // untyped
+  }
+
+  #onNewListener(event: unknown, listener: object): void {
+    recordPlugin(event, listener);
+    if (event === 'publish') this.#observeMessages();
+    if (event === 'ack') this.observesAcks = true;
   }
 
   #watchHandler<Name extends keyof Handlers>(name: Name): void {
@@ -198,7 +200,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
       scheduler: new PluginScheduler(this.#deps.clock, this.#failures),
       broker: boundBroker(host, {
         publish: (message, done) => this.perform(message, publish, done),
-        listener: (listener) => this.#guarded(listener, 'a subscriber failed'),
+        listener: (listener) => this.#subscriber(listener),
       }),
     };
   }
@@ -270,10 +272,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   /** Calls `deliver` with every matching message, and `callback` when the subscription is active. */
   subscribe(topic: string, deliver: Deliver, callback?: Done): void {
     const filters = this.#subscriptions.get(deliver) ?? new Map<string, () => void>();
-    const listener = this.#guarded(
-      (message: DeliveredMessage) => deliver(this.numbered(message), () => {}),
-      'a subscriber failed',
-    );
+    const listener = this.#subscriber((message) => deliver(this.numbered(message), () => {}));
     try {
       const end = runAsBroker(() => this.#host.subscribe(topic, listener));
       filters.get(topic)?.();
@@ -447,6 +446,11 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     const plugin = currentPlugin();
     const failed = (error: unknown) => this.logFailure(plugin, what, error);
     return (...values) => notify(() => runAsPlugin(plugin, () => call(...values)), failed);
+  }
+
+  #subscriber(listener: MessageListener): MessageListener {
+    const guarded = this.#guarded(listener, 'a subscriber failed');
+    return (message) => reactingTo(message, () => guarded(message));
   }
 
   logFailure(plugin: string | undefined, what: string, error: unknown): void {

@@ -15,7 +15,7 @@ import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, resumed } from './default-handlers.js';
 import { forwardChange, grantedRequest, type Ignore, publishChange } from './handler-changes.js';
 import { asPublish, asSubscription, REFUSED } from './packet-conversion.js';
-import { naming, pluginOf } from './plugin-context.js';
+import { naming, pluginOf, reactingTo } from './plugin-context.js';
 import type { WillClientTracker } from './will-client-tracker.js';
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
@@ -118,7 +118,7 @@ export function checkForward(
   const packet = owner.numbered(message);
   packet.retain = retain;
   packet.payload = Buffer.from(message.payload); // a change in place must not reach other subscribers
-  const given = owner.authorizeForward(client, packet);
+  const given = reactingTo(message, () => owner.authorizeForward(client, packet));
   if (!given) {
     if (pluginOf.has(owner.authorizeForward))
       client.reportWithheld(message.topicName, whyRefused(client, 'authorizeForward', undefined));

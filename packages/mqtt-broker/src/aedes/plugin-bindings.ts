@@ -3,6 +3,7 @@
 
 import type { EventEmitter } from 'node:events';
 import { isThenable } from '../access/safe-callbacks.js';
+import type { MessageListener } from '../delivery/in-process-message-types.js';
 import { asError, type Done, type Handlers } from './default-handlers.js';
 import { naming, pluginOf, runAsBroker, runAsPlugin } from './plugin-context.js';
 
@@ -63,7 +64,7 @@ const RETURNED_NOTHING =
 interface BrokerCalls {
   publish(message: unknown, done: Done): void;
   /** Wraps a listener of the calling plug-in. */
-  listener(listener: Callable): Callable;
+  listener(listener: MessageListener): MessageListener;
 }
 
 /** Returns `aedes.broker` for plug-ins. Its methods, and those of its members, run as the broker. */
@@ -72,7 +73,7 @@ export function boundBroker<Host extends object>(broker: Host, calls: BrokerCall
     publish: (message) =>
       new Promise<void>((resolve, reject) => calls.publish(message, (error) => (error ? reject(error) : resolve()))),
     subscribe: (topicFilter, listener, from) => {
-      const bound = typeof listener === 'function' ? calls.listener(listener as Callable) : listener; // checked there
+      const bound = typeof listener === 'function' ? calls.listener(listener as MessageListener) : listener; // checked there
       return runAsBroker(() => Object(broker).subscribe(topicFilter, bound, from));
     },
     acceptStream: (stream, peer) => runAsBroker(() => Object(broker).acceptStream(served(Object(stream)), peer)),

@@ -9,8 +9,12 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 /** A series of messages, each of which a plug-in published in reaction to the previous one. */
 export interface MessageChain {
   readonly length: number;
-  readonly startMs: number;
+  /** Counts the messages of all branches since `startMs`. Undefined if the earlier messages are unknown. */
+  readonly total: { count: number; startMs: number } | undefined;
 }
+
+/** Storage and peers do not preserve the chain of a message. */
+const UNKNOWN_CHAIN: MessageChain = { length: 1, total: undefined };
 
 interface PluginContext {
   readonly plugin: string;
@@ -49,6 +53,11 @@ export function inChain<Result>(chain: MessageChain | undefined, call: () => Res
   } finally {
     delivering = outer;
   }
+}
+
+/** Runs `call`, which passes a message to a plug-in. A message that no client has published continues a chain. */
+export function reactingTo<Result>(message: { readonly publisherId?: string | undefined }, call: () => Result): Result {
+  return message.publisherId === '' && delivering === undefined ? inChain(UNKNOWN_CHAIN, call) : call();
 }
 
 /** Records the plug-in that adds a listener. Listens to the event `newListener`. */
