@@ -49,8 +49,7 @@ it('a chain of messages is cut, also between two plug-ins, and later calls work'
       aedes.on('publish', async (packet) => packet.topic === from && aedes.publish({ topic, payload: await 'x' }));
   await using broker = await start([copying('a', 'b'), copying('b', 'a')]);
   (await broker.connect()).publish({ topicName: 'a' });
-  while (!broker.logged.some((line) => line.includes(': a publish loop was stopped')))
-    await nextIteration();
+  while (!broker.logged.some((line) => line.includes(': a publish loop was stopped'))) await nextIteration();
   expect(await published(broker.broker.aedes)).toBeUndefined();
 });
 
@@ -90,7 +89,7 @@ it('a burst keeps its order and its payloads', async () => {
     payload.writeUInt16BE(number);
     aedes.publish({ topic: 't', payload });
   }
-  await broker.idle();
+  await new Promise((resolve) => aedes.publish({ topic: 'last' }, resolve));
   expect(received).toEqual(numbers);
 });
 
