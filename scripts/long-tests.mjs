@@ -52,6 +52,7 @@ const LONG_TESTS = {
     'test/peer-transport',
   ],
   'packages/mqtt-broker': [
+    'test/plugin-loops',
     'test/index-checkpoints',
     'test/rewind-failures',
     'test/stream-change-duplicates',
