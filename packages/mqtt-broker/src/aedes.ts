@@ -5,7 +5,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { AedesOptions as LibraryOptions } from 'aedes';
-import { BrokerAedes } from './aedes/aedes-api-adapter.js';
+import { BrokerAedes } from './aedes/broker-aedes.js';
 import { type AedesCluster, openClusterPort } from './aedes/cluster-option.js';
 import { asError, type Done } from './aedes/default-handlers.js';
 import { ignoredOptions, limitsOf, splitOptions } from './aedes/option-conversion.js';
@@ -71,7 +71,7 @@ export class Aedes extends BrokerAedes<Broker> {
     this.#cluster = cluster && (await openClusterPort(cluster, (error) => this.#onRemoved(error)));
     try {
       await createBroker({
-        ...splitOptions(options).others,
+        ...splitOptions(options).brokerOptions,
         auth: { anonymous: 'everywhere', ...options.auth },
         limits: { ...limits, ...options.limits },
         engine: { ...engine, ...options.engine },

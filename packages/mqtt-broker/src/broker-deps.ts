@@ -9,11 +9,11 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { Access, AuthMethods } from './access/auth-setup.js';
 import { type AnonymousRule, authenticateInOrder } from './access/authenticator.js';
 import { type Authorizer, both, reservedTopicsAuthorizer } from './access/authorizer.js';
-import type { Bans } from './access/ban-enforcer.js';
+import type { BanEnforcer } from './access/ban-enforcer.js';
 import { DenialCause } from './access/denial-cause.js';
-import { Permission } from './access/fail-closed-authorizer.js';
-import type { PolicyPermissions } from './access/permission-recheck.js';
-import type { BrokerAedes } from './aedes/aedes-api-adapter.js';
+import { FailClosedAuthorizer } from './access/fail-closed-authorizer.js';
+import type { PolicyPermissions } from './access/policy-permissions.js';
+import type { BrokerAedes } from './aedes/broker-aedes.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import { ConnectDisconnectLog } from './connection/connect-disconnect-log.js';
 import { type ConnectionDeps, newConnectionCounters } from './connection/connection-deps.js';
@@ -23,7 +23,7 @@ import type { OutboundMemoryPool } from './delivery/outbound-memory-pool.js';
 import type { ObservedEngine } from './engine/engine.js';
 import type { InProcessPubSub } from './in-process-pubsub.js';
 import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
-import { ProtocolChecks } from './limits/protocol-strictness.js';
+import { ProtocolChecks } from './limits/protocol-checks.js';
 import { ReplacedBrokerCheck } from './metadata/replaced-broker-check.js';
 import type { ResolvedBrokerOptions } from './options.js';
 import type { OpenListener } from './transport/listener-interface.js';
@@ -38,15 +38,15 @@ export interface BrokerDeps<Opened = never> {
   /** The configured access rules and authenticators, which run before the hooks. open() takes ownership of them. */
   readonly access?: Access;
   /** Rechecks permissions that were granted earlier. Default: a granted permission is never revoked. */
-  readonly rights?: PolicyPermissions;
+  readonly permissions?: PolicyPermissions;
   /** Client bans. open() takes ownership of them. */
-  readonly bans?: Bans;
+  readonly bans?: BanEnforcer;
   /** Detects whether another process may have replaced this broker. Default: the broker is never replaced. */
   readonly ownership?: ReplacedBrokerCheck;
   /** The memory budget for messages that clients have not read. Default: only the per-client limit applies. */
-  readonly waiting?: OutboundMemoryPool;
+  readonly outboundMemory?: OutboundMemoryPool;
   /** Records which limits were reached; shared with the engine. Default: a new report. */
-  readonly reached?: LimitViolationReporter;
+  readonly limitReporter?: LimitViolationReporter;
   /** Generates an id for a client that sends none. Default: 16 random bytes. */
   readonly newClientId?: () => string;
   /** Returns the id of this broker's cluster. Errors: MetaError. Default: a random id per broker. */
@@ -116,12 +116,12 @@ function authenticationOf({
 /** Builds the dependencies that all connections of a broker share. */
 export function connectionDepsOf({ engine, options, deps }: BrokerComponents): ConnectionDeps {
   const { clock, logger = nullLogger } = deps;
-  const reached = deps.reached ?? new LimitViolationReporter(clock, logger);
+  const limitReporter = deps.limitReporter ?? new LimitViolationReporter(clock, logger);
   const authorizer = authorizerOf(deps);
   const { authenticate, enhanced } = authenticationOf({ options, deps });
-  const memory = { waiting: deps.waiting, packetBytesMax: options.limits.largePacketsBytesMax };
+  const memory = { outboundMemory: deps.outboundMemory, packetBytesMax: options.limits.largePacketsBytesMax };
   const shared = sharedByConnections(clock, memory);
-  shared.turn.traces = reached.events.traces;
+  shared.flushScheduler.traces = limitReporter.events.traces;
   const generatedId = randomBytes(4).toString('hex');
   return {
     serves: 'clients',
@@ -130,21 +130,21 @@ export function connectionDepsOf({ engine, options, deps }: BrokerComponents): C
     clientIds: new Map(Object.entries(options.auth.clientIds ?? {})),
     extension: { current: undefined },
     enhanced,
-    rights: deps.rights,
-    permission: new Permission({ authorizer, clock, logger, timeoutMs: options.permissionTimeoutMs }),
+    permissions: deps.permissions,
+    authorizer: new FailClosedAuthorizer({ authorizer, clock, logger, timeoutMs: options.permissionTimeoutMs }),
     hooks: new HookRunner(hooksOf({ options, deps })),
     topics: options.topics,
     ...shared,
     clock,
     logger,
-    clients: new ConnectDisconnectLog(clock, logger, reached.events),
+    connectionLog: new ConnectDisconnectLog(clock, logger, limitReporter.events),
     refusals: new LimitedLog(clock, logger, { level: deps.refusalsAt ?? 'info' }),
     denials: new LimitedLog(clock, logger, { level: deps.refusalsAt ?? 'info' }),
     denialCause: new DenialCause(deps.access?.acl),
     bans: deps.bans,
     removedUsers: deps.access?.removedUsers,
     ownership: deps.ownership ?? new ReplacedBrokerCheck(clock),
-    reached,
+    limitReporter,
     checks: new ProtocolChecks(options.checks, { clock, logger }),
     limits: options.limits,
     counters: newConnectionCounters(),

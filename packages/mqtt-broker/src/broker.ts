@@ -9,10 +9,10 @@ import { nullMetrics } from '@robustmq/stdx/metrics';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
-import type { Bans } from './access/ban-enforcer.js';
+import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
-import { type BrokerAedes, hostedAedes } from './aedes/aedes-api-adapter.js';
+import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { type BrokerComponents, type BrokerDeps, connectionDepsOf, hooksOf } from './broker-deps.js';
 import { BROKER_VERSION } from './broker-version.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
@@ -31,7 +31,7 @@ import { InProcessPubSub, type ProgramMessage } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName, LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
-import type { ProtocolChecks } from './limits/protocol-strictness.js';
+import type { ProtocolChecks } from './limits/protocol-checks.js';
 import { refusalLog } from './limits/refused-connection-log.js';
 import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
@@ -71,7 +71,7 @@ export class Broker implements AsyncDisposable {
   #connectionDeps: ConnectionDeps;
   readonly #sys: SysTopics;
   readonly #access: Access | undefined;
-  readonly #bans: Bans | undefined;
+  readonly #bans: BanEnforcer | undefined;
   readonly #connections: ChurnSet<Connection>;
   readonly #listeners: Listener[] = [];
   /** The connection count of each listener, which continues when serve() reopens the listener. */
@@ -121,7 +121,7 @@ export class Broker implements AsyncDisposable {
       ...this.#connectionDeps,
       connections: () => this.connectionCount,
       connectionsRejected: () => this.#rejected,
-      limits: this.#connectionDeps.reached,
+      limits: this.#connectionDeps.limitReporter,
       engine: () => engine.stats,
     };
     registerBrokerMetrics(metrics, numbers);
@@ -162,10 +162,10 @@ export class Broker implements AsyncDisposable {
   }
 
   #attachAedes(aedes: BrokerAedes<Broker>): BrokerAedes<Broker> {
-    const { extension, rights } = this.#connectionDeps;
+    const { extension, permissions } = this.#connectionDeps;
     this.#aedes = aedes;
     extension.current = aedes.attach(this, { connections: this.#connectionDeps, timeoutMs: this.#hooks.timeoutMs });
-    if (!aedes.isStandalone) rights?.add(aedes.authorizer);
+    if (!aedes.isStandalone) permissions?.add(aedes.authorizer);
     for (const connection of this.#connections) connection.joinExtension();
     if (this.#state === 'closed') void aedes.onBrokerClosed();
     return aedes;
@@ -178,7 +178,7 @@ export class Broker implements AsyncDisposable {
 
   /** How often each limit was reached. */
   get limits(): Pick<LimitViolationReporter, 'countOf'> {
-    return this.#connectionDeps.reached;
+    return this.#connectionDeps.limitReporter;
   }
 
   /** How often clients violated each configurable protocol check. */
@@ -209,7 +209,7 @@ export class Broker implements AsyncDisposable {
     { name, rules }: { readonly name: string; readonly rules: readonly string[] },
     limit: number,
   ): Promise<PermissionChanges> {
-    const { rights: before } = this.#connectionDeps;
+    const { permissions: before } = this.#connectionDeps;
     if (this.#access === undefined || before === undefined) return { lost: [], gained: [], more: 0 };
     const { acl, changed } = this.#access.rulesWith(name, rules);
     return await this.insight.compareRights({ before, after: before.under(acl), changed, limit });
@@ -232,7 +232,7 @@ export class Broker implements AsyncDisposable {
 
   /** The number of connections with input deferred to a later event-loop iteration. */
   get connectionsInLine(): number {
-    return this.#connectionDeps.reads.waiting;
+    return this.#connectionDeps.readScheduler.waiting;
   }
 
   /** Serves a client on a custom transport. Intended for tests and for transports that are not built in. */
@@ -276,10 +276,16 @@ export class Broker implements AsyncDisposable {
   attachWebSocket(server: WebServer, options: AttachOptions = {}): () => void {
     if (this.#state === 'closing' || this.#state === 'closed')
       throw new MqttError('ENGINE_CLOSED', 'attachWebSocket() after close(): this broker is closed');
-    const { reached, clock } = this.#connectionDeps;
-    const refusals = refusalLog(this.#connectionDeps.refusals, reached);
+    const { limitReporter, clock } = this.#connectionDeps;
+    const refusals = refusalLog(this.#connectionDeps.refusals, limitReporter);
     const accept = (transport: ClientTransport) => this.accept(transport);
-    const detach = attachTo(server, options, { refusals, reached, clock, packetBytes: this.#packetBytes(), accept });
+    const detach = attachTo(server, options, {
+      refusals,
+      limitReporter,
+      clock,
+      packetBytes: this.#packetBytes(),
+      accept,
+    });
     const forget = () => {
       this.#attached.delete(forget);
       detach();
@@ -353,7 +359,7 @@ export class Broker implements AsyncDisposable {
     this.#drainAbort?.abort();
     const leaving = new AbortController();
     this.#drainAbort = leaving;
-    this.#engine.takeClients('no');
+    this.#engine.acceptClients('no');
     const parts = {
       clock: this.#connectionDeps.clock,
       connections: this.#connections,
@@ -371,7 +377,7 @@ export class Broker implements AsyncDisposable {
   async serve(): Promise<void> {
     this.#drainAbort?.abort();
     if (this.#state === 'drained') await this.#reopenListeners();
-    if (this.#state === 'open') this.#engine.takeClients('yes');
+    if (this.#state === 'open') this.#engine.acceptClients('yes');
   }
 
   async #reopenListeners(): Promise<void> {
@@ -425,9 +431,9 @@ export class Broker implements AsyncDisposable {
    * affected clients instead. Changes to access rules are rechecked automatically.
    */
   recheckPermissions(): void {
-    const { rights } = this.#connectionDeps;
-    if (rights === undefined) return;
-    rights.changed();
+    const { permissions } = this.#connectionDeps;
+    if (permissions === undefined) return;
+    permissions.changed();
     this.#engine.recheckSubscriptions();
   }
 
@@ -551,9 +557,9 @@ export class Broker implements AsyncDisposable {
     if (this.#aedes !== undefined) await this.#aedes.onBrokerClosed();
     assert(this.#connections.size === 0, 'a closed broker must have no connections');
     assert(this.#refusing === 0, 'a closed broker must have no refused clients');
-    this.#connectionDeps.wheel.close();
-    this.#connectionDeps.turn.waiting.close();
-    this.#connectionDeps.packets.close();
+    this.#connectionDeps.timerWheel.close();
+    this.#connectionDeps.flushScheduler.outboundMemory.close();
+    this.#connectionDeps.inboundMemory.close();
     this.#state = 'closed';
   }
 
@@ -570,16 +576,16 @@ export class Broker implements AsyncDisposable {
       assert(load.open >= 0, 'the connection count must not be negative');
       this.#forget(connection);
     };
-    const { clock, logger, refusals, limits, reached } = this.#connectionDeps;
+    const { clock, logger, refusals, limits, limitReporter } = this.#connectionDeps;
     const origin = { onClosed, listener: listener.auth && listener.name };
     return this.#openListener(listener, {
       accept: (transport) => this.#accept(transport, load, origin),
       clock,
       logger,
-      refusals: refusalLog(refusals, reached),
+      refusals: refusalLog(refusals, limitReporter),
       connectTimeoutMs: limits.connectTimeoutMs,
       sockets: this.#sockets,
-      reached,
+      limitReporter,
       packetBytes: this.#packetBytes(),
     });
   }
@@ -591,7 +597,7 @@ export class Broker implements AsyncDisposable {
 
   #countRejected(limit: LimitName, address: string): void {
     this.#rejected++;
-    this.#connectionDeps.reached.reached(limit, { address });
+    this.#connectionDeps.limitReporter.report(limit, { address });
   }
 
   /** Refuses a connection. The client receives the reason unless too many refusals are already in progress. */

@@ -7,7 +7,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { listenerPolicy } from './access/auth-setup.js';
 import { readPasswordFile } from './access/password-file.js';
 import { checkAuth } from './access/validate-auth-options.js';
-import { holdersOf, streamSetOf } from './log/open-message-shards.js';
+import { holdersOf, streamSetOf } from './log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies } from './log/stream-config-parser.js';
 import { checkStorages } from './log/stream-shard-assignment.js';
 import { type BrokerOptions, type ListenerOptions, resolveBrokerOptions } from './options.js';
@@ -35,8 +35,8 @@ export async function checkBroker(options: BrokerOptions, deps: CheckBrokerDeps)
     }
   };
   const { rewrite = [], autoSubscribe = [], engine = {}, ...rest } = options;
-  const { streams = [], storageRules = [], watch = [], ...others } = engine;
-  await check(() => resolveBrokerOptions({ ...rest, engine: others }));
+  const { streams = [], storageRules = [], watch = [], ...engineLimits } = engine;
+  await check(() => resolveBrokerOptions({ ...rest, engine: engineLimits }));
   for (const line of rewrite) await check(() => resolveBrokerOptions({ rewrite: [line] }));
   for (const one of autoSubscribe) await check(() => resolveBrokerOptions({ autoSubscribe: [one] }));
   for (const rule of storageRules) await check(() => checkHolders({ storageRules: [rule] }, deps));

@@ -25,7 +25,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   const present = without(given, (_, value) => value === null); // JSON and databases use null for absent values
   const { warnings, foreign } = checkOptions(present);
   const options = without(present, (name) => foreign.includes(name));
-  const { signal, port, host, directory, storage, meta, logger: givenLogger, ...others } = options;
+  const { signal, port, host, directory, storage, meta, logger: givenLogger, ...brokerOptions } = options;
   signal?.throwIfAborted();
   const logger = givenLogger === undefined ? defaultLogger() : loggerOf(givenLogger);
   for (const warning of warnings) logger.warn(warning);
@@ -34,7 +34,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
       'INVALID_OPTION',
       `directory is ${JSON.stringify(directory)}: expected a path such as ./mqtt-data`,
     );
-  const { listeners: named } = resolveBrokerOptions(others); // validate before opening anything
+  const { listeners: named } = resolveBrokerOptions(brokerOptions); // validate before opening anything
   if (host !== undefined && port === undefined)
     logger.warn(`host is ${JSON.stringify(host)} and has no effect without a port, such as port: 1883`);
   const own = port === undefined ? [] : [resolveListener({ kind: 'tcp', host, port }, '')];
@@ -44,14 +44,14 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   try {
     const refusalsAt = givenLogger === undefined ? 'warn' : 'info'; // the default logger omits info
     const deps = {
-      ...others,
+      ...brokerOptions,
       storage: stores.storage,
       meta: stores.meta,
       clock: systemClock,
       logger,
       refusalsAt,
     } as const;
-    broker = await startBroker({ ...others, listeners }, { ...deps, onClosed: () => stores.close() });
+    broker = await startBroker({ ...brokerOptions, listeners }, { ...deps, onClosed: () => stores.close() });
   } catch (error) {
     await stores.close();
     throw error;

@@ -51,10 +51,10 @@ type Step = 'go' | 'wait' | 'end';
 function stepsWhile(peersAccept: () => PeersAccept): () => Step {
   let unreachable = 0;
   return () => {
-    const others = peersAccept();
-    unreachable = others === 'unheard' ? unreachable + 1 : 0;
-    if (others === 'yes') return 'go';
-    return others === 'unheard' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
+    const answer = peersAccept();
+    unreachable = answer === 'unheard' ? unreachable + 1 : 0;
+    if (answer === 'yes') return 'go';
+    return answer === 'unheard' && unreachable <= UNREACHABLE_STEPS_MAX ? 'wait' : 'end';
   };
 }
 

@@ -11,7 +11,7 @@ import { ruleWarnings } from './access/acl-rule-warnings.js';
 import { checkBroker } from './check-broker-options.js';
 import { parseAutoSubscription } from './connection/auto-subscribe.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
-import { resolveStorageRules } from './log/storage-routing-rules.js';
+import { resolveStorageRules } from './log/storage-rules.js';
 import { resolveStreamPolicies } from './log/stream-config-parser.js';
 import { type BrokerOptions, resolveBrokerOptions } from './options.js';
 import { quoteTopic } from './protocol/config-entry-parser.js';

@@ -1,15 +1,15 @@
+export { AccessStore } from './access/access-store.js';
 export type { AuthOptions } from './access/auth-options.js';
 export type { Authentication, Authenticator, Credentials } from './access/authenticator.js';
 export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js';
 export { hashPassword } from './access/password-hash.js';
-export { AccessStore } from './access/user-and-acl-store.js';
 export type { RewindOptions, RewindResult } from './admin/rewind-client.js';
 export { installPlugins } from './aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
+export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
 export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';
-export { BrokerPort, type BrokerPortOptions } from './cluster/inter-broker-listener.js';
 export type { StreamsStatus } from './cluster/stream-status.js';
 export type {
   AedesHooks,

@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { MetricDescription, MetricsRegistry } from '@robustmq/stdx/metrics';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { Bans } from './access/ban-enforcer.js';
+import { BanEnforcer } from './access/ban-enforcer.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { newConnectionCounters } from './connection/connection-deps.js';
@@ -14,7 +14,7 @@ import { FlushScheduler } from './delivery/flush-scheduler.js';
 import { InboundMemoryBudget } from './delivery/inbound-memory-budget.js';
 import { resolveFlapping } from './limits/flap-detector.js';
 import { LimitViolationReporter } from './limits/limit-violation-reporter.js';
-import { ProtocolChecks } from './limits/protocol-strictness.js';
+import { ProtocolChecks } from './limits/protocol-checks.js';
 import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { registerProcessMetrics } from './processes/process-metrics.js';
 
@@ -29,14 +29,14 @@ describe('The metrics of the broker', () => {
     const clock = new ManualClock();
     const meta = createMemoryMeta();
     const deps = { meta, tenant: 'default', clock, logger: nullLogger, metrics: registry };
-    const bans = await Bans.open(resolveFlapping({}), deps);
+    const bans = await BanEnforcer.open(resolveFlapping({}), deps);
     const refusals = new LimitedLog(clock, nullLogger);
     new HttpAuthorizer({ url: 'http://127.0.0.1/' }, { clock, refusals, metrics: registry });
     registerBrokerMetrics(registry, {
       counters: newConnectionCounters(),
-      turn: new FlushScheduler(clock),
-      reads: new ReadScheduler(clock),
-      packets: new InboundMemoryBudget(clock, 0),
+      flushScheduler: new FlushScheduler(clock),
+      readScheduler: new ReadScheduler(clock),
+      inboundMemory: new InboundMemoryBudget(clock, 0),
       limits: new LimitViolationReporter(clock, nullLogger),
       checks: new ProtocolChecks({}, { clock, logger: nullLogger }),
       connections: () => 0,

@@ -3,7 +3,7 @@
 import type { MetricSample, MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { ListenerLoad } from './limits/connect-limiter.js';
 import { LIMIT_NAMES } from './limits/limit-violation-reporter.js';
-import { PROTOCOL_CHECKS } from './limits/protocol-strictness.js';
+import { PROTOCOL_CHECKS } from './limits/protocol-checks.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 
 const SILENCE_GAUGES = [
@@ -37,20 +37,20 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
     () => engine().queuedBytes,
   );
   metrics.gauge({ name: 'mqtt_waiting_bytes', help: 'Memory used by messages in transit, by location.' }, () => [
-    { labels: { place: 'sockets' }, value: numbers.turn.waiting.bytes },
+    { labels: { place: 'sockets' }, value: numbers.flushScheduler.outboundMemory.bytes },
     { labels: { place: 'queues' }, value: engine().queuedBytes },
-    { labels: { place: 'packets' }, value: numbers.packets.bytes },
+    { labels: { place: 'packets' }, value: numbers.inboundMemory.bytes },
   ]);
   metrics.counter(
     {
       name: 'mqtt_reads_postponed_total',
       help: 'Times a client exceeded its read quota for one event-loop iteration.',
     },
-    () => numbers.reads.postponed,
+    () => numbers.readScheduler.postponed,
   );
   metrics.gauge(
     { name: 'mqtt_clients_behind', help: 'Clients whose socket buffers are currently full.' },
-    () => numbers.turn.waiting.blockedClients,
+    () => numbers.flushScheduler.outboundMemory.blockedClients,
   );
   metrics.counter(
     { name: 'mqtt_publishers_held_total', help: 'Times a publisher was paused by backpressure, by cause.' },
@@ -99,7 +99,7 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
 }
 
 function registerConnectionMetrics(metrics: MetricsRegistry, numbers: BrokerNumbers): void {
-  const { counters, turn } = numbers;
+  const { counters, flushScheduler } = numbers;
   metrics.gauge({ name: 'mqtt_connections', help: 'Open connections.' }, numbers.connections);
   metrics.counter(
     {
@@ -138,7 +138,10 @@ function registerConnectionMetrics(metrics: MetricsRegistry, numbers: BrokerNumb
     labelled(counters.disconnected, (kind) => ({ kind })),
   );
   metrics.counter({ name: 'mqtt_bytes_received_total', help: 'Bytes from clients.' }, () => counters.bytesReceived);
-  metrics.counter({ name: 'mqtt_bytes_sent_total', help: 'Bytes written to sockets.' }, () => turn.bytesWritten);
+  metrics.counter(
+    { name: 'mqtt_bytes_sent_total', help: 'Bytes written to sockets.' },
+    () => flushScheduler.bytesWritten,
+  );
   metrics.counter(
     { name: 'mqtt_packets_received_total', help: 'Packets from clients.' },
     () => counters.packetsReceived,

@@ -12,7 +12,7 @@ import { type EngineOptions, type ResolvedEngineOptions, resolveEngineOptions } 
 import type { ConnectLimits } from './limits/connect-limiter.js';
 import { type FlappingOptions, type ResolvedFlappingOptions, resolveFlapping } from './limits/flap-detector.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, type OptionsOf, resolveOptions } from './limits/option-tables.js';
-import type { CheckOptions } from './limits/protocol-strictness.js';
+import type { CheckOptions } from './limits/protocol-checks.js';
 import { MqttError } from './protocol/errors.js';
 import { resolveFrameDecoderOptions } from './protocol/frame-decoder.js';
 import { type ListenerOptions, type ResolvedListener, resolveListeners } from './transport/listener-options.js';
@@ -129,7 +129,7 @@ export function connectionLimits(limits: ResolvedLimits, engine: ResolvedEngineO
       packetBytesMax: limits.packetBytesMax,
       packetBytesMaxBeforeConnect: Math.min(limits.connectPacketBytesMax, limits.packetBytesMax),
     }),
-    outbox: {
+    writeBuffer: {
       highWaterBytes: limits.outboxHighWaterBytes,
       bytesMax: limits.outboxBytesMax,
       burstBytes: Math.min(limits.burstBytesMax, limits.outboxBytesMax),

@@ -13,7 +13,7 @@ import { parseScramVerifier } from './access/scram-verifier.js';
 import { decodeUser } from './access/user-record.js';
 import { AutoSubscribe } from './connection/auto-subscribe.js';
 import { TopicRewrite } from './connection/topic-rewrite.js';
-import { resolveStorageRules } from './log/storage-routing-rules.js';
+import { resolveStorageRules } from './log/storage-rules.js';
 import { resolveStreamPolicies } from './log/stream-config-parser.js';
 import { MqttError } from './protocol/errors.js';
 import { covers } from './protocol/topic-filter.js';

@@ -5,8 +5,8 @@ import { nullMetrics } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { type Access, openAccess } from './access/auth-setup.js';
-import { Bans } from './access/ban-enforcer.js';
-import { PolicyPermissions } from './access/permission-recheck.js';
+import { BanEnforcer } from './access/ban-enforcer.js';
+import { PolicyPermissions } from './access/policy-permissions.js';
 import { Broker } from './broker.js';
 import type { BrokerDeps } from './broker-deps.js';
 import { ClusterFacade, type ClusterPlace } from './cluster/cluster-facade.js';
@@ -20,7 +20,7 @@ import { clusterIdIn } from './metadata/cluster-id.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from './options.js';
 import { plausibleClocks } from './session-lifecycle/fallback-clock.js';
 
-export interface StartBrokerDeps extends BrokerDeps<Broker> {
+export interface StartBrokerDeps extends Omit<BrokerDeps<Broker>, 'permissions' | 'outboundMemory' | 'limitReporter'> {
   /** The message storage. Its durability determines what a QoS 1 or 2 acknowledgement guarantees. */
   readonly storage: ShardStorage;
   /**
@@ -64,6 +64,12 @@ export interface StartBrokerDeps extends BrokerDeps<Broker> {
   readonly onWarnings?: (warnings: readonly string[]) => void;
   /** Chooses the members of shared subscriptions. Default: a fixed seed. */
   readonly prng?: Prng;
+  /** @deprecated Internal. Records which limits were reached. */
+  readonly reached?: LimitViolationReporter;
+  /** @deprecated Has no effect. */
+  readonly rights?: PolicyPermissions;
+  /** @deprecated Has no effect. */
+  readonly waiting?: OutboundMemoryPool;
 }
 
 /**
@@ -110,16 +116,16 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
   const kept = { storage, meta: given.sessions ?? meta, tenant, logger };
   const { stored, access: clock } = await plausibleClocks(given.clock, { ...kept, datedBy });
   const deps = { ...given, clock };
-  const reached = deps.reached ?? new LimitViolationReporter(clock, logger);
+  const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger);
   const sessions = deps.sessions ?? meta;
   const storages = [storage, ...Object.values(deps.storages ?? {})];
   // `clock` is corrected if the system time is implausible. A single-node cluster still uses the caller's uncorrected
   // clock, because `soleUntilWallMs` is measured on that clock.
-  const others = deps.cluster
-    ? new ClusterFacade(deps.cluster, { meta, sessions, storages, clock, logger, reached })
-    : singleNodeCluster({ ...given, logger, reached });
-  const ownership = others.ownershipCheck();
-  const waiting = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
+  const cluster = deps.cluster
+    ? new ClusterFacade(deps.cluster, { meta, sessionMeta: sessions, storages, clock, logger, limitReporter })
+    : singleNodeCluster({ ...given, logger, limitReporter });
+  const ownership = cluster.ownershipCheck();
+  const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   const watching = { meta, tenant, clock, logger, metrics, onProgress: deps.onProgress };
   const { permissionTimeoutMs, limits, listeners } = options;
   const [access, bans] = await bothOpen(
@@ -129,22 +135,22 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
       permissionTimeoutMs,
       admissionTimeoutMs: limits.admissionTimeoutMs,
     }),
-    deps.bans ?? Bans.open(options.flapping, watching),
+    deps.bans ?? BanEnforcer.open(options.flapping, watching),
   );
-  const rights = new PolicyPermissions(access.acl, hooks?.authorizer);
+  const permissions = new PolicyPermissions(access.acl, hooks?.authorizer);
   try {
     const engine = await createEngine(options.engine, {
       storage,
       storages: deps.storages,
       meta,
-      ...(deps.sessions ? { sessions: deps.sessions } : {}),
+      ...(deps.sessions ? { sessionMeta: deps.sessions } : {}),
       clock: stored,
       logger,
-      reached,
+      limitReporter,
       ownership,
-      waiting,
-      rights,
-      others,
+      outboundMemory,
+      permissions,
+      cluster,
       onProgress: deps.onProgress,
       ...(prng === undefined ? {} : { seed: String(prng.between(0, Number.MAX_SAFE_INTEGER)) }),
     });
@@ -152,13 +158,13 @@ async function openAll(options: ResolvedBrokerOptions, given: StartBrokerDeps): 
     reportWarnings();
     access.onRules(() => {
       reportWarnings();
-      rights.changed();
+      permissions.changed();
       engine.recheckSubscriptions();
     });
-    const parts = { access, rights, bans, reached, ownership, waiting, clusterId: clusterIdIn(meta) };
+    const parts = { access, permissions, bans, limitReporter, ownership, outboundMemory, clusterId: clusterIdIn(meta) };
     return await openBroker(engine, options, { ...deps, ...parts });
   } catch (error) {
-    await others.close();
+    await cluster.close();
     for (const opened of [access, bans]) opened.close();
     throw error;
   }

@@ -186,7 +186,7 @@ it('is denied if the permission is revoked while the peers are queried', async (
     mayRead: () => 'allow' as const,
     readsPart: () => false,
   };
-  strict.rights = rights;
+  strict.permissions = rights;
   const life = await strict.start(1);
   const client = await strict.connect(life, { clientId: 'x' });
   let answer = () => {};

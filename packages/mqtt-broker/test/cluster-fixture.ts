@@ -4,7 +4,7 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
-import type { CurrentPermissions } from '../src/access/permission-recheck.js';
+import type { CurrentPermissions } from '../src/access/policy-permissions.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
 import { createEngine, type ObservedEngine } from '../src/engine/engine.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
@@ -19,7 +19,7 @@ import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 export interface Life {
   readonly node: number;
   readonly engine: ObservedEngine;
-  readonly others: ClusterFacade;
+  readonly cluster: ClusterFacade;
   readonly storage: KillableStorage;
   readonly meta: KillableMeta;
   readonly transports: Set<ClientTransport>;
@@ -42,7 +42,7 @@ export class Cluster {
   readonly #frozen = new Set<number>();
 
   /** The permissions for brokers that start from now on. By default everything is allowed. */
-  rights: CurrentPermissions | undefined;
+  permissions: CurrentPermissions | undefined;
 
   /** The contents of a second storage, named `cold`. */
   cold: MemoryShards | undefined;
@@ -65,7 +65,7 @@ export class Cluster {
     const logger = this.#logger(node);
     const later = (deliver: () => void) => clock.setImmediate(deliver);
     const address = `node${node}`;
-    const others = new ClusterFacade(
+    const cluster = new ClusterFacade(
       {
         clusterName: 'test',
         node,
@@ -89,23 +89,37 @@ export class Cluster {
         },
         onLost: (error) => this.lost.push(error),
       },
-      { meta, sessions: meta, storages: [storage], clock, logger, reached: new LimitViolationReporter(clock, logger) },
+      {
+        meta,
+        sessionMeta: meta,
+        storages: [storage],
+        clock,
+        logger,
+        limitReporter: new LimitViolationReporter(clock, logger),
+      },
     );
     const ownership = new ReplacedBrokerCheck(
       clock,
-      () => others.certainUntilMs,
-      () => others.certainUntilWallMs,
+      () => cluster.certainUntilMs,
+      () => cluster.certainUntilWallMs,
     );
-    const many = { others, ownership };
-    const { rights } = this;
-    const deps = { storage, meta, clock, logger, ...(rights && { rights }), ...(this.mode === 'many' ? many : {}) };
+    const many = { cluster, ownership };
+    const { permissions } = this;
+    const deps = {
+      storage,
+      meta,
+      clock,
+      logger,
+      ...(permissions && { permissions }),
+      ...(this.mode === 'many' ? many : {}),
+    };
     const storages = this.cold && { cold: new MemoryShardStorage({ clock, shards: this.cold }) };
     const starting = createEngine(resolveEngineOptions(options), {
       ...deps,
       storages,
     });
     const engine = await this.during(starting);
-    const life = { node, engine, others, storage, meta, transports };
+    const life = { node, engine, cluster, storage, meta, transports };
     this.#lives.add(life);
     return life;
   }

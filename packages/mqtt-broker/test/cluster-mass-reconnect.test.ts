@@ -32,7 +32,7 @@ it('A reconnecting fleet resumes its sessions on the new brokers, without a meta
   const back = await Promise.all(fleet.map((options, i) => cluster.connect(i % 2 === 0 ? b : c, options)));
   await cluster.pass(1_000);
   expect(back.filter(({ sessionPresent, payloads }) => sessionPresent && payloads.join() === 'x')).toHaveLength(100);
-  expect([b.others.takeover.given, c.others.takeover.given]).toEqual([0, 0]);
+  expect([b.cluster.takeover.given, c.cluster.takeover.given]).toEqual([0, 0]);
   expect(counted.reads).toBeLessThan(50);
   await cluster.close();
 });

@@ -26,7 +26,7 @@ it.each(['lives on', 'dies soon after'])(
     first.subscribe('t');
     const publisher = await cluster.connect(a, { clientId: 'p' });
     await cluster.pass(50);
-    const { announcer: told } = b.others;
+    const { announcer: told } = b.cluster;
     const hold = told.hold.bind(told);
     told.hold = (filter, kind) => {
       cluster.part(a, b); // before the peer learns of the filter
@@ -119,14 +119,14 @@ it('Brokers that were paused together keep their clients', async () => {
   const away = await cluster.connect(a, durable('away', { expirySeconds: 10 }));
   await cluster.during(away.drop());
   await cluster.pass(1_000);
-  const listed = a.others.listed;
+  const listed = a.cluster.listed;
   cluster.clock.standStill(15_000);
   expect((await cluster.connect(b, durable('away'))).sessionPresent).toBe(true);
   for (const ms of [15_000, 60_000]) {
     cluster.clock.standStill(ms);
     for (let second = 0; second < 20; second++) await cluster.pass(1_000);
   }
-  expect([cluster.lost, a.others.listed]).toEqual([[], listed]);
+  expect([cluster.lost, a.cluster.listed]).toEqual([[], listed]);
   clients[0]?.publish('t', 'x');
   await cluster.pass(100);
   expect(clients.map(({ payloads }) => payloads)).toEqual([['x'], ['x'], ['x']]);
@@ -135,15 +135,15 @@ it('Brokers that were paused together keep their clients', async () => {
 it('After a machine suspend or a forward clock jump, a broker is certain of its membership again once it gets a response', async () => {
   const client = await cluster.connect(a, durable('c'));
   await cluster.pass(1_000);
-  const { others, meta } = a;
+  const { meta } = a;
   const check = new ReplacedBrokerCheck(
     cluster.clock,
-    () => others.certainUntilMs,
-    () => others.certainUntilWallMs,
+    () => a.cluster.certainUntilMs,
+    () => a.cluster.certainUntilWallMs,
   );
   const isCertain = () => {
     check.refresh();
-    return [check.isCertain, !others.mayBeEvicted];
+    return [check.isCertain, !a.cluster.mayBeEvicted];
   };
   expect(isCertain()).toEqual([true, true]);
   let questions = 0;
@@ -185,7 +185,7 @@ describe('While the metadata is unavailable to all brokers', () => {
   };
 
   it('clients of different brokers exchange messages at QoS 0, 1 and 2, and no broker has to leave', async () => {
-    const lists = () => [a, b, c].map(({ others }) => others.listed);
+    const lists = () => [a, b, c].map(({ cluster }) => cluster.listed);
     const live = await cluster.connect(b, { clientId: 'live' });
     const kept = await cluster.connect(c, durable('kept'));
     for (const reader of [live, kept]) reader.subscribe('t/#', { qos: 2 });

@@ -88,7 +88,7 @@ it.each(['there', 'elsewhere', 'there, and a second connection was as short'])(
 );
 
 describe('A subscription that was downgraded to QoS 0', () => {
-  const wanted = () => a.others.subscribedPeers('t', false);
+  const wanted = () => a.cluster.subscribedPeers('t', false);
 
   beforeEach(() => subscribe(0));
 

@@ -40,7 +40,7 @@ async function publish(life: Life, topic = 'freezer/1', clientId = 'gateway'): P
 
 /** Discards the polls and responses that a broker sends to a peer. Returns a function that ends this. */
 function dropPolls(from: Life, to: Life): () => void {
-  const peer = from.others.peerOf(to.others.epoch);
+  const peer = from.cluster.peerOf(to.cluster.epoch);
   if (peer === undefined) throw new Error('the brokers are not peers');
   const send = peer.sendFleeting.bind(peer);
   peer.sendFleeting = (frame) => (frame[4] === FrameType.activity ? undefined : send(frame));

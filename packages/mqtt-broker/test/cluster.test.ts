@@ -148,7 +148,7 @@ describe('A client id', () => {
   it('keeps its session when it returns to a broker that had transferred it and considered it expired', async () => {
     const brief = durable('dev', { expirySeconds: 5 });
     await cluster.during((await cluster.connect(a, brief)).disconnect());
-    const { takeover: questions } = a.others;
+    const { takeover: questions } = a.cluster;
     const onFrame = questions.onFrame.bind(questions);
     questions.onFrame = (frame, from) => {
       if (frame.type !== FrameType.outcome) onFrame(frame, from);
@@ -512,9 +512,9 @@ describe('The crash of a broker', () => {
       };
     }
     cluster.kill(c);
-    while (a.others.isListed(c.others.epoch) || a.others.isSettling) await cluster.pass(20);
+    while (a.cluster.isListed(c.cluster.epoch) || a.cluster.isSettling) await cluster.pass(20);
     const fresh = await cluster.connect(a, { clientId: 'fresh' });
-    expect([a.others.isSettled, fresh.sessionPresent]).toEqual([false, false]);
+    expect([a.cluster.isSettled, fresh.sessionPresent]).toEqual([false, false]);
     goOn();
     const device = await cluster.connect(a, durable('dev'));
     expect(device.sessionPresent).toBe(true);

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from '@jest/globals';
 import type { ShardId } from '@robustmq/storage-adapter';
-import { encodeStoredMessage } from '../src/log/stored-message-codec.js';
+import { encodeStoredMessage } from '../src/log/stored-message.js';
 import { durable, settle, useEngine } from './engine-fixture.js';
 import type { ScriptedClient } from './scripted-client.js';
 

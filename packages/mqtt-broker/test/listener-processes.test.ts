@@ -12,7 +12,7 @@ import { ALIVE_EVERY_MS, FRAMES_VERSION } from '../src/processes/control-message
 import { IpcChannel } from '../src/processes/ipc-channel.js';
 import { FrameKind } from '../src/processes/ipc-frames.js';
 import { ListenerProcess } from '../src/processes/listener-process.js';
-import { ListenerProcesses } from '../src/processes/listener-process-pool.js';
+import { ListenerProcesses } from '../src/processes/listener-processes.js';
 import { ProcessHandle } from '../src/processes/process-handle.js';
 import { type ListenerOptions, resolveListener } from '../src/transport/listener-options.js';
 import type { ClientTransport } from '../src/transport/transport.js';
@@ -45,7 +45,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     packetBytes: { ofClients: 100, ofStrangers: 100 },
     sockets: new OpenSocketLimiter(9, () => {}),
     refusals: { say: () => {} },
-    reached: { reached: () => {} },
+    limitReporter: { report: () => {} },
     accept: (transport) => void events.emit('accepted', transport),
   });
   const client = async () => {

@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { Offset } from '@robustmq/storage-adapter';
-import { StoredMessage } from '../src/log/stored-message-codec.js';
+import { StoredMessage } from '../src/log/stored-message.js';
 import { UnreadOffsetTracker, type UnreadRange } from '../src/log/unread-offset-tracker.js';
 import { TestBroker } from '../src/testing/index.js';
 

@@ -6,7 +6,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { ReasonCode } from '../src/index.js';
-import { PROTOCOL_CHECKS, type ProtocolCheck } from '../src/limits/protocol-strictness.js';
+import { PROTOCOL_CHECKS, type ProtocolCheck } from '../src/limits/protocol-checks.js';
 import { PacketType } from '../src/protocol/packets.js';
 import { TestBroker, type TestClient } from '../src/testing/index.js';
 

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '../src/access/access-store.js';
 import { hashPassword } from '../src/access/password-hash.js';
-import { AccessStore } from '../src/access/user-and-acl-store.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { TestBroker } from '../src/testing/index.js';
 

@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryShardStorage, type ShardId } from '@robustmq/storage-adapter';
-import { ShardLayout } from '../src/cluster/shard-numbering.js';
+import { ShardLayout } from '../src/cluster/shard-layout.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
-import { openMessageShards } from '../src/log/open-message-shards.js';
+import { openMessageShards } from '../src/log/message-shards.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable, settle } from './engine-fixture.js';

@@ -4,7 +4,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { pause } from '@robustmq/stdx/pause';
 import { Acl } from '../src/access/acl.js';
 import { parseAclRule } from '../src/access/acl-rule.js';
-import { PolicyPermissions } from '../src/access/permission-recheck.js';
+import { PolicyPermissions } from '../src/access/policy-permissions.js';
 import { planKey } from '../src/cluster/stream-plan.js';
 import type { RewindOptions } from '../src/index.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
@@ -161,7 +161,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
 
   it('omits expired messages, QoS 0 messages and those that the current rules deny', async () => {
     const acl = new Acl([], {});
-    run.cluster.rights = new PolicyPermissions(acl, undefined);
+    run.cluster.permissions = new PolicyPermissions(acl, undefined);
     await run.cluster.stop(run.home);
     run.brokers[0] = await run.cluster.start(1);
     await run.subscribe(['orders/#', 'audit/#']);

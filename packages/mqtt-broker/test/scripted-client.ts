@@ -1,7 +1,7 @@
 // The client side of a SessionPort. It exchanges decoded packets over the real outbox and codec.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { Outbox } from '../src/delivery/connection-write-buffer.js';
+import { ConnectionWriteBuffer } from '../src/delivery/connection-write-buffer.js';
 import { FlushScheduler } from '../src/delivery/flush-scheduler.js';
 import type { SessionPort } from '../src/delivery/session-connection-interface.js';
 import type {
@@ -10,7 +10,7 @@ import type {
   PublishDecisions,
   SessionEngine,
 } from '../src/engine-api/engine-contract.js';
-import { ClientFrameDecoder } from '../src/protocol/client-side-decoder.js';
+import { ClientFrameDecoder } from '../src/protocol/client-frame-decoder.js';
 import type {
   ConnectPacket,
   Properties,
@@ -70,7 +70,7 @@ export class ScriptedClient {
   lateMessages = 0;
   #link: LinkToSession | undefined;
   #nextId = 1;
-  readonly #outbox: Outbox;
+  readonly #writeBuffer: ConnectionWriteBuffer;
   readonly #port: SessionPort;
   /** Packet ids of QoS 2 messages that await PUBREL. A client must remember them across connections. */
   readonly heldIds: Set<number>;
@@ -82,7 +82,7 @@ export class ScriptedClient {
     const decoder = new ClientFrameDecoder(this.#handler(), version);
     const late = new ClientFrameDecoder(this.#lateHandler(), version);
     const client = this;
-    this.#outbox = new Outbox(
+    this.#writeBuffer = new ConnectionWriteBuffer(
       {
         kind: 'memory',
         peer: { address: 'test', port: 0, scope: 'loopback' },
@@ -101,7 +101,7 @@ export class ScriptedClient {
         destroy: () => {},
       },
       {
-        turn: new FlushScheduler(clock),
+        flushScheduler: new FlushScheduler(clock),
         limits: { highWaterBytes: 1 << 30, bytesMax: 1 << 30, burstBytes: 0, burstMs: 0 },
         owner: {
           clientId: 'scripted',
@@ -124,7 +124,7 @@ export class ScriptedClient {
       aliases: undefined,
       username: undefined,
       peer: { address: 'test', port: 0, scope: 'loopback' },
-      outbox: this.#outbox,
+      writeBuffer: this.#writeBuffer,
       get congested() {
         return client.congested;
       },
@@ -141,7 +141,7 @@ export class ScriptedClient {
         this.paused--;
       },
       disconnect: (reason) => {
-        this.#outbox.flush();
+        this.#writeBuffer.flush();
         this.closedWith = reason;
         this.state = 'closed';
         // Detaches synchronously, as a real connection does.
@@ -227,7 +227,7 @@ export class ScriptedClient {
   breakOff(): void {
     this.state = 'closed';
     this.isDetached = true;
-    this.#outbox.close();
+    this.#writeBuffer.close();
   }
 
   /** DISCONNECT, discarding the will. */
@@ -241,9 +241,9 @@ export class ScriptedClient {
   }
 
   async #leave(reason: DetachReason): Promise<void> {
-    this.#outbox.flush();
+    this.#writeBuffer.flush();
     this.state = 'closed';
-    this.#outbox.close();
+    this.#writeBuffer.close();
     this.isDetached = true;
     await this.link.detach(reason);
   }

@@ -18,8 +18,8 @@ async function reload({ engine }: Life, streams: readonly string[]): Promise<voi
 /** Starts a broker whose list entry looks like that of the previous version. */
 async function startPrevious(node: number, streams: readonly string[]): Promise<Life> {
   const life = await cluster.start(node, { streams });
-  const report = life.others.reportStreams.bind(life.others);
-  life.others.reportStreams = () => report(undefined as never);
+  const report = life.cluster.reportStreams.bind(life.cluster);
+  life.cluster.reportStreams = () => report(undefined as never);
   await reload(life, streams);
   return life;
 }

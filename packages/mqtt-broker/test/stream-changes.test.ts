@@ -290,8 +290,8 @@ describe('in a cluster', () => {
 
   it('a change waits for a node of the previous version', async () => {
     const [a, , c] = await start(3);
-    const report = c.others.reportStreams.bind(c.others);
-    c.others.reportStreams = () => report(undefined as never); // as the previous version writes its entry
+    const report = c.cluster.reportStreams.bind(c.cluster);
+    c.cluster.reportStreams = () => report(undefined as never); // as the previous version writes its entry
     await reload([], [c]);
     await reload(LOGS, lives.slice(0, 2));
     expect(statusOf(a)).toMatchObject({

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from '../src/access/access-store.js';
 import type { Authorizer } from '../src/access/authorizer.js';
-import { AccessStore } from '../src/access/user-and-acl-store.js';
 import { TestBroker } from '../src/testing/index.js';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { EventLog } from '../src/diagnostics/event-log.js';
-import { LiveTopics } from '../src/diagnostics/live-topic-counters.js';
-import { Rate } from '../src/diagnostics/message-rate.js';
+import { LiveTopicCounters } from '../src/diagnostics/live-topic-counters.js';
+import { MessageRate } from '../src/diagnostics/message-rate.js';
 import { nodeAt, Publishers, topicsBelow } from '../src/diagnostics/topic-tree-queries.js';
 import { TestBroker } from '../src/testing/index.js';
 
@@ -87,15 +87,15 @@ describe('live topics', () => {
 
 it('topics beyond the limit are counted in their branches, with their publishers', async () => {
   const clock = new ManualClock();
-  const live = new LiveTopics(clock);
-  live.view();
+  const liveTopics = new LiveTopicCounters(clock);
+  liveTopics.view();
   const publish = (topicName: string, payload: string) => {
     const message = { topicName, payload: Buffer.from(payload), qos: 0, retain: false, publisherId: 'sensor' } as const;
-    live.count({ ...message, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
+    liveTopics.count({ ...message, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
   };
   publish('plant/line', 'runs');
   for (let i = 0; i < 30_000; i++) publish(`plant/line/device-${i}`, `${i}`);
-  const { counting } = live.view();
+  const { counting } = liveTopics.view();
   expect(counting.topics).toBe(20_000);
   expect(counting.uncounted.value).toBeGreaterThan(9_900);
   const line = nodeAt(counting.root, 'plant/line');
@@ -104,7 +104,7 @@ it('topics beyond the limit are counted in their branches, with their publishers
   for (const topic of topicsBelow(counting.root)) flow.offer(topic, clock.now());
   expect(flow.report()).toMatchObject({ publishers: [{ publisher: 'sensor' }], more: { count: 0, rate: 0 } });
   expect(flow.report().publishers[0]?.rate).toBeGreaterThan(25_000);
-  live.close();
+  liveTopics.close();
 });
 
 describe('the receivers of a message', () => {
@@ -275,7 +275,7 @@ describe('a rate', () => {
     [60_000, 181_000],
     [3_600_000, 301_000],
   ])('of one message every %p ms is 0 after a silence of %p ms', (gapMs, silentMs) => {
-    const rate = new Rate();
+    const rate = new MessageRate();
     for (let i = 1; i <= 30; i++) rate.add(1, i * gapMs);
     expect((rate.perSecond(30.05 * gapMs, 0) * gapMs) / 1000).toBeCloseTo(1, 0);
     expect(rate.perSecond(30 * gapMs + silentMs, 0)).toBe(0);
@@ -286,7 +286,7 @@ describe('a rate', () => {
     (nowMs) => {
       let sum = 0;
       for (let firstMs = 0; firstMs < 17_000; firstMs += 17) {
-        const rate = new Rate();
+        const rate = new MessageRate();
         for (let atMs = firstMs; atMs < nowMs; atMs += 17_000) rate.add(1, atMs);
         sum += rate.perSecond(nowMs, 0);
       }
@@ -310,14 +310,14 @@ describe('a rate', () => {
 
 it('the flow omits idle publishers, and merges a fleet by prefix without hiding a flood', () => {
   const clock = new ManualClock();
-  const live = new LiveTopics(clock);
-  live.view();
+  const liveTopics = new LiveTopicCounters(clock);
+  liveTopics.view();
   const publish = (publisherId: string) => {
     const message = { topicName: `plant/${publisherId}`, payload: Buffer.alloc(0), qos: 0, retain: false } as const;
-    live.count({ ...message, publisherId, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
+    liveTopics.count({ ...message, publisherId, properties: undefined, publishedAtMs: 0, expiresAtMs: undefined }, {});
   };
   const report = () => {
-    const { counting } = live.view();
+    const { counting } = liveTopics.view();
     const flow = new Publishers(counting, { filter: '#', groupOf: () => 'plant', topicsMax: 9, isGrouped: true });
     for (const topic of topicsBelow(counting.root)) flow.offer(topic, clock.now());
     return flow.report();
@@ -335,14 +335,14 @@ it('the flow omits idle publishers, and merges a fleet by prefix without hiding 
   });
   clock.advance('30s');
   expect(report()).toMatchObject({ topics: [], publishers: [], published: [] });
-  live.close();
+  liveTopics.close();
 });
 
 it('a newly opened topic takes the slot of a topic that is no longer watched', () => {
   const clock = new ManualClock();
-  const live = new LiveTopics(clock);
-  for (let i = 0; i < 8; i++) live.open(`topic/${i}`);
-  expect(live.open('ninth')).toBeUndefined();
+  const liveTopics = new LiveTopicCounters(clock);
+  for (let i = 0; i < 8; i++) liveTopics.open(`topic/${i}`);
+  expect(liveTopics.open('ninth')).toBeUndefined();
   clock.advance('4s');
-  expect(live.open('ninth')).toBeDefined();
+  expect(liveTopics.open('ninth')).toBeDefined();
 });

@@ -50,7 +50,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'floor-not-lowered',
     what: 'the log is trimmed past the cursor of a session that has just arrived',
     from: 12,
-    file: `${CLUSTER}/log-trim-watermarks.ts`,
+    file: `${CLUSTER}/low-watermarks.ts`,
     changes: [
       ['while (positions.length > 0 &&', 'while (positions.length < 0 &&'],
       [
@@ -104,7 +104,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     from: 5,
     what: 'an exclusive filter is granted although another client owns it',
     file: `${CLUSTER}/exclusive-subscription-locks.ts`,
-    changes: [['return !this.#deps.others.mayAct(holder.broker) &&', 'return']],
+    changes: [['return !this.#deps.cluster.mayAct(holder.broker) &&', 'return']],
   },
   {
     name: 'suback-before-confirmed',
@@ -264,7 +264,10 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     seconds: 5,
     file: `${BROKER}/log/compacted-shard-cache.ts`,
     changes: [
-      ['if (ahead < offset) this.#mirror.onRecord(record);', 'if (offset % 3 > 0) this.#mirror.onRecord(record);'],
+      [
+        'if (appliedEarly < offset) this.#mirror.onRecord(record);',
+        'if (offset % 3 > 0) this.#mirror.onRecord(record);',
+      ],
     ],
   },
   {

@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { overlaps } from '../protocol/topic-filter.js';
 import { type AclRule, parseAclRule } from './acl-rule.js';
-import { RuleIndex } from './acl-rule-index.js';
+import { AclRuleIndex } from './acl-rule-index.js';
 
 const level = fc.constantFrom('a', 'b', '+', '$x', '');
 const filterOf = (one: fc.Arbitrary<string>) =>
@@ -32,7 +32,7 @@ it('returns the applicable rules in the order of a full scan, and omits rules th
         const rules = written.map(parseAclRule);
         const client = { clientId: 'c', username };
         const asked: string[] = [];
-        new RuleIndex(rules).firstOf(topic, client, (rule) => void asked.push(rule.line));
+        new AclRuleIndex(rules).firstOf(topic, client, (rule) => void asked.push(rule.line));
         const concerned = rules.filter((rule) => {
           const widest = typeof rule.filter === 'string' ? rule.filter : rule.filter.widest;
           return isFor(rule, client) && (overlaps(widest, topic) || overlaps(widest, topic.replace(/^\$/, '')));
@@ -50,7 +50,7 @@ it('evaluates only one of ten thousand rules', () => {
     `allow all user=u${i} plant/#`,
     `allow all plant/line/${i}/#`,
   ]).flat();
-  const ordered = new RuleIndex(rules.map(parseAclRule));
+  const ordered = new AclRuleIndex(rules.map(parseAclRule));
   const asked: string[] = [];
   ordered.firstOf('plant/line/5000/speed', { clientId: 'c', username: 'u7' }, ({ line }) => void asked.push(line));
   expect(asked).toEqual(['allow all user=u7 plant/#', 'allow all plant/line/5000/#']);

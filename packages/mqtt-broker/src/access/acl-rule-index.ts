@@ -13,7 +13,7 @@ interface Level {
 type Subject = Pick<AclRule, 'clientId' | 'username'>;
 
 /** An ordered rule list, indexed by client and topic level, so that a check visits only a few of thousands of rules. */
-export class RuleIndex {
+export class AclRuleIndex {
   readonly #all: readonly AclRule[];
   readonly #topics = newLevel();
 

@@ -3,7 +3,7 @@
 import { shadowedEntry } from '../protocol/config-entry-parser.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { AclRule, PlainNames } from './acl-rule.js';
-import { RuleIndex } from './acl-rule-index.js';
+import { AclRuleIndex } from './acl-rule-index.js';
 import { isPlainLevel } from './topic-placeholders.js';
 
 const WARNINGS_MAX = 100;
@@ -19,7 +19,7 @@ const ANY_NAMES = { clientid: '\0client', username: '\0user' } as const;
  * `only` is given, returns just the warnings that involve a rule in `only`.
  */
 export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[] = rules): readonly string[] {
-  const ordered = new RuleIndex(rules);
+  const ordered = new AclRuleIndex(rules);
   const wanted = new Set(only);
   const earlier = new Set<AclRule>();
   const warnings: string[] = [];
@@ -37,14 +37,14 @@ export function ruleWarnings(rules: readonly AclRule[], only: readonly AclRule[]
 
 /** Returns the rules that can apply. `rules` must be in evaluation order. */
 export function withoutShadowed(rules: readonly AclRule[]): readonly AclRule[] {
-  const ordered = new RuleIndex(rules);
+  const ordered = new AclRuleIndex(rules);
   const applicable = new Set<AclRule>();
   for (const rule of rules) if (shadowsOf(rule, ordered, applicable).length === 0) applicable.add(rule);
   return [...applicable];
 }
 
 /** Returns the earlier rules that completely shadow `rule`, one per action. The list is empty if `rule` can apply. */
-function shadowsOf(rule: AclRule, ordered: RuleIndex, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
+function shadowsOf(rule: AclRule, ordered: AclRuleIndex, earlier: ReadonlySet<AclRule>): readonly AclRule[] {
   const names = { clientid: nameOf(rule.clientId, 'clientid'), username: nameOf(rule.username, 'username') };
   const own = filterFor(rule, names);
   if (own === undefined) return [];

@@ -17,7 +17,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import { covers, overlaps } from '../protocol/topic-filter.js';
 import { type AclRule, appliesToUser, type PlainNames, parseConfiguredRule, plainNamesOf } from './acl-rule.js';
-import { RuleIndex } from './acl-rule-index.js';
+import { AclRuleIndex } from './acl-rule-index.js';
 import type { AclOptions } from './auth-options.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { isAlarm, isOwnState, isReserved } from './reserved-topics.js';
@@ -52,8 +52,8 @@ export class Acl implements Authorizer {
   readonly #grants: 'part' | 'whole';
   #shareRules: Acl | undefined;
   #first: readonly AclRule[];
-  #others: readonly AclRule[] = [];
-  #rules: Readonly<Record<Action, RuleIndex>>;
+  #remaining: readonly AclRule[] = [];
+  #rules: Readonly<Record<Action, AclRuleIndex>>;
   #count: number;
   #generation = 0;
   readonly #byClient = new WeakMap<ClientIdentity, VerdictCache>();
@@ -81,7 +81,7 @@ export class Acl implements Authorizer {
 
   /** Replaces the stored rules, which follow the configured rules. */
   set(rules: readonly AclRule[]): void {
-    this.#others = rules;
+    this.#remaining = rules;
     this.#order();
   }
 
@@ -93,7 +93,7 @@ export class Acl implements Authorizer {
 
   /** All rules in evaluation order. */
   get rules(): readonly AclRule[] {
-    return [...this.#first, ...this.#others];
+    return [...this.#first, ...this.#remaining];
   }
 
   #order(): void {
@@ -229,8 +229,8 @@ export class Acl implements Authorizer {
 }
 
 const byAction = (rules: readonly AclRule[]) => ({
-  publish: new RuleIndex(rules.filter(({ action }) => action !== 'subscribe')),
-  subscribe: new RuleIndex(rules.filter(({ action }) => action !== 'publish')),
+  publish: new AclRuleIndex(rules.filter(({ action }) => action !== 'subscribe')),
+  subscribe: new AclRuleIndex(rules.filter(({ action }) => action !== 'publish')),
 });
 
 /** Tests whether a rule with this filter and verdict applies to a topic name or topic filter. */

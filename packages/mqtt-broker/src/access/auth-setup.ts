@@ -8,6 +8,7 @@ import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
+import { type RuleSets, sortedByName, watchRules } from './access-store.js';
 import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule, parseStoredRule } from './acl-rule.js';
 import { ruleWarnings } from './acl-rule-warnings.js';
@@ -25,7 +26,6 @@ import { PasswordFile } from './password-file.js';
 import { RemovedUserTracker } from './removed-user-tracker.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
 import { StoredUserAuthenticator } from './stored-user-authenticator.js';
-import { type RuleSets, sortedByName, watchRules } from './user-and-acl-store.js';
 
 export interface AccessDeps {
   /** See StartBrokerDeps. */

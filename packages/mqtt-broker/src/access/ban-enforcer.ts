@@ -16,7 +16,7 @@ import { BanList, type BanSubject, OWN_MAX } from './ban-list.js';
 import { BAN_KINDS, type Ban, bansPrefix } from './ban-record-codec.js';
 import { BanStore } from './ban-store.js';
 
-export interface BansDeps {
+export interface BanEnforcerDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly clock: Clock;
@@ -29,8 +29,8 @@ const WRITE_CONCURRENCY = 8;
 /** Retry delay after a failed metadata write. */
 const RETRY_MS = 5_000;
 
-export class Bans {
-  readonly #deps: BansDeps;
+export class BanEnforcer {
+  readonly #deps: BanEnforcerDeps;
   readonly #list: BanList;
   readonly #store: BanStore;
   readonly #flapping: ResolvedFlappingOptions;
@@ -44,7 +44,7 @@ export class Bans {
   #writes = 0;
   #flapped = 0;
 
-  private constructor(flapping: ResolvedFlappingOptions, deps: BansDeps) {
+  private constructor(flapping: ResolvedFlappingOptions, deps: BanEnforcerDeps) {
     this.#deps = deps;
     this.#flapping = flapping;
     this.#detector = new FlapDetector(flapping);
@@ -54,8 +54,8 @@ export class Bans {
   }
 
   /** Resolves once the stored bans are loaded. Errors: MetaError. */
-  static async open(flapping: ResolvedFlappingOptions, deps: BansDeps): Promise<Bans> {
-    const bans = new Bans(flapping, deps);
+  static async open(flapping: ResolvedFlappingOptions, deps: BanEnforcerDeps): Promise<BanEnforcer> {
+    const bans = new BanEnforcer(flapping, deps);
     const onChange = (changes: Changes, from: ChangesFrom): void => {
       bans.#list.change(changes, from);
       if ([...changes.values()].some((value) => value !== undefined)) bans.#listener();

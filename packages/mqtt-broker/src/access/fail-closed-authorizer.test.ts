@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { both, type ClientIdentity } from './authorizer.js';
-import { Permission } from './fail-closed-authorizer.js';
+import { FailClosedAuthorizer } from './fail-closed-authorizer.js';
 
 const CLIENT: ClientIdentity = {
   clientId: 'c',
@@ -24,12 +24,12 @@ describe('permission checks with a failing authorizer', () => {
         throw new TypeError('broken');
       },
     };
-    const permission = new Permission({ authorizer, clock, logger: logger as never, timeoutMs: 1000 });
-    for (let i = 0; i < 1000; i++) expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
+    const guard = new FailClosedAuthorizer({ authorizer, clock, logger: logger as never, timeoutMs: 1000 });
+    for (let i = 0; i < 1000; i++) expect(guard.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
     expect(lines).toHaveLength(20);
 
     await clock.advance(10_000);
-    expect(permission.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
+    expect(guard.maySubscribe(CLIENT, REQUEST)).toBe('undecided');
     expect(lines.slice(20)).toEqual([
       expect.stringContaining('lines were suppressed'),
       expect.stringContaining('did not respond'),
@@ -47,15 +47,15 @@ describe('permission checks with a failing authorizer', () => {
       { mayPublish: () => 'allow', maySubscribe: unknown },
       { mayPublish: unknown, maySubscribe: unknown },
     );
-    const permission = new Permission({
+    const guard = new FailClosedAuthorizer({
       authorizer,
       clock: new ManualClock(),
       logger: logger as never,
       timeoutMs: 1000,
     });
-    expect(await permission.maySubscribe(CLIENT, REQUEST)).toBe('deny');
+    expect(await guard.maySubscribe(CLIENT, REQUEST)).toBe('deny');
     // only the fields that the check reads
-    expect(await permission.mayPublish(CLIENT, { topicName: 'a/b' } as PublishPacket)).toBe('deny');
+    expect(await guard.mayPublish(CLIENT, { topicName: 'a/b' } as PublishPacket)).toBe('deny');
     expect(lines).toEqual(Array(2).fill('the authorizer failed: access denied'));
   });
 });

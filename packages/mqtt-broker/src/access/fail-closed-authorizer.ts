@@ -8,7 +8,7 @@ import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js'
 import type { Authorizer, ClientIdentity, Decision } from './authorizer.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
-export interface PermissionDeps {
+export interface FailClosedAuthorizerDeps {
   readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -28,11 +28,11 @@ const TIMED_OUT =
  *   - These failures are logged, with rate limiting.
  *   - A synchronous verdict is returned synchronously, so the fast path creates no promise.
  */
-export class Permission {
-  readonly #deps: PermissionDeps;
+export class FailClosedAuthorizer {
+  readonly #deps: FailClosedAuthorizerDeps;
   readonly #failures: LimitedLog;
 
-  constructor(deps: PermissionDeps) {
+  constructor(deps: FailClosedAuthorizerDeps) {
     this.#deps = deps;
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }

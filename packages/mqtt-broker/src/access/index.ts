@@ -2,7 +2,8 @@
 // enhanced authentication methods.
 
 export type { Loss } from '../losses/data-loss-record.js';
-export { LossStore } from '../losses/data-loss-store.js';
+export { LossStore } from '../losses/loss-store.js';
+export { AccessStore, type User } from './access-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
 export { buildAclRule, publishPermission } from './acl-rule-builder.js';
 export { withoutShadowed } from './acl-rule-warnings.js';
@@ -19,5 +20,4 @@ export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
 export type { JwtOptions } from './jwt-authenticator.js';
 export { parsePasswordFile, readPasswordFile } from './password-file.js';
-export { AccessStore, type User } from './user-and-acl-store.js';
 export { USER_ROLES, type UserRole } from './user-role.js';

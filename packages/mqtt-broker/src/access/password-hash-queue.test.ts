@@ -1,9 +1,9 @@
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { AccessStore } from './access-store.js';
 import { configuredUsers, PasswordAuthenticator } from './password-authenticator.js';
 import { hashPassword } from './password-hash.js';
 import { PasswordHashQueue } from './password-hash-queue.js';
-import { AccessStore } from './user-and-acl-store.js';
 
 it('runs two jobs at a time, alternates between queues, and rejects only jobs for the full queue', async () => {
   const [flooded, other] = [new PasswordHashQueue(4), new PasswordHashQueue(4)];

@@ -3,11 +3,11 @@ import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
+import { usersPrefix, type WatchDeps } from './access-store.js';
 import type { UserSource } from './password-authenticator.js';
 import { isOutdated, type PasswordHash } from './password-hash.js';
 import type { ScramSource } from './scram-authenticator.js';
 import type { ScramVerifier } from './scram-verifier.js';
-import { usersPrefix, type WatchDeps } from './user-and-acl-store.js';
 import { decodeUser, KEEP_CONNECTIONS, type UserRecord, withNewHash, withScram } from './user-record.js';
 
 interface Replacement {

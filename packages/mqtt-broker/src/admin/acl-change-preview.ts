@@ -10,7 +10,7 @@ import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import { type AclRule, plainNamesOf } from '../access/acl-rule.js';
 import type { ClientIdentity, Verdict } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { PolicyPermissions } from '../access/permission-recheck.js';
+import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { covers } from '../protocol/topic-filter.js';
 import type { Session } from '../session/session.js';
@@ -90,11 +90,11 @@ interface Use {
   readonly topic: string;
 }
 
-function* usesOf({ clock, events, sessions }: Compared, rights: PolicyPermissions): Generator<Use> {
+function* usesOf({ clock, events, sessions }: Compared, permissions: PolicyPermissions): Generator<Use> {
   for (const { clientId, username, link, subscriptions } of sessions()) {
     const client = link?.port ?? { ...ABSENT, clientId, username };
     for (const topic of subscriptions.keys()) yield { client, action: 'subscribe', topic };
-    for (const topic of rights.publishedBy(client)) yield { client, action: 'publish', topic };
+    for (const topic of permissions.publishedBy(client)) yield { client, action: 'publish', topic };
   }
   const refused = events.find({ kind: 'refused', sinceMs: clock.wallTime() - REFUSED_MS, limit: REFUSED_MAX });
   for (const { client: clientId, user: username, action, topic } of refused)
@@ -126,10 +126,10 @@ function changesOf(
   return areAll ? named : [...named, ...whole];
 }
 
-function verdictFor({ client, action, topic }: Use, rights: PolicyPermissions): Answer {
+function verdictFor({ client, action, topic }: Use, permissions: PolicyPermissions): Answer {
   const { clientId, username } = client;
-  if (action === 'publish') return rights.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
+  if (action === 'publish') return permissions.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
   const filter = withoutPrefix(topic);
-  if (rights.maySubscribe(client, filter, { ...OPTIONS, topicFilter: topic }) === 'deny') return 'deny';
-  return rights.mayRead(client, filter) === 'allow' ? 'allow' : 'part';
+  if (permissions.maySubscribe(client, filter, { ...OPTIONS, topicFilter: topic }) === 'deny') return 'deny';
+  return permissions.mayRead(client, filter) === 'allow' ? 'allow' : 'part';
 }

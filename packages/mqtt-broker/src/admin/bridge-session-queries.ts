@@ -6,7 +6,7 @@ import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
 import { expiryNow } from '../protocol/outgoing-message.js';

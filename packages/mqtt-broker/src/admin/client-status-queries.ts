@@ -60,18 +60,18 @@ const LOSING_MS = 10_000;
 
 const FILTERS_MAX = 2_000;
 
-export interface ClientReportsDeps {
+export interface ClientStatusQueriesDeps {
   readonly clock: Clock;
   readonly events: EventLog;
   readonly sessions: () => Iterable<Session>;
   readonly replays: Pick<ReplaySubscriptions, 'oldestWaiting'>;
 }
 
-export class ClientReports {
-  readonly #deps: ClientReportsDeps;
-  readonly #rates = new ClientRates();
+export class ClientStatusQueries {
+  readonly #deps: ClientStatusQueriesDeps;
+  readonly #rates = new ClientRateLimiter();
 
-  constructor(deps: ClientReportsDeps) {
+  constructor(deps: ClientStatusQueriesDeps) {
     this.#deps = deps;
   }
 
@@ -162,7 +162,7 @@ interface Reading {
 }
 
 /** Computes client message rates on demand, from the changes in their connection counters. */
-class ClientRates {
+class ClientRateLimiter {
   readonly #readings = new WeakMap<LinkToClient, Reading>();
 
   of(link: LinkToClient, nowMs: number, connectMs: number): Rates {
@@ -170,7 +170,7 @@ class ClientRates {
     if (last !== undefined && nowMs - last.atMs < RATE_MS) return last.rates;
     const before = last !== undefined && nowMs - last.atMs <= READING_MS_MAX ? last : undefined;
     const published = readCounter(before?.published, link.published, { nowMs, connectMs });
-    const got = readCounter(before?.got, link.port.outbox.messages, { nowMs, connectMs });
+    const got = readCounter(before?.got, link.port.writeBuffer.messages, { nowMs, connectMs });
     const rateOf = ({ count, gapMs, changedMs }: Counter) => intervalRate(count, gapMs, nowMs - changedMs);
     const rates = before === undefined ? NO_RATES : { publishes: rateOf(published), gets: rateOf(got) };
     this.#readings.set(link, { atMs: nowMs, published, got, rates });

@@ -1,8 +1,8 @@
 // The option `cluster` of Aedes: several programs act as one broker.
 
 import { MiB } from '@robustmq/stdx/byte-size';
+import { BrokerPort } from '../cluster/broker-port.js';
 import type { ClusterPlace } from '../cluster/cluster-facade.js';
-import { BrokerPort } from '../cluster/inter-broker-listener.js';
 import { MqttError } from '../protocol/errors.js';
 
 export interface AedesCluster {

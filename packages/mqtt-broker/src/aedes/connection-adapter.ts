@@ -16,7 +16,10 @@ import { placeholderSocket } from './placeholder-socket.js';
 import { naming, pluginOf } from './plugin-context.js';
 
 export interface ExtensionDeps extends Omit<HookRunnerDeps, 'hooks'> {
-  readonly connections: Pick<ConnectionDeps, 'authenticate' | 'permission' | 'denialCause' | 'denials' | 'reached'>;
+  readonly connections: Pick<
+    ConnectionDeps,
+    'authenticate' | 'authorizer' | 'denialCause' | 'denials' | 'limitReporter'
+  >;
   /** The clients that handle() has created. The key is the address object of the client's transport. */
   readonly handled: WeakMap<PeerAddress, Client>;
   readonly clients: WeakMap<ClientIdentity, Client>;
@@ -54,7 +57,7 @@ export class ConnectionAdapter implements Extension {
     };
     client.explainDenial = (request, why) => connections.denialCause.explain(connection, request, why);
     client.reportWithheld = (topic, reason) =>
-      connections.reached.events.add('refused', {
+      connections.limitReporter.events.add('refused', {
         client: client.id,
         user: client.username,
         topic,
@@ -62,7 +65,7 @@ export class ConnectionAdapter implements Extension {
         reason,
       });
     if (!this.#owner.isStandalone)
-      client.maySubscribe = (request) => connections.permission.maySubscribe(connection, request);
+      client.maySubscribe = (request) => connections.authorizer.maySubscribe(connection, request);
     return new ClientLifecycle(client, connection, connections.authenticate);
   }
 

@@ -154,11 +154,11 @@ export function withSession(
 function changedWill(given: GivenConnect['will'], ignore: Ignore): Will | undefined {
   if (!given) return undefined;
   const { topic, payload, qos = 0, retain = false } = given;
-  const { willDelayInterval, ...others }: AedesProperties & { willDelayInterval?: number } = given.properties ?? {};
+  const { willDelayInterval, ...rest }: AedesProperties & { willDelayInterval?: number } = given.properties ?? {};
   demand(isQoS(qos), 'packet.will.qos', '0, 1 or 2');
   demand(isUpTo(willDelayInterval ?? 0, 0xffff_ffff), 'willDelayInterval', 'a whole number of seconds');
-  ignoreOthers(others, PUBLISHED, 'packet.will.properties', ignore);
-  const published = checkedProperties(publishedProperties(others), 'packet.will');
+  ignoreOthers(rest, PUBLISHED, 'packet.will.properties', ignore);
+  const published = checkedProperties(publishedProperties(rest), 'packet.will');
   const properties = willDelayInterval === undefined ? published : { ...published, willDelayInterval };
   return { ...checkedFields({ topic, payload, retain }, 'packet.will'), qos, properties };
 }

@@ -26,11 +26,11 @@ const RECEIVE_MAXIMUM = 65_535;
 const TOPIC_LEVELS_MAX = 100;
 
 /** Separates the options of aedes from those for createBroker(). */
-export function splitOptions(given: object): { readonly library: AedesOptions; readonly others: object } {
+export function splitOptions(given: object): { readonly library: AedesOptions; readonly brokerOptions: object } {
   const entries = Object.entries(given);
   return {
     library: Object.fromEntries(entries.filter(([name]) => LIBRARY_OPTIONS.has(name))),
-    others: Object.fromEntries(entries.filter(([name]) => !LIBRARY_OPTIONS.has(name))),
+    brokerOptions: Object.fromEntries(entries.filter(([name]) => !LIBRARY_OPTIONS.has(name))),
   };
 }
 

@@ -3,7 +3,7 @@
 
 import type { AedesPublishPacket, Subscription } from 'aedes';
 import { notify } from '../access/safe-callbacks.js';
-import { BrokerAedes } from './aedes-api-adapter.js';
+import { BrokerAedes } from './broker-aedes.js';
 import { asError, DEFAULT_HANDLERS, type Handlers, unverified } from './default-handlers.js';
 import { pluginOf } from './plugin-context.js';
 

@@ -3,7 +3,7 @@
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
 export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
 export { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
-export { ClientFrameDecoder } from '../protocol/client-side-decoder.js';
+export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
 export {
   ACK_BYTES,
@@ -19,7 +19,7 @@ export {
 } from '../protocol/encode.js';
 export { MqttError } from '../protocol/errors.js';
 export { PROPERTY_COUNT_MAX } from '../protocol/frame-decoder.js';
-export type { PacketReader } from '../protocol/packet-field-reader.js';
+export type { PacketReader } from '../protocol/packet-reader.js';
 export {
   type AckType,
   type ClientPacketHandler,

@@ -9,7 +9,7 @@
 // A proof is an HMAC-SHA-256 of the sender's role, both nonces and both epochs, keyed with the cluster secret. It is
 // therefore valid for one connection only. `inForce` is the number of numbered frames that the sender has applied; the
 // other side resumes after them. `payloads` is "ahead" if the sender accepts large payloads before their messages
-// (payload-chunking.ts).
+// (payload-transfers.ts).
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';

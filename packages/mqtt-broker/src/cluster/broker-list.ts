@@ -79,9 +79,9 @@ export function brokersToEvict(brokers: readonly ListedBroker[]): readonly Liste
  * report is ignored. If the ports of all peers are closed, every report counts.
  */
 function isRefusedByAll(broker: ListedBroker, all: readonly ListedBroker[]): boolean {
-  const others = all.filter((one) => one !== broker);
-  const alive = others.filter((one) => !all.some((other) => isRefused(other, one)));
-  const judges = alive.length > 0 ? alive : others;
+  const peers = all.filter((one) => one !== broker);
+  const alive = peers.filter((one) => !all.some((other) => isRefused(other, one)));
+  const judges = alive.length > 0 ? alive : peers;
   return judges.length > 0 && judges.every((judge) => isRefused(judge, broker));
 }
 

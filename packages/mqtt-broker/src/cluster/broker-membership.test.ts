@@ -31,7 +31,7 @@ async function join(
   };
   const deps = {
     meta: { ...new KillableMeta(client), watch },
-    sessions: client,
+    sessionMeta: client,
     storages: [],
     clock,
     logger: nullLogger,
@@ -145,7 +145,7 @@ it('keeps its membership if the responses to its lease renewals are lost', async
   jest.spyOn(meta, 'connect').mockReturnValueOnce(client);
   const second = await join(2);
   for (let seconds = 0; seconds < 30; seconds++) await clock.advanceAndSettle(1_000);
-  expect(first.others.map(({ node }) => node)).toEqual([2]);
+  expect(first.peers.map(({ node }) => node)).toEqual([2]);
   await second.leave();
 });
 

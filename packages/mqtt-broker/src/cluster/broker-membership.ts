@@ -66,7 +66,7 @@ assert(3 * RENEW_MS < LEASE_MS, 'the lease must survive two failed renewals');
 export interface MembershipDeps {
   readonly meta: MetaClient;
   /** The metadata store that holds the sessions; may be `meta`. */
-  readonly sessions: MetaClient;
+  readonly sessionMeta: MetaClient;
   readonly storages: readonly ShardStorage[];
   readonly clock: Clock;
   readonly logger: Logger;
@@ -156,7 +156,7 @@ export class BrokerMembership {
   }
 
   /** The peers on the list. */
-  get others(): readonly ListedBroker[] {
+  get peers(): readonly ListedBroker[] {
     return this.all.filter(({ epoch }) => epoch !== this.epoch);
   }
 
@@ -203,8 +203,8 @@ export class BrokerMembership {
    * complete within milliseconds under any load. Always false if sessions are in a separate store.
    */
   get isMetaUnresponsive(): boolean {
-    const { meta, sessions, clock } = this.#deps;
-    return sessions === meta && clock.now() - this.#renewer.unansweredSinceMs >= RENEW_MS;
+    const { meta, sessionMeta, clock } = this.#deps;
+    return sessionMeta === meta && clock.now() - this.#renewer.unansweredSinceMs >= RENEW_MS;
   }
 
   /** Sends a lease renewal now, unless one is in flight. */
@@ -283,8 +283,8 @@ export class BrokerMembership {
   }
 
   async #begin(): Promise<void> {
-    const { sessions, storages } = this.#deps;
-    await raiseFence(sessions, this.#fence);
+    const { sessionMeta, storages } = this.#deps;
+    await raiseFence(sessionMeta, this.#fence);
     for (const storage of storages)
       await storage.claim({ writer: writerOf(this.#address.node), epoch: this.epoch }, (refusal) =>
         this.#lost(refusal),
@@ -378,7 +378,7 @@ export class BrokerMembership {
 
   async #evict({ epoch, node }: BrokerInstance): Promise<void> {
     assert(epoch !== this.epoch, 'a broker must not evict itself');
-    const { meta, sessions, storages, clock, logger } = this.#deps;
+    const { meta, sessionMeta, storages, clock, logger } = this.#deps;
     const next = { key: fenceOf(node), epoch: epoch + 1 };
     const keys = { listed: BROKER_KEYS.brokers + node, life: BROKER_KEYS.epochs + epoch };
     const [listed, fence, instance] = await Promise.all([
@@ -403,7 +403,7 @@ export class BrokerMembership {
       ],
     });
     if (!succeeded) return; // a peer won the race; its change triggers the next check
-    await raiseFence(sessions, next).catch(unlessHigher);
+    await raiseFence(sessionMeta, next).catch(unlessHigher);
     for (const storage of storages)
       await storage.fence({ writer: writerOf(node), epoch: next.epoch }).catch(unlessHigher);
     const { succeeded: isFirst } = await this.#fenced.transact({

@@ -8,8 +8,8 @@ import { isOver, later } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { isReading } from '../access/reserved-topics.js';
+import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
 import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { ClientTransport } from '../transport/transport.js';
 import type { BrokerInstance, ListedBroker, StreamReport } from './broker-list.js';
@@ -49,11 +49,11 @@ export interface BrokerNetwork extends BrokerDialer {
 
 export interface ClusterFacadeDeps {
   readonly meta: MetaClient;
-  readonly sessions: MetaClient;
+  readonly sessionMeta: MetaClient;
   readonly storages: readonly ShardStorage[];
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   /** Replaces the list in the metadata (single-node-cluster.ts). */
   readonly fixedList?: Membership;
 }
@@ -74,13 +74,13 @@ export interface PeerHandlers {
   onMessage(message: Buffer, from: PeerMessageOrigin): void;
   /** Called when the remote subscribers of a filter change, which invalidates the cached matches of its topics. */
   onFilterChanged(filter: string): void;
-  readonly give: HandOverSession;
+  readonly handOver: HandOverSession;
   readonly ticketOf: SessionTakeoverDeps['ticketOf'];
   readonly ends: SessionTakeoverDeps['ends'];
   /** Returns the number of local persistent sessions. */
   sessions(): number;
   /** Resolves when the pending writes of retained messages are stored. Returns undefined if none is pending. */
-  retaining(): Promise<void> | undefined;
+  pendingRetainedWrites(): Promise<void> | undefined;
   /** Returns the connection of a client. */
   publisher(clientId: string): PausablePublisher | undefined;
   /** Called with a share group frame from a peer. Errors: PROTOCOL_ERROR, TypeError, SyntaxError, RangeError. */
@@ -138,7 +138,7 @@ export class ClusterFacade {
   readonly tickets = { highest: 0 };
   readonly backlogs: BacklogKinds;
   readonly announcer = new FilterAnnouncer(() => this.#peers?.values() ?? []);
-  readonly readings: PeerSysStats;
+  readonly peerStats: PeerSysStats;
   readonly #retainedBarrier = new RetainedWriteBarrier();
   /** Rejects when this broker loses its membership. */
   readonly lost: Promise<never>;
@@ -159,7 +159,7 @@ export class ClusterFacade {
     this.#identity = place;
     this.#deps = deps;
     this.backlogs = backlogKinds(deps.clock);
-    this.readings = new PeerSysStats(place.node, () => this.#peers?.values() ?? []);
+    this.peerStats = new PeerSysStats(place.node, () => this.#peers?.values() ?? []);
     this.lost = new Promise((_, reject) => {
       this.#lose = reject;
     });
@@ -187,7 +187,7 @@ export class ClusterFacade {
   /** Starts communicating with the peers. */
   start(engine: PeerHandlers): void {
     assert(this.#peers === undefined, 'start() must be called only once');
-    const { clock, logger, reached } = this.#deps;
+    const { clock, logger, limitReporter } = this.#deps;
     const { clusterName, node, secret, network, unconfirmedBytesMax, isImpaired = () => false } = this.#identity;
     const { epoch } = this.#joined;
     const { tickets } = this;
@@ -197,7 +197,7 @@ export class ClusterFacade {
       epoch,
       tickets,
       peers: () => this.#peers?.values() ?? [],
-      give: engine.give,
+      handOver: engine.handOver,
       ticketOf: engine.ticketOf,
       ends: engine.ends,
     });
@@ -212,7 +212,7 @@ export class ClusterFacade {
       localSessions: () => engine.sessions(),
       isImpaired,
       self: { cluster: clusterName, node, epoch },
-      onDropped: (to) => reached.reached('brokers', { node: to }),
+      onDropped: (to) => limitReporter.report('brokers', { node: to }),
       onFrame: (frame, from) => this.#onFrame(frame, from),
       onPeerJoined: (peer) => this.#onPeerJoined(peer),
       onPeerLeft: (peer) => this.#onPeerLeft(peer),
@@ -454,7 +454,7 @@ export class ClusterFacade {
 
   #onChange(): void {
     if (this.#peers === undefined || this.#membership === undefined) return;
-    this.#peers.follow(this.#membership.others);
+    this.#peers.follow(this.#membership.peers);
     this.#dismissDeparted();
     this.#checkMissingFilters();
     this.#engine?.onChange();
@@ -508,9 +508,10 @@ export class ClusterFacade {
       const { stored, at, producerId } = decodeMessageFrame(frame);
       this.#engine?.onMessage(stored, { sender: from, at, producerId, came: from.isHeldUp() ? 'late' : 'in time' });
     } else if (type === FrameType.filter) this.#onFilter(content, from);
-    else if (type === FrameType.isRetained) this.#retainedBarrier.respond(content, from, this.#engine?.retaining());
+    else if (type === FrameType.isRetained)
+      this.#retainedBarrier.respond(content, from, this.#engine?.pendingRetainedWrites());
     else if (type === FrameType.areRetained) this.#retainedBarrier.onResponse(content, from);
-    else if (type === FrameType.readings) this.readings.onTold(content, from);
+    else if (type === FrameType.readings) this.peerStats.onTold(content, from);
     else if (type === FrameType.activity) this.#engine?.onActivityFrame(content, from);
     else if (type === FrameType.removed) this.#joined.removed();
     else if (type === FrameType.wait || type === FrameType.goOn) this.#onRemoteQueue(frame, from);

@@ -31,12 +31,12 @@ export interface FilterOwner {
   readonly epoch: number;
 }
 
-export interface ExclusiveFiltersDeps {
+export interface ExclusiveSubscriptionLocksDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly others: Pick<ClusterFacade, 'fencedMeta' | 'epoch' | 'mayAct'>;
+  readonly cluster: Pick<ClusterFacade, 'fencedMeta' | 'epoch' | 'mayAct'>;
   /**
    * Returns whether the client has a persistent session that subscribes to `$exclusive/<filter>`. Errors: MetaError.
    */
@@ -53,7 +53,7 @@ const FILTER_BYTES_MAX = 2_048;
 assert(2 * FILTER_BYTES_MAX <= DEFAULT_REQUEST_LIMITS.keyBytesMax, 'a key must fit a filter and its prefix');
 
 export class ExclusiveSubscriptionLocks {
-  readonly #deps: ExclusiveFiltersDeps;
+  readonly #deps: ExclusiveSubscriptionLocksDeps;
   readonly #meta: MetaClient;
   /** Serializes the changes to each filter. */
   readonly #lock = new ClientLock();
@@ -63,9 +63,9 @@ export class ExclusiveSubscriptionLocks {
   readonly #unsure = new Set<string>();
   #state: 'open' | 'closed' = 'open';
 
-  constructor(deps: ExclusiveFiltersDeps) {
+  constructor(deps: ExclusiveSubscriptionLocksDeps) {
     this.#deps = deps;
-    this.#meta = deps.others.fencedMeta(deps.meta);
+    this.#meta = deps.cluster.fencedMeta(deps.meta);
   }
 
   /** Acquires the filter for `owner`. Errors: MetaError. */
@@ -86,7 +86,7 @@ export class ExclusiveSubscriptionLocks {
       for (;;) {
         const found = await this.#meta.get(key);
         const holder = found && decodeHolder(found.value);
-        const broker = this.#deps.others.epoch;
+        const broker = this.#deps.cluster.epoch;
         if (holder !== undefined && !(await this.#isFreeFor(owner, holder, filter))) return 'refused';
         const isRecorded =
           holder?.clientId === owner.clientId && holder.epoch === owner.epoch && holder.broker === broker;
@@ -144,8 +144,8 @@ export class ExclusiveSubscriptionLocks {
   async #isFreeFor({ clientId, epoch }: FilterOwner, holder: Holder, filter: string): Promise<boolean> {
     // The newest connection of a client id wins. If the holder's broker has stopped, the epochs are not compared,
     // because the stored session may lack the last epochs that the stopped broker allocated.
-    if (holder.clientId === clientId) return holder.epoch <= epoch || !this.#deps.others.mayAct(holder.broker);
-    return !this.#deps.others.mayAct(holder.broker) && !(await this.#deps.isStored(holder.clientId, filter));
+    if (holder.clientId === clientId) return holder.epoch <= epoch || !this.#deps.cluster.mayAct(holder.broker);
+    return !this.#deps.cluster.mayAct(holder.broker) && !(await this.#deps.isStored(holder.clientId, filter));
   }
 
   async #remove(filter: string, { clientId, epoch }: FilterOwner): Promise<void> {

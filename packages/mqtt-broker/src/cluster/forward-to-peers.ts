@@ -5,7 +5,7 @@ import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { FrameOutcome } from './frame-resend-buffer.js';
 import { encodeMessageFrame, type PeerMessage } from './message-frames.js';
-import type { PayloadTransfer } from './payload-chunking.js';
+import type { PayloadTransfer } from './payload-transfers.js';
 import type { SubscribedPeers } from './peer-routing-table.js';
 
 /**

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { Backlog, backlogKinds, NO_LIMITS } from '../limits/publisher-backpressure.js';
+import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { FrameResendBuffer } from './frame-resend-buffer.js';
 
 setFlagsFromString('--expose-gc');

@@ -3,7 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { Backlog } from '../limits/publisher-backpressure.js';
+import type { Backlog } from '../limits/backlog.js';
 import { MqttError } from '../protocol/errors.js';
 
 /**

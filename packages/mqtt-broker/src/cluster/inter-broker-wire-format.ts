@@ -7,13 +7,13 @@
 //                  u8 1 if the sender is impaired, u8 1 if it supports frames 9 and 10
 //   3  answer      like 2, with the number of the request  heartbeat response
 //   4  in force    u64 count of numbered frames applied    cumulative acknowledgement
-//   5  message     stored-message-codec.ts                       QoS 0 message
+//   5  message     stored-message.ts                       QoS 0 message
 //   6  lent        QoS 0 message for one group member      share-group-frames.ts
 //   7  readings    JSON                                    peer-sys-stats.ts
 //   8  removed     last frame; the receiver was removed from the broker list
 //   9  wait        client id                               remote-backpressure.ts
 //   10 go on       client id                               remote-backpressure.ts
-//   11 piece, 12 taken, 13 behind, 14 unused               payload-chunking.ts
+//   11 piece, 12 taken, 13 behind, 14 unused               payload-transfers.ts
 //   15 activity    JSON                                    silence/activity-polls.ts
 //   16 stored      u32 shard, u64 offset, then like 5      QoS 1 or 2 message stored at that position
 //   17 filter      u8 change, u8 kind, text                peer-routing-table.ts

@@ -1,16 +1,16 @@
 // Encodes and decodes the messages that one broker sends to another.
 
 import type { StoredAt } from '../log/message-position.js';
-import { encodeStoredMessage } from '../log/stored-message-codec.js';
+import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type BrokerFrame, encodeFrame, FrameType } from './inter-broker-wire-format.js';
-import { decodeOnce, encodeOnce } from './message-deduplication.js';
+import { decodeOnce, encodeOnce } from './message-deduplicator.js';
 
 export interface PeerMessage {
   /** The log position of a stored QoS 1 or 2 message, which some subscribers read from the log. */
   readonly at: StoredAt | undefined;
-  /** Identifies a message that another broker may already have sent (message-deduplication.ts). */
+  /** Identifies a message that another broker may already have sent (message-deduplicator.ts). */
   readonly producerId?: string | undefined;
 }
 
@@ -39,7 +39,7 @@ export function encodeMessageFrame(message: OutgoingMessage, { at, producerId }:
 }
 
 /**
- * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message-codec.ts. Errors:
+ * Decodes a message frame. `stored` is a view of the frame, in the format of stored-message.ts. Errors:
  * PROTOCOL_ERROR.
  */
 export function decodeMessageFrame({ type, content }: BrokerFrame): PeerMessage & { readonly stored: Buffer } {

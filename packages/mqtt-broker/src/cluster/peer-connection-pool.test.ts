@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { backlogKinds } from '../limits/publisher-backpressure.js';
+import { backlogKinds } from '../limits/backlog.js';
 import type { BrokerState, ListedBroker, Unreachability } from './broker-list.js';
 import { PeerConnectionPool } from './peer-connection-pool.js';
 

@@ -27,7 +27,7 @@ const HANDSHAKES_MAX = 64;
 assert(CERTAIN_MS < SILENCE_MS, 'ownership certainty must end before a peer can be evicted');
 assert(IDLE_MS_MAX + HANDSHAKE_MS_MAX < SILENCE_MS, 'a broken connection must be replaced before eviction');
 
-export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'failures' | 'onReachabilityChange'> {
+export interface PeerConnectionPoolDeps extends Omit<PeerConnectionDeps, 'failures' | 'onReachabilityChange'> {
   /** Called for a new peer, so that the caller can send its initial state first. */
   readonly onPeerJoined: (peer: PeerConnection) => void;
   /** Called when a peer has left the list. */
@@ -37,7 +37,7 @@ export interface PeerConnectionsDeps extends Omit<PeerConnectionDeps, 'failures'
 }
 
 export class PeerConnectionPool {
-  readonly #deps: PeerConnectionsDeps;
+  readonly #deps: PeerConnectionPoolDeps;
   readonly #failures: LimitedLog;
   readonly #peers = new Map<number, PeerConnection>();
   /** The time from which each peer's silence is measured, by epoch. */
@@ -48,7 +48,7 @@ export class PeerConnectionPool {
   #timer: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
-  constructor(deps: PeerConnectionsDeps) {
+  constructor(deps: PeerConnectionPoolDeps) {
     this.#deps = deps;
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
   }
@@ -66,9 +66,9 @@ export class PeerConnectionPool {
   }
 
   /** Connects to newly listed peers and disconnects from peers that have left the list. */
-  follow(others: readonly ListedBroker[]): void {
+  follow(peers: readonly ListedBroker[]): void {
     if (this.#state === 'closed') return;
-    const listed = new Set(others.map(({ epoch }) => epoch));
+    const listed = new Set(peers.map(({ epoch }) => epoch));
     for (const [epoch, peer] of this.#peers) {
       if (listed.has(epoch)) continue;
       this.#peers.delete(epoch);
@@ -76,9 +76,9 @@ export class PeerConnectionPool {
       peer.dismiss();
       this.#deps.onPeerLeft(peer);
     }
-    if (others.length > 0) this.#hasHadPeers = 'some';
+    if (peers.length > 0) this.#hasHadPeers = 'some';
     const nowMs = this.#deps.clock.now();
-    for (const broker of others) {
+    for (const broker of peers) {
       assert(broker.epoch !== this.#deps.self.epoch, 'a broker must not be its own peer');
       const silenceFromMs = this.#silenceFromMs.get(broker.epoch) ?? nowMs + JOINING_MS_MAX - SILENCE_MS;
       this.#silenceFromMs.set(

@@ -5,7 +5,7 @@ import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { backlogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
+import { backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { acceptHandshake, type HandshakeDeps, initiateHandshake } from './broker-handshake.js';

@@ -19,7 +19,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/publisher-backpressure.js';
+import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import {
@@ -31,8 +31,8 @@ import {
 import { type Awaited, type FrameOutcome, FrameResendBuffer } from './frame-resend-buffer.js';
 import type { FramedTransport, FrameReceiver } from './framed-transport.js';
 import { type BrokerFrame, encodeFrame, FrameType, isNumbered } from './inter-broker-wire-format.js';
-import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-chunking.js';
-import { RemotePublishers } from './remote-backpressure.js';
+import { ArrivingPayloads, type PayloadTransfer, PayloadTransfers } from './payload-transfers.js';
+import { RemoteBackpressure } from './remote-backpressure.js';
 
 export const HEARTBEAT_MS = 500;
 export const REACHABLE_MS = 2_000;
@@ -108,7 +108,7 @@ export class PeerConnection {
   /** Local publishers that are paused at the peer's request, because they fill a subscriber queue there. */
   readonly queues: Backlog;
   /** The peer's publishers that fill a local subscriber queue. */
-  readonly publishers: RemotePublishers;
+  readonly publishers: RemoteBackpressure;
   #frames: FramedTransport | undefined;
   /** Sends large payloads ahead of their messages on this connection. Undefined if the peer does not support that. */
   #payloads: PayloadTransfers | undefined;
@@ -162,7 +162,7 @@ export class PeerConnection {
     this.#backlog = new Backlog(backlogs.brokers, { ...NO_LIMITS, bytesMax: unconfirmedBytesMax });
     this.#unconfirmed = new FrameResendBuffer(this.#backlog);
     this.queues = new Backlog(backlogs.elsewhere, NO_LIMITS);
-    this.publishers = new RemotePublishers(deps.clock, (type, content) => {
+    this.publishers = new RemoteBackpressure(deps.clock, (type, content) => {
       if (this.#pausesPublishers === 'yes') this.#frames?.send(type, content);
     });
     this.#lastAnswered = later(momentOf(deps.clock), -REACHABLE_MS); // initially unreachable

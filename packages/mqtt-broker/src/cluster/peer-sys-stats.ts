@@ -34,7 +34,7 @@ export class PeerSysStats {
   }
 
   /** Returns the statistics of the reachable peers, by node id. */
-  ofOthers(): ReadonlyMap<number, Readings> {
+  ofPeers(): ReadonlyMap<number, Readings> {
     const found = new Map<number, Readings>();
     for (const peer of this.#peers()) {
       const readings = peer.isHeard ? this.#known.get(peer) : undefined;

@@ -1,11 +1,11 @@
 // Applies backpressure to publishers on a peer that fill the queue of a local subscriber.
 //
 // The subscriber's broker decides which publishers to pause, as it does for local publishers
-// (publisher-backpressure.ts), and asks the peer to stop reading from them. The queue has headroom for messages that
+// (backlog.ts), and asks the peer to stop reading from them. The queue has headroom for messages that
 // are already in flight (subscriber-queue.ts).
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { Backlog, PausablePublisher } from '../limits/publisher-backpressure.js';
+import type { Backlog, PausablePublisher } from '../limits/backlog.js';
 import { FrameType } from './inter-broker-wire-format.js';
 
 /**
@@ -20,7 +20,7 @@ const REMEMBERED_MAX = 10_000;
 const PAUSE_REPEAT_MS = 20;
 
 /** Represents the publishers of one peer to the local subscriber queues. */
-export class RemotePublishers {
+export class RemoteBackpressure {
   readonly #clock: Clock;
   readonly #send: (type: number, content: Uint8Array) => void;
   readonly #publishers = new Map<string, RemotePublisher>();

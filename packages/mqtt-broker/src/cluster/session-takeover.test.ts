@@ -17,7 +17,7 @@ const questions = new SessionTakeover({
   epoch: 1,
   peers: () => peers as never,
   tickets,
-  give: async () => {},
+  handOver: async () => {},
   ticketOf: () => undefined,
   ends: () => [],
 });
@@ -69,7 +69,7 @@ it('A late request for a session does not take it from a newer connection', () =
     peers: () => [],
     tickets: { highest: 0 },
     ends: () => [],
-    give: async ({ clientId }) => void given.push(clientId),
+    handOver: async ({ clientId }) => void given.push(clientId),
     ticketOf: () => ({ number: 20, sinceMs: 0 }),
   });
   const asker = peer(2);

@@ -110,7 +110,7 @@ export interface SessionTakeoverDeps {
   readonly tickets: { highest: number };
   /** Returns the offset up to which this broker has dispatched, by message shard. */
   readonly ends: () => readonly number[];
-  readonly give: HandOverSession;
+  readonly handOver: HandOverSession;
   /** Returns the ticket of the newest CONNECT that obtained the client's session on this broker. */
   readonly ticketOf: (clientId: string) => ConnectTicket | undefined;
 }
@@ -267,7 +267,7 @@ export class SessionTakeover {
     const sessions = replies.flatMap((reply) => (reply.is === 'session' ? [reply] : []));
     const isLate = replies.some(({ is }) => is === 'later');
     // After a partition, two brokers may have the session. The one with the most recent connection wins.
-    const [newest, ...others] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
+    const [newest, ...older] = isLate ? [] : sessions.sort((a, b) => b.session.record.epoch - a.session.record.epoch);
     for (const { from, id } of isLate ? sessions : [])
       sendJson(from, FrameType.outcome, { id, taken: false, epoch: UNWRITTEN });
     if (isLate) throw new MqttError('SESSION_ELSEWHERE', `client "${clientId}" has a newer connection to another node`);
@@ -282,7 +282,7 @@ export class SessionTakeover {
         sendJson(newest.from, FrameType.outcome, { id: newest.id, taken: outcome === 'taken', epoch });
         // Other brokers that offered a copy of the session wait until now for the outcome. If this broker could not
         // write the record, the record may still name one of them as the owner. That broker must then keep its copy.
-        for (const { from, id } of others)
+        for (const { from, id } of older)
           sendJson(from, FrameType.outcome, { id, taken: outcome === 'taken', epoch: UNWRITTEN });
       },
     };
@@ -292,7 +292,7 @@ export class SessionTakeover {
     const clientId = text(fields['clientId'], 'clientId');
     const ticket = wholeNumber(fields['ticket'], 'ticket');
     const username = fields['user'] === undefined ? undefined : text(fields['user'], 'user');
-    const { clock, tickets, epoch, give, ticketOf } = this.#deps;
+    const { clock, tickets, epoch, handOver, ticketOf } = this.#deps;
     tickets.highest = Math.max(tickets.highest, ticket);
     const own = this.#newest.get(clientId)?.number;
     if (own !== undefined && (own > ticket || (own === ticket && epoch > from.epoch))) {
@@ -307,7 +307,7 @@ export class SessionTakeover {
     }
     this.#peerRequests.set(clientId, (this.#peerRequests.get(clientId) ?? 0) + 1);
     const question = { clientId, cleanStart: fields['clean'] === true, username, asker: from.epoch };
-    void give(question, (session) => this.#handOver(session, { clientId, peer: from, id })).finally(() => {
+    void handOver(question, (session) => this.#handOver(session, { clientId, peer: from, id })).finally(() => {
       const left = (this.#peerRequests.get(clientId) ?? 0) - 1;
       assert(left >= 0, 'the in-flight count must not be negative');
       if (left === 0) this.#peerRequests.delete(clientId);

@@ -5,7 +5,7 @@
 //   21 member    JSON: GroupUpdate          reports a change of a member to the coordinator
 //   22 counted   JSON: GroupMembership    confirms a new member after the group's cursor is persisted
 //   23 lent      u32 number, u8 flags, u32 subscription identifier, u16 shard, u64 offset, u16 length of the client id, client id,
-//                stored-message-codec.ts        a message for that client
+//                stored-message.ts        a message for that client
 //   6  lent      like 23, for QoS 0; it has no number and no outcome is reported
 //   24 returned  u32 number, u8 outcome   the outcome of a lent message
 //                `withheld` is `done` followed by a byte 1, which older brokers ignore
@@ -16,7 +16,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { StoredAt } from '../log/message-position.js';
-import { encodeStoredMessage } from '../log/stored-message-codec.js';
+import { encodeStoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';

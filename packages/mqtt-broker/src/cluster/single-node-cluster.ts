@@ -12,7 +12,7 @@ import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
 import { ClusterFacade, type ClusterFacadeDeps, type ClusterPlace, type Membership } from './cluster-facade.js';
 
-export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' | 'logger' | 'reached'> {
+export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' | 'logger' | 'limitReporter'> {
   /** See StartBrokerDeps. */
   readonly soleUntilMs?: () => number;
   readonly soleUntilWallMs?: () => number;
@@ -35,12 +35,12 @@ const IDENTITY: ClusterPlace = {
 };
 
 export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
-  const { clock, logger, reached, soleUntilMs = never, soleUntilWallMs = never } = deps;
+  const { clock, logger, limitReporter, soleUntilMs = never, soleUntilWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
     epoch: STANDALONE_EPOCH,
     all: [SELF],
-    others: [],
+    peers: [],
     instances: [STANDALONE_EPOCH],
     ended: [],
     isSettling: false,
@@ -60,5 +60,13 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
     isListed: (epoch) => epoch === STANDALONE_EPOCH,
     fencedMeta: (client) => client,
   };
-  return new ClusterFacade(IDENTITY, { meta, sessions: meta, storages: [], clock, logger, reached, fixedList });
+  return new ClusterFacade(IDENTITY, {
+    meta,
+    sessionMeta: meta,
+    storages: [],
+    clock,
+    logger,
+    limitReporter,
+    fixedList,
+  });
 }

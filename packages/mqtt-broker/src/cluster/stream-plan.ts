@@ -14,7 +14,7 @@
 //   - A stream that ends, or changes its filter, is appended to `former`, so that replays can finish it.
 
 import { createHash } from 'node:crypto';
-import { type MessageShards, type StreamRouting, type StreamSet, writtenBy } from '../log/open-message-shards.js';
+import { type MessageShards, type StreamRouting, type StreamSet, writtenBy } from '../log/message-shards.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies } from '../log/stream-config-parser.js';
 import { labelOf } from '../log/stream-shard-assignment.js';
 import { type ActiveStream, type FormerStream, holderOf } from '../log/stream-shards.js';

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { ListedBroker } from './broker-list.js';
-import { LowWatermarks } from './log-trim-watermarks.js';
+import { LowWatermarks } from './low-watermarks.js';
 
 const listed = (...states: readonly (readonly [number, ListedBroker['state']])[]) =>
   states.map(([epoch, state]) => ({ epoch, state }) as ListedBroker); // no other field is read
@@ -15,6 +15,6 @@ it.each([
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: brokers, isSettled: true };
   if (floor) await meta.put('mqtt/default/floors/8', Buffer.from(JSON.stringify(floor)));
-  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', cluster: others });
   expect(await lowWatermarks.agree([90], () => true)).toEqual(expected);
 });

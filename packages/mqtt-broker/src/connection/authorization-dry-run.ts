@@ -38,11 +38,11 @@ const OPTIONS = { qos: 0, noLocal: false, retainAsPublished: false, retainHandli
 /** Does not call hooks, because they may have side effects. */
 export async function dryRunRequest(
   {
-    permission,
+    authorizer,
     topics,
     denialCause,
     extension,
-  }: Pick<ConnectionDeps, 'permission' | 'topics' | 'denialCause' | 'extension'>,
+  }: Pick<ConnectionDeps, 'authorizer' | 'topics' | 'denialCause' | 'extension'>,
   { clientId, username, action, topic }: DryRunRequest,
 ): Promise<DryRunResult> {
   const client: ClientIdentity = { ...OFFLINE_CLIENT, clientId, username };
@@ -53,8 +53,8 @@ export async function dryRunRequest(
   if (request === undefined) return { decision: 'invalid', topic, why: 'the rewrite rules produce no valid filter' };
   const final = address?.topicName ?? request.topicFilter;
   const decision = await (action === 'publish'
-    ? permission.mayPublish(client, { ...PACKET, topicName: final })
-    : permission.maySubscribe(client, request));
+    ? authorizer.mayPublish(client, { ...PACKET, topicName: final })
+    : authorizer.maySubscribe(client, request));
   const why = decision === 'deny' ? denialCause.of(client, { action, topic: final }) : undefined;
   return { decision, topic: final, why, plugins: extension.current?.pluginsFor(action) };
 }

@@ -11,7 +11,7 @@ import { isBridge } from '../access/bridge-client-id.js';
 import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { isOwnState } from '../access/reserved-topics.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
-import type { Traces } from '../diagnostics/packet-traces.js';
+import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import { CLOSED_BEFORE_CONNACK, type LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
@@ -93,7 +93,7 @@ export class ConnectSteps {
     this.#ticket = deps.engine.drawTicket();
     this.#negotiated = negotiateConnack(asked, { limits: deps.limits, clientId });
     this.#connect = asked.clientId === clientId ? asked : { ...asked, clientId };
-    if (deps.turn.traces.isOn) traceConnect(deps.turn.traces, this.#connect, peer);
+    if (deps.flushScheduler.traces.isOn) traceConnect(deps.flushScheduler.traces, this.#connect, peer);
     this.tracked = deps.extension.current?.track(owner);
   }
 
@@ -293,7 +293,7 @@ export class ConnectSteps {
       owner.closeWithoutConnack('CONNACK is larger than the client’s maximum packet size'); // [MQTT-3.1.2-24]
       return false;
     }
-    owner.outbox.write(connack);
+    owner.writeBuffer.write(connack);
     owner.onConnackSent(sessionPresent, this.#negotiated);
     return true;
   }
@@ -321,7 +321,7 @@ function notAuthorized(why: string, reasonCode?: ReasonCode): MqttError {
   return new MqttError('NOT_AUTHORIZED', why, reasonCode === undefined ? {} : { reasonCode });
 }
 
-function traceConnect(traces: Traces, packet: ConnectPacket, peer: PeerAddress): void {
+function traceConnect(traces: PacketTraces, packet: ConnectPacket, peer: PeerAddress): void {
   const { clientId, username, cleanStart, keepAlive, protocolVersion } = packet;
   const trace = () => `CONNECT, version ${protocolVersion}, clean start ${cleanStart}, keep alive ${keepAlive} s`;
   traces.note({ clientId, username, peer }, { way: 'in', say: trace });

@@ -4,19 +4,19 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Authentication, Authenticator, Credentials } from '../access/authenticator.js';
-import type { Bans } from '../access/ban-enforcer.js';
+import type { BanEnforcer } from '../access/ban-enforcer.js';
 import type { DenialCause } from '../access/denial-cause.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
-import type { Permission } from '../access/fail-closed-authorizer.js';
-import type { PolicyPermissions } from '../access/permission-recheck.js';
+import type { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
+import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { RemovedUserTracker } from '../access/removed-user-tracker.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
-import type { OutboxLimits } from '../delivery/write-buffer-types.js';
+import type { WriteBufferLimits } from '../delivery/write-buffer-types.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
-import type { ClientRateLimits } from '../limits/client-rate-limits.js';
+import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { ProtocolChecks } from '../limits/protocol-strictness.js';
+import type { ProtocolChecks } from '../limits/protocol-checks.js';
 import type { TimeSlicedQueue } from '../limits/time-sliced-queue.js';
 import type { TimerWheel } from '../limits/timer-wheel.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
@@ -32,7 +32,7 @@ import type { ReadScheduler } from './read-scheduler.js';
 
 export interface ConnectionLimits extends ConnackLimits {
   readonly decoder: Required<FrameDecoderOptions>;
-  readonly outbox: OutboxLimits;
+  readonly writeBuffer: WriteBufferLimits;
   readonly rates: ClientRateLimits;
   /** The total size of inbound packets above LARGE_BYTES that may be buffered across all clients, in bytes. */
   readonly largePacketsBytesMax: number;
@@ -100,22 +100,22 @@ export interface ConnectionDeps {
   /** The only client id that a user may connect with, by user name. */
   readonly clientIds: ReadonlyMap<string, string>;
   readonly extension: ExtensionSlot;
-  readonly permission: Permission;
+  readonly authorizer: FailClosedAuthorizer;
   /** Undefined if permissions are never rechecked. */
-  readonly rights: PolicyPermissions | undefined;
+  readonly permissions: PolicyPermissions | undefined;
   /** Returns the enhanced authentication methods of the client's listener, by name. */
   readonly enhanced: (peer: Credentials['peer']) => ReadonlyMap<string, EnhancedAuthenticator>;
   readonly hooks: HookRunner;
   readonly topics: EffectiveTopicResolver;
-  readonly wheel: TimerWheel;
-  readonly turn: FlushScheduler;
-  readonly reads: ReadScheduler;
+  readonly timerWheel: TimerWheel;
+  readonly flushScheduler: FlushScheduler;
+  readonly readScheduler: ReadScheduler;
   /** Spreads the handling of closed sockets over event-loop iterations, because thousands may close at once. */
-  readonly ends: TimeSlicedQueue;
-  readonly packets: InboundMemoryBudget;
+  readonly closeQueue: TimeSlicedQueue;
+  readonly inboundMemory: InboundMemoryBudget;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly clients: ConnectDisconnectLog;
+  readonly connectionLog: ConnectDisconnectLog;
   readonly refusals: LimitedLog;
   /**
    * The log for authorization denials. It has its own rate limit, so that a device that keeps retrying does not hide
@@ -123,10 +123,10 @@ export interface ConnectionDeps {
    */
   readonly denials: LimitedLog;
   readonly denialCause: DenialCause;
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   readonly checks: ProtocolChecks;
   /** Undefined if bans do not apply. */
-  readonly bans: Bans | undefined;
+  readonly bans: BanEnforcer | undefined;
   readonly removedUsers?: RemovedUserTracker | undefined;
   readonly ownership: ReplacedBrokerCheck;
   readonly limits: ConnectionLimits;

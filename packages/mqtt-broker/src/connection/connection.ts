@@ -11,14 +11,14 @@
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Ban } from '../access/ban-record-codec.js';
-import { Outbox } from '../delivery/connection-write-buffer.js';
+import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
-import type { OutboxOwner } from '../delivery/write-buffer-types.js';
+import type { WriteBufferOwner } from '../delivery/write-buffer-types.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
-import type { ProtocolCheck } from '../limits/protocol-strictness.js';
+import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import { Deadline, TimerWheel } from '../limits/timer-wheel.js';
 import { PLAIN_PROFILE, type WireProfile, wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
@@ -29,7 +29,7 @@ import { reasonText } from '../protocol/reason-text.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
 import { type AuthenticatedIdentity, trackConnected } from './aedes-extension-point.js';
-import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './auth-expiry-and-reauth.js';
+import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './client-auth-state.js';
 import { type End, endByDisconnect } from './close-cause.js';
 import { type NegotiatedConnack, requestedExpiry } from './connack-negotiation.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
@@ -54,14 +54,14 @@ const GRACEFUL: ReadonlySet<ReasonCode> = new Set([...LOGGED_ELSEWHERE, ReasonCo
 
 export class Connection
   extends Deadline
-  implements PacketHandlerOwner, ConnectingOwner, AuthStateOwner, TransportReceiver, OutboxOwner
+  implements PacketHandlerOwner, ConnectingOwner, AuthStateOwner, TransportReceiver, WriteBufferOwner
 {
   readonly #transport: ClientTransport;
   readonly #deps: ConnectionDeps;
   readonly #onClosed: (connection: Connection) => void;
   readonly #limitRefusal: LimitRefusal | undefined;
   readonly #packets: PacketHandler;
-  readonly outbox: Outbox;
+  readonly writeBuffer: ConnectionWriteBuffer;
   #state: ConnectionState = AWAITING;
   /** The wheel tick in which data was last received. */
   #lastSeen: number;
@@ -106,8 +106,12 @@ export class Connection
     this.#deps = deps;
     this.maySend = deps.hooks.seesDeliver ? (message, how) => deps.hooks.maySend(this, message, how) : undefined;
     this.#packets = new PacketHandler(this, transport, deps);
-    this.outbox = new Outbox(transport, { turn: deps.turn, limits: deps.limits.outbox, owner: this });
-    this.#lastSeen = deps.wheel.tick;
+    this.writeBuffer = new ConnectionWriteBuffer(transport, {
+      flushScheduler: deps.flushScheduler,
+      limits: deps.limits.writeBuffer,
+      owner: this,
+    });
+    this.#lastSeen = deps.timerWheel.tick;
   }
 
   start(): void {
@@ -115,7 +119,7 @@ export class Connection
     this.#deps.counters.connectionsOpened++;
     const { connectTimeoutMs } = this.#deps.limits;
     const longestMs = this.#limitRefusal === undefined ? connectTimeoutMs : Math.min(connectTimeoutMs, OVER_LIMIT_MS);
-    this.#deps.wheel.set(this, TimerWheel.ticksFor(longestMs));
+    this.#deps.timerWheel.set(this, TimerWheel.ticksFor(longestMs));
     this.#transport.open(this);
   }
 
@@ -152,11 +156,11 @@ export class Connection
   observer: SessionPort['observer'];
 
   get congested(): boolean {
-    return this.outbox.congested || this.isLeaving;
+    return this.writeBuffer.congested || this.isLeaving;
   }
 
   get isLeaving(): boolean {
-    return this.outbox.closed || this.#packets.isFinishing;
+    return this.writeBuffer.closed || this.#packets.isFinishing;
   }
 
   get isBehind(): boolean {
@@ -181,7 +185,7 @@ export class Connection
   }
 
   resumed(): void {
-    this.#lastSeen = this.#deps.wheel.tick; // the client may have sent data while reading was paused
+    this.#lastSeen = this.#deps.timerWheel.tick; // the client may have sent data while reading was paused
   }
 
   /** Closes the connection, and sends the reason if the client's protocol version supports that. */
@@ -195,14 +199,14 @@ export class Connection
 
   /** Disconnects the client. The caller is responsible for logging the cause. */
   evict(reason: ReasonCode, cause: string): void {
-    this.#deps.clients.disconnectedByBroker(this, cause);
+    this.#deps.connectionLog.disconnectedByBroker(this, cause);
     this.#endWithPacket(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
   }
 
   // Called by the transport, the outbox and the wheel.
 
   onBytes(chunk: Buffer): void {
-    this.#lastSeen = this.#deps.wheel.tick;
+    this.#lastSeen = this.#deps.timerWheel.tick;
     this.#deps.counters.bytesReceived += chunk.length;
     if (this.#state.phase === 'closing') return; // discard input so that the final output can still be delivered
     this.#packets.push(chunk);
@@ -213,16 +217,16 @@ export class Connection
   }
 
   onGathering(bytes: number): void {
-    this.#lastSeen = this.#deps.wheel.tick;
+    this.#lastSeen = this.#deps.timerWheel.tick;
     if (bytes > LARGE_BYTES && this.#state.phase === 'attached') this.#packets.gather();
   }
 
   onDrain(): void {
-    this.outbox.drained();
+    this.writeBuffer.drained();
   }
 
   onWritable(): void {
-    assert(!this.outbox.congested, 'a writable client must not be congested');
+    assert(!this.writeBuffer.congested, 'a writable client must not be congested');
     this.resumed();
     this.#notifyWritable();
     if (this.#state.phase === 'attached') this.#state.link.onWritable();
@@ -235,12 +239,12 @@ export class Connection
   }
 
   onCongested(): void {
-    this.#takenBytes = this.outbox.takenBytes;
+    this.#takenBytes = this.writeBuffer.takenBytes;
     this.resumed(); // allow a full keep-alive interval to make progress
   }
 
   onResponsesPileUp(): void {
-    if (!this.outbox.congested) this.#takenBytes = this.outbox.takenBytes;
+    if (!this.writeBuffer.congested) this.#takenBytes = this.writeBuffer.takenBytes;
     this.#packets.hold(Hold.congestion);
   }
 
@@ -251,11 +255,11 @@ export class Connection
 
   onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void {
     this.#deps.counters.slowConsumersClosed++;
-    this.#deps.reached.reached(limit, {
+    this.#deps.limitReporter.report(limit, {
       clientId: this.clientId,
       address: this.peer.address,
       pendingBytes,
-      bound: this.#deps.limits.outbox.bytesMax,
+      bound: this.#deps.limits.writeBuffer.bytesMax,
     });
     const cause = `the client left ${pendingBytes} bytes unread`;
     this.#end({ kind: 'server', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
@@ -263,7 +267,7 @@ export class Connection
   }
 
   onEnd(cause = 'closed by the client without DISCONNECT'): void {
-    this.#deps.ends.add(() =>
+    this.#deps.closeQueue.add(() =>
       this.#finish(() => {
         this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } });
         this.#transport.end();
@@ -272,10 +276,10 @@ export class Connection
   }
 
   onClose(cause: string): void {
-    this.#deps.ends.add(() => {
+    this.#deps.closeQueue.add(() => {
       this.#isTransportClosed = true;
-      this.outbox.gone();
-      this.outbox.close();
+      this.writeBuffer.gone();
+      this.writeBuffer.close();
       this.#notifyWritable();
       if (this.#state.phase === 'closing') this.#closed();
       else this.#finish(() => this.#end({ kind: 'client-lost', detach: { kind: 'lost', cause } }));
@@ -295,7 +299,7 @@ export class Connection
   #closed(): void {
     assert(this.#packets.link === undefined, 'a closed connection must have no session');
     this.#state = CLOSED;
-    this.#deps.wheel.cancel(this);
+    this.#deps.timerWheel.cancel(this);
     this.#onClosed(this);
   }
 
@@ -319,9 +323,9 @@ export class Connection
    * Returns whether a congested client is still consuming data. Many libraries cannot ping while receiving a packet.
    */
   #isReading(): boolean {
-    if (!this.outbox.congested && !this.#packets.isHeldBy(Hold.congestion)) return false;
+    if (!this.writeBuffer.congested && !this.#packets.isHeldBy(Hold.congestion)) return false;
     const before = this.#takenBytes;
-    this.#takenBytes = this.outbox.takenBytes;
+    this.#takenBytes = this.writeBuffer.takenBytes;
     return this.#takenBytes > before;
   }
 
@@ -385,7 +389,7 @@ export class Connection
     this.receiveMaximum = granted.receiveMaximum;
     if (granted.topicAliasMaximum > 0) this.aliases = new OutboundAliases(granted.topicAliasMaximum);
     this.#packets.hold(Hold.admission);
-    this.#deps.wheel.set(this, TimerWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
+    this.#deps.timerWheel.set(this, TimerWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
   }
 
   beginEnhancedAuth({ username, properties }: ConnectPacket, method: string): void {
@@ -425,9 +429,9 @@ export class Connection
 
   onConnackSent(sessionPresent: boolean, { keepAliveSeconds }: NegotiatedConnack): void {
     this.#deps.counters.connectAccepted++;
-    this.#deps.clients.connected(this, { sessionPresent });
+    this.#deps.connectionLog.connected(this, { sessionPresent });
     this.#setKeepAlive(keepAliveSeconds);
-    this.outbox.paceFor(keepAliveSeconds);
+    this.writeBuffer.paceFor(keepAliveSeconds);
     const probeSeconds = keepAliveSeconds === 0 ? this.#deps.limits.idleProbeSeconds : 0;
     this.#transport.admitted?.({ keepAliveSeconds, probeSeconds });
   }
@@ -460,7 +464,7 @@ export class Connection
   onAuthenticated(proved: AuthenticatedIdentity): void {
     const state = this.#state;
     if (state.phase !== 'authenticating') return; // the connection has closed
-    this.#deps.wheel.set(this, TimerWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
+    this.#deps.timerWheel.set(this, TimerWheel.ticksFor(this.#deps.limits.admissionTimeoutMs));
     state.onAuthenticated(proved);
   }
 
@@ -487,8 +491,8 @@ export class Connection
     const reason = error instanceof MqttError ? error.reasonCode : ReasonCode.unspecifiedError;
     const { peer, clientId } = this;
     if (reason === ReasonCode.packetTooLarge)
-      this.#deps.reached.reached('packet_bytes', { clientId, address: peer.address, why: error.message });
-    if (error instanceof MqttError) this.#deps.clients.closedFor(error, this);
+      this.#deps.limitReporter.report('packet_bytes', { clientId, address: peer.address, why: error.message });
+    if (error instanceof MqttError) this.#deps.connectionLog.closedFor(error, this);
     else this.#deps.logger.error({ clientId, peer, err: error }, 'a packet could not be processed: connection closed');
     const version = this.#packets.version;
     if (version !== undefined && this.#state.phase === 'awaiting-connect') this.profile = PLAIN_PROFILE[version];
@@ -521,7 +525,7 @@ export class Connection
       { clientId, username, address: peer.address, reasonCode: reason },
       `a client was refused: ${why}`,
     );
-    this.#deps.clients.refused(this, why);
+    this.#deps.connectionLog.refused(this, why);
     this.#endWithPacket(reason, { kind: 'refused', detach: { kind: 'lost', cause: why } });
   }
 
@@ -538,19 +542,19 @@ export class Connection
   }
 
   #setKeepAlive(seconds: number): void {
-    const { wheel } = this.#deps;
+    const { timerWheel } = this.#deps;
     this.keepAliveSeconds = seconds;
-    this.#lastSeen = wheel.tick;
+    this.#lastSeen = timerWheel.tick;
     if (this.#packets.isFinishing) {
-      wheel.set(this, TimerWheel.ticksFor(LAST_PACKETS_MS));
+      timerWheel.set(this, TimerWheel.ticksFor(LAST_PACKETS_MS));
       return;
     }
     if (seconds === 0) {
-      wheel.cancel(this);
+      timerWheel.cancel(this);
       return;
     }
     this.#keepAliveTicks = TimerWheel.ticksFor(seconds * 1500); // [MQTT-3.1.2-22]
-    wheel.set(this, this.#keepAliveTicks);
+    timerWheel.set(this, this.#keepAliveTicks);
   }
 
   // Closing the connection.
@@ -563,8 +567,8 @@ export class Connection
     const about = { reason, reasonString, serverReference: this.#serverReference };
     const receiver = { phase, version, profile: this.profile };
     const last = packet === 'omit' ? undefined : lastPacket(about, receiver, this.#deps.counters);
-    this.outbox.releaseDeferred();
-    if (last !== undefined) this.outbox.write(last);
+    this.writeBuffer.releaseDeferred();
+    if (last !== undefined) this.writeBuffer.write(last);
     this.#end(end);
     if (last === undefined) this.#transport.destroy();
     else this.#transport.end();
@@ -579,14 +583,14 @@ export class Connection
     this.#state = CLOSING;
     this.#auth?.close();
     this.#packets.end();
-    this.outbox.releaseDeferred();
-    this.outbox.flush();
-    this.outbox.close();
+    this.writeBuffer.releaseDeferred();
+    this.writeBuffer.flush();
+    this.writeBuffer.close();
     this.#transport.resume(); // to detect the client's close; input is discarded
-    this.#deps.wheel.set(this, TimerWheel.ticksFor(this.#deps.limits.lingerMs));
+    this.#deps.timerWheel.set(this, TimerWheel.ticksFor(this.#deps.limits.lingerMs));
     countUp(this.#deps.counters.disconnected, end.kind);
     if (state.phase === 'attached') {
-      this.#deps.clients.ended(this, end);
+      this.#deps.connectionLog.ended(this, end);
       this.#detach(state.link, end.detach);
       this.#deps.hooks.disconnected(this, end.kind === 'disconnect' ? 'disconnect' : 'lost');
       this.#deps.bans?.ended(this.clientId);

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import { decodeProperties } from '../protocol/decode-properties.js';
-import { PacketReader } from '../protocol/packet-field-reader.js';
+import { PacketReader } from '../protocol/packet-reader.js';
 import { PacketWriter } from '../protocol/packet-writer.js';
 import type { Properties, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { PropertyScope } from '../protocol/property-rules.js';

@@ -50,7 +50,7 @@ const UNDELIVERED =
   'other messages are dropped';
 
 /** A client that messages are delivered to. */
-export interface Recipient extends ClientIdentity, Pick<SessionPort, 'outbox' | 'disconnect'> {
+export interface Recipient extends ClientIdentity, Pick<SessionPort, 'writeBuffer' | 'disconnect'> {
   /** 0 for a session that ends with its connection. */
   readonly requestedSessionExpiry: number;
 }
@@ -164,8 +164,8 @@ export class HookRunner {
    * later.
    */
   #leaveInFlight(client: Recipient): true {
-    client.outbox.flush();
-    client.outbox.close();
+    client.writeBuffer.flush();
+    client.writeBuffer.close();
     this.#deps.clock.setImmediate(() => client.disconnect(ReasonCode.serverBusy, 'the onDeliver hook threw'));
     return true;
   }

@@ -2,7 +2,7 @@
 // session, except that it skips authentication and is exempt from the limits and rules for external clients.
 
 import { bridgeAuthorizer } from '../access/authorizer.js';
-import { Permission } from '../access/fail-closed-authorizer.js';
+import { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { DeliveryContext } from '../delivery/session-connection-interface.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
@@ -45,7 +45,7 @@ export function bridgeLinkDeps(
   return {
     ...deps,
     serves: 'a bridge',
-    permission: new Permission({ authorizer: bridgeAuthorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
+    authorizer: new FailClosedAuthorizer({ authorizer: bridgeAuthorizer, clock, logger, timeoutMs: hooks.timeoutMs }),
     hooks: publishedAt ? new TimestampHooks(hooks) : new BridgeHooks(hooks),
     topics: new EffectiveTopicResolver({ rewrite: undefined, autoSubscribe: undefined, delayMaxSeconds: 0 }),
     bans: undefined,

@@ -5,7 +5,7 @@
 import type { Decision } from '../access/authorizer.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { PolicyPermissions } from '../access/permission-recheck.js';
+import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -14,7 +14,7 @@ import type { ConnectionDeps } from './connection-deps.js';
 import type { Changed } from './hook-runner.js';
 
 /** The dependencies that take part in authorization. */
-type AuthorizationDeps = Pick<ConnectionDeps, 'hooks' | 'permission' | 'topics' | 'extension'>;
+type AuthorizationDeps = Pick<ConnectionDeps, 'hooks' | 'authorizer' | 'topics' | 'extension'>;
 
 /** The packet to publish, or the reason why it may not be published. */
 export type PublishVerdict = Changed<PublishPacket>;
@@ -50,11 +50,11 @@ function permitted(deps: AuthorizationDeps, client: SessionPort, packet: Publish
 }
 
 function authorized(
-  { permission }: AuthorizationDeps,
+  { authorizer }: AuthorizationDeps,
   client: SessionPort,
   packet: PublishPacket,
 ): PublishVerdict | Promise<PublishVerdict> {
-  const verdict = permission.mayPublish(client, packet);
+  const verdict = authorizer.mayPublish(client, packet);
   if (verdict === 'allow') return packet;
   if (typeof verdict === 'string') return verdict;
   return verdict.then((settled) => (settled === 'allow' ? packet : settled));
@@ -76,14 +76,14 @@ export function authorizeSubscription(
 }
 
 function maySubscribe(
-  { permission, extension }: AuthorizationDeps,
+  { authorizer, extension }: AuthorizationDeps,
   client: SessionPort,
   { asked, changed }: { readonly asked: SubscriptionRequest; readonly changed: Changed<SubscriptionRequest> },
 ): AuthorizedRequest | Promise<AuthorizedRequest> {
   if (typeof changed === 'string') return { request: asked, answer: changed };
   const authorize = (request: SubscriptionRequest): Checked<SubscriptionRequest> => {
     const read = (decision: Decision) => (decision === 'allow' ? request : decision);
-    const decision = permission.maySubscribe(client, request);
+    const decision = authorizer.maySubscribe(client, request);
     return typeof decision === 'string' ? read(decision) : decision.then(read);
   };
   const judged = (outcome: Changed<SubscriptionRequest>): AuthorizedRequest => {
@@ -100,13 +100,13 @@ function maySubscribe(
  * rechecked, so the client must subscribe again.
  */
 export function reauthorized(
-  rights: PolicyPermissions,
+  permissions: PolicyPermissions,
   client: SessionPort,
   judged: AuthorizedRequest,
 ): AuthorizedRequest {
   const { request, answer } = judged;
   if (answer !== 'allow') return judged;
-  return { request, answer: rights.maySubscribe(client, withoutPrefix(request.topicFilter), request) };
+  return { request, answer: permissions.maySubscribe(client, withoutPrefix(request.topicFilter), request) };
 }
 
 /** Returns the reason code for a rejected subscription, or undefined if it is allowed. */
@@ -125,7 +125,7 @@ const REFUSALS = {
  * gets nothing.
  */
 export function reportRefused(
-  { denials, reached }: Pick<ConnectionDeps, 'denials' | 'reached'>,
+  { denials, limitReporter }: Pick<ConnectionDeps, 'denials' | 'limitReporter'>,
   { clientId, username }: SessionPort,
   { action, topic, why }: DeniedRequest & { readonly why: () => string },
 ): void {
@@ -133,12 +133,12 @@ export function reportRefused(
     const what = action === 'publish' ? 'a message was refused' : 'a subscription was refused';
     return `${what}: ${why()}`;
   });
-  reached.events.add('refused', { client: clientId, user: username, topic, action, reason: why });
+  limitReporter.events.add('refused', { client: clientId, user: username, topic, action, reason: why });
 }
 
 /** Reports a request that the access rules or a hook have denied. */
 export function reportDenied(
-  deps: Pick<ConnectionDeps, 'denials' | 'denialCause' | 'reached'>,
+  deps: Pick<ConnectionDeps, 'denials' | 'denialCause' | 'limitReporter'>,
   client: SessionPort,
   { action, topic }: DeniedRequest,
 ): void {

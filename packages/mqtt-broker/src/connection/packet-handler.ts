@@ -13,7 +13,7 @@ import type { LargeReader } from '../delivery/inbound-memory-budget.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
-import { ClientRates, type RatedReader } from '../limits/client-rate-limits.js';
+import { ClientRateLimiter, type RatedReader } from '../limits/client-rate-limiter.js';
 import { PINGRESP } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { type DecoderPace, FrameDecoder } from '../protocol/frame-decoder.js';
@@ -80,7 +80,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   readonly #deps: ConnectionDeps;
   readonly #decoder: FrameDecoder;
   /** Undefined if no rate limit is set. */
-  readonly #rates: ClientRates | undefined;
+  readonly #rates: ClientRateLimiter | undefined;
   #holds = 0;
   /** The last event-loop iteration in which this connection was read. */
   #iteration = -1;
@@ -100,7 +100,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#transport = transport;
     this.#deps = deps;
     this.#decoder = new FrameDecoder(this, deps.limits.decoder, this);
-    this.#rates = ClientRates.of(deps.limits.rates, { clock: deps.clock, reader: this });
+    this.#rates = ClientRateLimiter.of(deps.limits.rates, { clock: deps.clock, reader: this });
   }
 
   /** The protocol version from CONNECT, or undefined until that field has been decoded. */
@@ -122,7 +122,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   #checkIteration(): void {
-    const { number } = this.#deps.reads;
+    const { number } = this.#deps.readScheduler;
     if (this.#iteration === number) return;
     this.#iteration = number;
     this.#decoder.allow(this.freePackets);
@@ -136,7 +136,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   morePackets(): number {
     if (this.isHeldBy(Hold.end)) return FREE_PACKETS; // the remaining input is dropped and needs no budget
-    const packets = this.#deps.reads.requestQuota(this);
+    const packets = this.#deps.readScheduler.requestQuota(this);
     if (packets === 0) this.hold(Hold.turn);
     return packets;
   }
@@ -146,12 +146,12 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#decoder.pause(); // a reservation would never be released
       return false;
     }
-    const { packets, reached, limits } = this.#deps;
+    const { inboundMemory, limitReporter, limits } = this.#deps;
     if (this.#large === 'none') this.#large = 'asked';
-    if (packets.request(this, bytes) === 'has-place') return true;
+    if (inboundMemory.request(this, bytes) === 'has-place') return true;
     const { clientId, peer } = this.#owner;
     const bound = limits.largePacketsBytesMax;
-    reached.reached('node_packets', { clientId, address: peer.address, bytes, bound });
+    limitReporter.report('node_packets', { clientId, address: peer.address, bytes, bound });
     this.hold(Hold.memory);
     return false;
   }
@@ -183,12 +183,12 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   #releaseReservation(): void {
     if (!this.hasRead || this.isHeldBy(Hold.engine | Hold.permission | Hold.memory)) return;
     this.#large = 'none';
-    this.#deps.packets.release(this);
+    this.#deps.inboundMemory.release(this);
   }
 
   onScheduled(): void {
     assert(this.isHeldBy(Hold.turn), 'reading must be paused while queued');
-    this.#iteration = this.#deps.reads.number;
+    this.#iteration = this.#deps.readScheduler.number;
     this.#decoder.allow(this.freePackets);
     this.#owner.resumed();
     this.unhold(Hold.turn);
@@ -245,12 +245,12 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#onServed = undefined;
     this.#holds |= Hold.end; // permanent: buffered input is never decoded
     this.#rates?.close();
-    if (this.#large !== 'none') this.#deps.packets.release(this);
+    if (this.#large !== 'none') this.#deps.inboundMemory.release(this);
   }
 
   onRateExceeded(limit: 'message_rate' | 'byte_rate'): void {
     const { clientId, username, peer } = this.#owner;
-    this.#deps.reached.reached(limit, { clientId, username, address: peer.address });
+    this.#deps.limitReporter.report(limit, { clientId, username, address: peer.address });
     this.hold(Hold.rate);
   }
 
@@ -306,25 +306,25 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#checkPhase('PUBLISH');
       return;
     }
-    const { counters, topics, limits, turn } = this.#deps;
+    const { counters, topics, limits, flushScheduler } = this.#deps;
     counters.packetsReceived++;
     this.#rates?.onMessage();
     counters.publishReceived++;
     if (packet.qos > limits.maximumQoS) throw qosNotSupported(packet.qos, limits.maximumQoS, 'MQTT-3.2.2-11');
     const publish = packet.properties === undefined ? packet : this.#resolveAlias(packet);
-    if (turn.traces.isOn) turn.traces.publish(this.#owner, 'in', publish);
+    if (flushScheduler.traces.isOn) flushScheduler.traces.publish(this.#owner, 'in', publish);
     if (topics.isFinal(publish.topicName)) this.#authorizePublish(link, publish, undefined);
     else this.#publishRewritten(link, publish);
   }
 
   onPuback(packetId: number, reason: ReasonCode): void {
-    this.#owner.outbox.acknowledged(packetId);
+    this.#owner.writeBuffer.acknowledged(packetId);
     this.#count('PUBACK', packetId)?.onPuback(packetId, reason);
     this.#owner.observer?.onAcknowledged(packetId, 1);
   }
 
   onPubrec(packetId: number, reason: ReasonCode): void {
-    this.#owner.outbox.acknowledged(packetId);
+    this.#owner.writeBuffer.acknowledged(packetId);
     this.#count('PUBREC', packetId)?.onPubrec(packetId, reason);
   }
 
@@ -362,32 +362,32 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   onPingreq(): void {
     if (this.#count('PINGREQ') === undefined) return;
-    this.#owner.outbox.write(PINGRESP); // [MQTT-3.12.4-1]
+    this.#owner.writeBuffer.write(PINGRESP); // [MQTT-3.12.4-1]
     this.#owner.observer?.onPing();
   }
 
   onDisconnect(packet: DisconnectPacket): void {
     this.#deps.counters.packetsReceived++;
-    if (this.#deps.turn.traces.isOn) this.#trace('DISCONNECT');
+    if (this.#deps.flushScheduler.traces.isOn) this.#trace('DISCONNECT');
     if (this.link !== undefined || this.#owner.phase === 'authenticating') this.#owner.onDisconnect(packet);
   }
 
   onAuth(packet: AuthPacket): void {
     this.#deps.counters.packetsReceived++;
-    if (this.#deps.turn.traces.isOn) this.#trace('AUTH');
+    if (this.#deps.flushScheduler.traces.isOn) this.#trace('AUTH');
     if (this.link !== undefined || this.#owner.phase === 'authenticating') this.#owner.onAuth(packet);
   }
 
   #count(name: string, packetId?: number, about?: () => readonly string[]): LinkToSession | undefined {
     this.#deps.counters.packetsReceived++;
-    if (this.#deps.turn.traces.isOn) this.#trace(name, packetId, about);
+    if (this.#deps.flushScheduler.traces.isOn) this.#trace(name, packetId, about);
     if (this.link === undefined) this.#checkPhase('a packet');
     return this.link;
   }
 
   #trace(name: string, packetId?: number, about: () => readonly string[] = () => []): void {
     const trace = () => [name, ...(packetId === undefined ? [] : [`packet ${packetId}`]), ...about()].join(', ');
-    this.#deps.turn.traces.note(this.#owner, { way: 'in', say: trace });
+    this.#deps.flushScheduler.traces.note(this.#owner, { way: 'in', say: trace });
   }
 
   /** Rejects a packet before CONNACK, because an authenticating client may send only AUTH and DISCONNECT. */
@@ -455,16 +455,16 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   }
 
   #authorizeSubscribe(link: LinkToSession, packet: SubscribePacket): void {
-    const { rights } = this.#deps;
-    const asOf = rights?.changes;
+    const { permissions } = this.#deps;
+    const asOf = permissions?.changes;
     const judged = packet.subscriptions.map((written) => authorizeSubscription(this.#deps, this.#owner, written));
     const settled = judged.filter((one): one is AuthorizedRequest => !(one instanceof Promise));
     if (settled.length === judged.length) this.#subscribe(link, packet, settled);
     else
       this.#afterPermission(Promise.all(judged), (live, all) => {
         // Recheck if permissions changed while the authorization was pending.
-        const isStale = rights !== undefined && rights.changes !== asOf;
-        this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(rights, this.#owner, one)) : all);
+        const isStale = permissions !== undefined && permissions.changes !== asOf;
+        this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(permissions, this.#owner, one)) : all);
       });
   }
 

@@ -10,13 +10,13 @@ import { ReadScheduler } from './read-scheduler.js';
 /** Creates the timer wheel, I/O schedulers and packet memory that all connections share. */
 export function sharedByConnections(
   clock: Clock,
-  memory: { readonly waiting: OutboundMemoryPool | undefined; readonly packetBytesMax: number },
-): Pick<ConnectionDeps, 'wheel' | 'turn' | 'reads' | 'ends' | 'packets'> {
+  memory: { readonly outboundMemory: OutboundMemoryPool | undefined; readonly packetBytesMax: number },
+): Pick<ConnectionDeps, 'timerWheel' | 'flushScheduler' | 'readScheduler' | 'closeQueue' | 'inboundMemory'> {
   return {
-    wheel: new TimerWheel(clock),
-    turn: new FlushScheduler(clock, memory.waiting),
-    reads: new ReadScheduler(clock),
-    ends: new TimeSlicedQueue(clock),
-    packets: new InboundMemoryBudget(clock, memory.packetBytesMax),
+    timerWheel: new TimerWheel(clock),
+    flushScheduler: new FlushScheduler(clock, memory.outboundMemory),
+    readScheduler: new ReadScheduler(clock),
+    closeQueue: new TimeSlicedQueue(clock),
+    inboundMemory: new InboundMemoryBudget(clock, memory.packetBytesMax),
   };
 }

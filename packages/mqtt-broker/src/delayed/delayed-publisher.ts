@@ -32,7 +32,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Producer, StorageError } from '@robustmq/storage-adapter';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
@@ -42,7 +42,7 @@ import { mayBeApplied } from '../log/ambiguous-append-resolver.js';
 import { type AttemptDeps, findEarlierAttempt } from '../log/find-earlier-attempt.js';
 import type { StoredAt } from '../log/message-position.js';
 import { reasonOfFailure } from '../log/storage-reason-code.js';
-import type { PacketOrigin, StoredMessage } from '../log/stored-message-codec.js';
+import type { PacketOrigin, StoredMessage } from '../log/stored-message.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -56,7 +56,7 @@ import { TopicRetryQueue } from './topic-retry-queue.js';
 
 export interface DelayedPublisherDeps extends AttemptDeps {
   readonly store: DelayedStore;
-  readonly rights: CurrentPermissions;
+  readonly permissions: CurrentPermissions;
   readonly retained: RetainedStore;
   readonly publishPath: PublishPath;
   readonly stats: DeliveryStats;
@@ -512,11 +512,11 @@ export class DelayedPublisher {
     publisherId,
     publisherName,
   }: StoredMessage): boolean {
-    const { rights, stats } = this.#deps;
+    const { permissions, stats } = this.#deps;
     if (publisherId === '') return true; // published by this process
     const who = { clientId: publisherId, username: publisherName };
     const message = { topicName, payload, qos, retain, properties };
-    if (rights.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
+    if (permissions.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
     stats.drop('revoked', { client: publisherId, topic: topicName });
     this.#refusals.say(
       { ...who, topic: topicName },

@@ -1,6 +1,6 @@
 // Stores delayed messages in a compacted shard and indexes them by due time in an in-memory heap.
 //
-//   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message-codec.ts, with the due time as the
+//   mqtt/<tenant>/delayed     key: unique per message. payload: stored-message.ts, with the due time as the
 //                             publish time. tag: `delay:<seconds>`; earlier versions wrote none. An empty payload
 //                             deletes the message. In a cluster, a mark may replace the message before it is deleted
 //                             (delayed-publish-marker.ts).
@@ -21,12 +21,12 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
 import type { Offset, ShardDescription, ShardId } from '@robustmq/storage-adapter';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
+import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { Backlog } from '../limits/publisher-backpressure.js';
-import { CompactedShardCache, type KeyedRecord, type MirroredShardDeps } from '../log/compacted-shard-cache.js';
+import { CompactedShardCache, type CompactedShardCacheDeps, type KeyedRecord } from '../log/compacted-shard-cache.js';
 import { encodePublishedMark, offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
-import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/stored-message-codec.js';
+import { encodeStoredMessage, type PacketOrigin, StoredMessage } from '../log/stored-message.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import type { Message } from '../protocol/message.js';
 
@@ -61,13 +61,13 @@ interface Change {
   readonly reject: (error: unknown) => void;
 }
 
-export interface DelayedStoreDeps extends MirroredShardDeps {
+export interface DelayedStoreDeps extends CompactedShardCacheDeps {
   readonly options: {
     readonly tenant: string;
     readonly delayedMessagesMax: number;
     readonly delayedBytesMax: number;
   };
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
 }
 
 const DELAY_TAG = 'delay:';
@@ -234,7 +234,7 @@ export class DelayedStore {
   admits(message: Message): 'room' | 'full' {
     const { delayedMessagesMax, delayedBytesMax } = this.#deps.options;
     if (this.#messages < delayedMessagesMax && this.#bytes + message.payload.length <= delayedBytesMax) return 'room';
-    this.#deps.reached.reached('delayed', {
+    this.#deps.limitReporter.report('delayed', {
       topic: message.topicName,
       clientId: message.publisherId,
       bytes: message.payload.length,

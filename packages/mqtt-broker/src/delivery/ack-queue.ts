@@ -4,7 +4,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
-import type { PausablePublisher } from '../limits/publisher-backpressure.js';
+import type { PausablePublisher } from '../limits/backlog.js';
 import { ackFirstByte, encodeAck } from '../protocol/encode.js';
 import { PacketType } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -129,13 +129,13 @@ export class AckQueue implements OrderedAcks {
   #write(packetId: number, qos: 1 | 2, reasonCode: ReasonCode): void {
     const { port, profile } = this.#link;
     if (reasonCode === ReasonCode.success || port.version !== 5) {
-      port.outbox.writeAck(qos === 1 ? PUBACK_FIRST_BYTE : PUBREC_FIRST_BYTE, packetId);
+      port.writeBuffer.writeAck(qos === 1 ? PUBACK_FIRST_BYTE : PUBREC_FIRST_BYTE, packetId);
       return;
     }
     const reasonString = reasonText(reasonCode);
     const properties = reasonString === undefined ? undefined : { reasonString };
     const type = qos === 1 ? PacketType.puback : PacketType.pubrec;
     const bytes = encodeAck(type, { packetId, reasonCode, properties }, profile);
-    if (bytes) port.outbox.write(bytes);
+    if (bytes) port.writeBuffer.write(bytes);
   }
 }

@@ -28,7 +28,7 @@ export interface DeferredPublish {
 const NO_PARTS: readonly Buffer[] = [];
 
 export class BlockedPublishQueue implements Holder {
-  readonly #turn: FlushScheduler;
+  readonly #flushScheduler: FlushScheduler;
   readonly #memory: OutboundMemoryPool;
   readonly giveUp: Holder['giveUp'];
   /** Unbounded here, because the outbox enforces a byte limit. */
@@ -43,9 +43,9 @@ export class BlockedPublishQueue implements Holder {
   /** The QoS 0 portion of `heldBytes`. */
   qos0Bytes = 0;
 
-  constructor(turn: FlushScheduler, onEvicted: Holder['giveUp']) {
-    this.#turn = turn;
-    this.#memory = turn.waiting;
+  constructor(flushScheduler: FlushScheduler, onEvicted: Holder['giveUp']) {
+    this.#flushScheduler = flushScheduler;
+    this.#memory = flushScheduler.outboundMemory;
     this.giveUp = onEvicted;
     this.#memory.behind.add(this);
   }
@@ -61,7 +61,7 @@ export class BlockedPublishQueue implements Holder {
     if (headBytes >= SHARED_FRAME_BYTES) {
       const idEnd = packetIdAt === 0 ? 0 : packetIdAt + 2;
       ownBytes = idEnd < SHARED_FRAME_BYTES ? idEnd : 0;
-      parts = [ownBytes === idEnd ? this.#turn.sharedCopy(frame, idEnd) : headWithId(frame, packetId)];
+      parts = [ownBytes === idEnd ? this.#flushScheduler.sharedCopy(frame, idEnd) : headWithId(frame, packetId)];
     }
     if (payload !== undefined) parts = [...parts, frame.tightPayload(payload)];
     const block = this.#blockFor(ownBytes);

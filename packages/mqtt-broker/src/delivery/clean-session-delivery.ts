@@ -21,7 +21,7 @@ import { type Handshakes, outcomeOf, type Sending, sendPublish } from './send-pu
 import { SendWindow, sendPubrel, sendPubrelForUnknown } from './send-window.js';
 import { SubscriberQueue, type SubscriberQueueDeps } from './subscriber-queue.js';
 
-export interface TransientDeliveryDeps<Session> extends SubscriberQueueDeps {
+export interface CleanSessionDeliveryDeps<Session> extends SubscriberQueueDeps {
   readonly options: SubscriberQueueDeps['options'] & { readonly inflightMax: number };
   readonly clock: Clock;
   /** Called when the session has capacity again, so that retained messages and share groups can resume. */
@@ -37,7 +37,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   implements SessionDelivery, Handshakes<Waiting>
 {
   readonly #session: Session;
-  readonly #deps: TransientDeliveryDeps<Session>;
+  readonly #deps: CleanSessionDeliveryDeps<Session>;
   readonly #window: SendWindow;
   #link: DeliveryLink | undefined;
   #queue: SubscriberQueue<Waiting> | undefined;
@@ -47,7 +47,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   #assignedBytes = 0;
 
   /** `deps` is shared by all sessions, to keep idle connections small. */
-  constructor(session: Session, deps: TransientDeliveryDeps<Session>) {
+  constructor(session: Session, deps: CleanSessionDeliveryDeps<Session>) {
     this.#session = session;
     this.#deps = deps;
     this.#window = new SendWindow(deps.options.inflightMax, deps.stats);
@@ -205,6 +205,6 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
   #wait(waiting: Waiting): void {
     this.#queue ??= new SubscriberQueue(this.#deps);
     this.#queue.push(waiting, { clientId: this.#session.clientId });
-    if (this.#queue.isCrowded) this.#link?.port.outbox.expedite();
+    if (this.#queue.isCrowded) this.#link?.port.writeBuffer.expedite();
   }
 }

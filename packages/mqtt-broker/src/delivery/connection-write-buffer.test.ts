@@ -5,11 +5,11 @@ import fc from 'fast-check';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
-import { BY_REFERENCE_BYTES, Outbox } from './connection-write-buffer.js';
+import { BY_REFERENCE_BYTES, ConnectionWriteBuffer } from './connection-write-buffer.js';
 import { FanOutFrameBuffer } from './fan-out-frame-buffer.js';
 import { FlushScheduler } from './flush-scheduler.js';
 import { BLOCK_BYTES, OutboundMemoryPool } from './outbound-memory-pool.js';
-import type { OutboxOwner } from './write-buffer-types.js';
+import type { WriteBufferOwner } from './write-buffer-types.js';
 
 class RecordingTransport implements ClientTransport {
   readonly kind = 'memory';
@@ -45,7 +45,7 @@ class RecordingTransport implements ClientTransport {
 
 const NO_BURST = { burstBytes: 0, burstMs: 0 };
 
-class RecordingOwner implements OutboxOwner {
+class RecordingOwner implements WriteBufferOwner {
   readonly clientId = 'c';
   readonly events: string[] = [];
   onWritable = () => this.events.push('writable');
@@ -56,10 +56,15 @@ class RecordingOwner implements OutboxOwner {
 }
 
 function setUp(limits = { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST }) {
-  const turn = new FlushScheduler(new ManualClock());
+  const flushScheduler = new FlushScheduler(new ManualClock());
   const transport = new RecordingTransport();
   const owner = new RecordingOwner();
-  return { turn, transport, owner, outbox: new Outbox(transport, { turn, limits, owner }) };
+  return {
+    flushScheduler,
+    transport,
+    owner,
+    writeBuffer: new ConnectionWriteBuffer(transport, { flushScheduler, limits, owner }),
+  };
 }
 
 const frameOf = (text: string) => ({ source: Buffer.from(text), start: 0, headBytes: text.length });
@@ -77,28 +82,28 @@ describe('Outbox', () => {
     });
     const transport = new StreamTransport(socket, 'tls', { address: '192.0.2.1', port: 1, scope: 'remote' });
     const clock = new ManualClock();
-    const turn = new FlushScheduler(clock, new OutboundMemoryPool(clock, 0));
+    const flushScheduler = new FlushScheduler(clock, new OutboundMemoryPool(clock, 0));
     const owner = new RecordingOwner();
-    const outbox = new Outbox(transport, {
-      turn,
+    const writeBuffer = new ConnectionWriteBuffer(transport, {
+      flushScheduler,
       limits: { highWaterBytes: 1000, bytesMax: 5000, ...NO_BURST },
       owner,
     });
-    transport.open({ onBytes: () => {}, onEnd: () => {}, onClose: () => {}, onDrain: () => outbox.drained() });
-    outbox.write(Buffer.from('small'));
-    outbox.flush();
+    transport.open({ onBytes: () => {}, onEnd: () => {}, onClose: () => {}, onDrain: () => writeBuffer.drained() });
+    writeBuffer.write(Buffer.from('small'));
+    writeBuffer.flush();
     expect(owner.events).toEqual(['congested']);
     taken(); // the small write, then the one that requests the drain callback
     await nextTurn();
     taken();
     await nextTurn();
     expect(owner.events).toEqual(['congested', 'writable']);
-    expect(outbox.congested).toBe(false);
+    expect(writeBuffer.congested).toBe(false);
   });
 
   it('writes once per event-loop iteration, however much was buffered', async () => {
-    const { outbox, transport } = setUp();
-    for (let i = 0; i < 100; i++) outbox.write(Buffer.from(`packet ${i} `));
+    const { writeBuffer, transport } = setUp();
+    for (let i = 0; i < 100; i++) writeBuffer.write(Buffer.from(`packet ${i} `));
     expect(transport.writes).toHaveLength(0);
     await nextTurn();
     expect(transport.writes).toHaveLength(1);
@@ -108,20 +113,20 @@ describe('Outbox', () => {
   });
 
   it('copies small packets, so that their buffers can be reused', async () => {
-    const { outbox, transport } = setUp();
+    const { writeBuffer, transport } = setUp();
     const scratch = Buffer.from('first');
-    outbox.writeRange(scratch, 0, 5);
+    writeBuffer.writeRange(scratch, 0, 5);
     scratch.write('other');
     await nextTurn();
     expect(transport.bytes.toString()).toBe('first');
   });
 
   it('writes large packets without copying, in order with the small ones', async () => {
-    const { outbox, transport } = setUp();
+    const { writeBuffer, transport } = setUp();
     const large = Buffer.alloc(BY_REFERENCE_BYTES, 'L');
-    outbox.write(Buffer.from('a'));
-    outbox.write(large);
-    outbox.write(Buffer.from('b'));
+    writeBuffer.write(Buffer.from('a'));
+    writeBuffer.write(large);
+    writeBuffer.write(Buffer.from('b'));
     await nextTurn();
     expect(transport.writes).toHaveLength(1);
     expect(transport.writes[0]?.[1]?.buffer).toBe(large.buffer);
@@ -129,12 +134,12 @@ describe('Outbox', () => {
   });
 
   it("puts the client's packet id into a shared frame", async () => {
-    const { outbox, transport } = setUp();
+    const { writeBuffer, transport } = setUp();
     const message = { topicName: 'a/b', payload: Buffer.from('x') };
     const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
-    outbox.writeFrame(frame, 0x1234);
-    outbox.writeFrame(frame, 0x5678);
-    outbox.writeAck(0x40, 0x0102);
+    writeBuffer.writeFrame(frame, 0x1234);
+    writeBuffer.writeFrame(frame, 0x5678);
+    writeBuffer.writeAck(0x40, 0x0102);
     await nextTurn();
     const expected = '3208 0003 612f62 1234 78 3208 0003 612f62 5678 78 4002 0102';
     expect(transport.bytes.toString('hex')).toBe(expected.replaceAll(' ', ''));
@@ -142,21 +147,21 @@ describe('Outbox', () => {
   });
 
   it('keeps a large payload by reference', async () => {
-    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
+    const { writeBuffer, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     const payload = Buffer.alloc(20_000, 'p');
     const frame = encodePublishFrame({ topicName: 't', payload }, { version: 4, qos: 1, retain: false });
-    outbox.writeFrame(frame, 7);
+    writeBuffer.writeFrame(frame, 7);
     await nextTurn();
     expect(transport.bytes).toHaveLength(frame.bytes);
     expect(transport.writes[0]?.some((chunk) => chunk.buffer === payload.buffer)).toBe(true);
   });
 
   it('gives all receivers of a large packet the same buffer after their packet id', async () => {
-    const { outbox, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
+    const { writeBuffer, transport } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     const message = { topicName: 't', payload: Buffer.alloc(1100, 'p') };
     const frame = encodePublishFrame(message, { version: 4, qos: 1, retain: false });
-    outbox.writeFrame(frame, 7);
-    outbox.writeFrame(frame, 8);
+    writeBuffer.writeFrame(frame, 7);
+    writeBuffer.writeFrame(frame, 8);
     await nextTurn();
     const [first, shared, second, again] = transport.writes[0] ?? [];
     expect([first?.at(-1), second?.at(-1)]).toEqual([7, 8]);
@@ -165,81 +170,81 @@ describe('Outbox', () => {
   });
 
   it('flushes early if the buffer would grow too large within one iteration', () => {
-    const { outbox, transport } = setUp();
+    const { writeBuffer, transport } = setUp();
     const packet = Buffer.alloc(3000);
-    for (let i = 0; i < 100; i++) outbox.write(packet);
+    for (let i = 0; i < 100; i++) writeBuffer.write(packet);
     expect(transport.writes.length).toBeGreaterThan(0);
-    expect(outbox.pendingBytes).toBeLessThan(300_000);
+    expect(writeBuffer.pendingBytes).toBeLessThan(300_000);
   });
 
   it('is congested above the high-water mark until it has drained', async () => {
-    const { outbox, transport, owner } = setUp();
+    const { writeBuffer, transport, owner } = setUp();
     transport.stuck = 'yes';
-    outbox.write(Buffer.alloc(1001));
+    writeBuffer.write(Buffer.alloc(1001));
     await nextTurn();
-    expect(outbox.congested).toBe(true);
-    outbox.drained(); // not fully drained, so nothing happens
+    expect(writeBuffer.congested).toBe(true);
+    writeBuffer.drained(); // not fully drained, so nothing happens
     expect(owner.events).toEqual(['congested']);
     transport.pendingBytes = 0;
-    outbox.drained();
-    expect(outbox.congested).toBe(false);
+    writeBuffer.drained();
+    expect(writeBuffer.congested).toBe(false);
     expect(owner.events).toEqual(['congested', 'writable']);
   });
 
   it('disconnects a client whose unread data exceeds the limit', async () => {
-    const { outbox, transport, owner } = setUp();
+    const { writeBuffer, transport, owner } = setUp();
     transport.stuck = 'yes';
-    for (let i = 0; i < 2; i++) outbox.write(Buffer.alloc(3000));
+    for (let i = 0; i < 2; i++) writeBuffer.write(Buffer.alloc(3000));
     await nextTurn();
     expect(owner.events).toEqual(['congested', 'overflow 6000']);
   });
 
   it('does not disconnect a client for a single message larger than the limit', async () => {
-    const { outbox, transport, owner } = setUp();
+    const { writeBuffer, transport, owner } = setUp();
     transport.stuck = 'yes';
-    outbox.write(Buffer.alloc(6000));
+    writeBuffer.write(Buffer.alloc(6000));
     await nextTurn();
-    outbox.writeAck(0x40, 1); // of an earlier publish by the client
+    writeBuffer.writeAck(0x40, 1); // of an earlier publish by the client
     await nextTurn();
     expect(owner.events).toEqual(['congested']);
   });
 
   it('retains only the needed bytes for a client that does not read, not their source chunks, and releases them all', async () => {
-    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7, ...NO_BURST });
+    const { writeBuffer, transport, flushScheduler } = setUp({ highWaterBytes: 1e6, bytesMax: 1e7, ...NO_BURST });
     transport.stuck = 'yes';
-    outbox.write(Buffer.from('taken by the socket;'));
+    writeBuffer.write(Buffer.from('taken by the socket;'));
     await nextTurn();
     const sent: Buffer[] = [];
     for (let i = 0; i < 50; i++) {
       const chunk = Buffer.alloc(65_536, `${i};`);
       const payload = chunk.subarray(100, 100 + 200 * (i + 1));
       const frame = encodePublishFrame({ topicName: 't', payload }, { version: 4, qos: 0, retain: false });
-      outbox.writeFrame(frame, 0);
+      writeBuffer.writeFrame(frame, 0);
       sent.push(frame.head, frame.payload ?? Buffer.alloc(0));
       await nextTurn();
     }
     const waiting = Buffer.concat(sent);
     expect(transport.writes).toHaveLength(1);
-    expect(outbox.pendingBytes).toBe(waiting.length + transport.pendingBytes);
-    expect(turn.waiting.bytes).toBeGreaterThanOrEqual(waiting.length);
-    expect(turn.waiting.bytes).toBeLessThan(waiting.length + 2 * BLOCK_BYTES);
+    expect(writeBuffer.pendingBytes).toBe(waiting.length + transport.pendingBytes);
+    expect(flushScheduler.outboundMemory.bytes).toBeGreaterThanOrEqual(waiting.length);
+    expect(flushScheduler.outboundMemory.bytes).toBeLessThan(waiting.length + 2 * BLOCK_BYTES);
 
     transport.stuck = 'no';
     transport.pendingBytes = 0;
-    outbox.drained();
+    writeBuffer.drained();
     expect(transport.bytes.equals(Buffer.concat([Buffer.from('taken by the socket;'), waiting]))).toBe(true);
-    expect(turn.waiting.bytes).toBe(0);
+    expect(flushScheduler.outboundMemory.bytes).toBe(0);
   });
 
   it('counts the part of a payload that the socket has not written yet', async () => {
-    const { outbox, transport, turn } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
+    const { writeBuffer, transport, flushScheduler } = setUp({ highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST });
     transport.stuck = 'yes';
-    outbox.write(Buffer.alloc(60_000));
+    writeBuffer.write(Buffer.alloc(60_000));
     await nextTurn();
-    expect(turn.waiting.bytes).toBe(60_000);
+    expect(flushScheduler.outboundMemory.bytes).toBe(60_000);
     transport.pendingBytes = 0;
-    outbox.drained();
-    expect(turn.waiting.bytes).toBe(0);
+    writeBuffer.drained();
+    expect(flushScheduler.outboundMemory.bytes).toBe(0);
   });
 
   it('preserves the order across partial writes', async () => {
@@ -250,40 +255,40 @@ describe('Outbox', () => {
     });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
-        const { outbox, transport, turn } = setUp({ highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST });
+        const { writeBuffer, transport, flushScheduler } = setUp({ highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST });
         const expected: Buffer[] = [];
         for (const [n, { size, stuck, turn: isOver }] of steps.entries()) {
           const bytes = Buffer.alloc(size, `${n},`);
-          outbox.write(bytes);
+          writeBuffer.write(bytes);
           expected.push(bytes);
           if (!isOver) continue;
           transport.stuck = stuck;
           await nextTurn();
           if (stuck === 'yes') continue;
           transport.pendingBytes = 0;
-          outbox.drained();
+          writeBuffer.drained();
         }
         transport.stuck = 'yes';
         await nextTurn();
-        while (outbox.pendingBytes > 0) {
+        while (writeBuffer.pendingBytes > 0) {
           transport.pendingBytes = 0;
-          outbox.drained();
+          writeBuffer.drained();
         }
         expect(transport.bytes.equals(Buffer.concat(expected))).toBe(true);
-        expect(turn.waiting.bytes).toBe(0);
-        expect(turn.waiting.behind.size).toBe(0);
+        expect(flushScheduler.outboundMemory.bytes).toBe(0);
+        expect(flushScheduler.outboundMemory.behind.size).toBe(0);
       }),
       { numRuns: 100 },
     );
   });
 
   it('buffers nothing after close', async () => {
-    const { outbox, transport, turn } = setUp();
-    outbox.write(Buffer.from('dropped'));
-    outbox.close();
-    outbox.write(Buffer.from('x'));
-    outbox.writeAck(0x40, 1);
-    new FanOutFrameBuffer(turn, { members: [outbox] }).append(frameOf('y'));
+    const { writeBuffer, transport, flushScheduler } = setUp();
+    writeBuffer.write(Buffer.from('dropped'));
+    writeBuffer.close();
+    writeBuffer.write(Buffer.from('x'));
+    writeBuffer.writeAck(0x40, 1);
+    new FanOutFrameBuffer(flushScheduler, { members: [writeBuffer] }).append(frameOf('y'));
     await nextTurn();
     expect(transport.writes).toHaveLength(0);
   });
@@ -291,11 +296,13 @@ describe('Outbox', () => {
 
 describe('FanOutFrameBuffer', () => {
   it('gives every member a view of the same memory', async () => {
-    const turn = new FlushScheduler(new ManualClock());
+    const flushScheduler = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 1e6, bytesMax: 1e6, ...NO_BURST };
     const transports = Array.from({ length: 20 }, () => new RecordingTransport());
-    const members = transports.map((transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }));
-    const batch = new FanOutFrameBuffer(turn, { members });
+    const members = transports.map(
+      (transport) => new ConnectionWriteBuffer(transport, { flushScheduler, limits, owner: new RecordingOwner() }),
+    );
+    const batch = new FanOutFrameBuffer(flushScheduler, { members });
     for (let i = 0; i < 3; i++) {
       batch.append(frameOf(`frame ${i};`));
       batch.append(frameOf('and more;'));
@@ -308,16 +315,16 @@ describe('FanOutFrameBuffer', () => {
   });
 
   it('skips and reports members whose sockets are congested', async () => {
-    const turn = new FlushScheduler(new ManualClock());
+    const flushScheduler = new FlushScheduler(new ManualClock());
     const limits = { highWaterBytes: 10, bytesMax: 1e6, ...NO_BURST };
     const slow = new RecordingTransport();
     slow.stuck = 'yes';
     const fast = new RecordingTransport();
     const members = [slow, fast].map(
-      (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),
+      (transport) => new ConnectionWriteBuffer(transport, { flushScheduler, limits, owner: new RecordingOwner() }),
     );
     let dropped = 0;
-    const batch = new FanOutFrameBuffer(turn, { members, onSkipped: (passed) => (dropped += passed.length) });
+    const batch = new FanOutFrameBuffer(flushScheduler, { members, onSkipped: (passed) => (dropped += passed.length) });
     for (const text of ['0123456789+', 'second', 'third']) {
       batch.append(frameOf(text));
       await nextTurn();
@@ -352,18 +359,18 @@ describe('FanOutFrameBuffer', () => {
     );
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 120 }), async (steps) => {
-        const turn = new FlushScheduler(new ManualClock());
+        const flushScheduler = new FlushScheduler(new ManualClock());
         const limits = { highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST };
         const transports = [0, 1, 2].map(() => new RecordingTransport());
         const outboxes = transports.map(
-          (transport) => new Outbox(transport, { turn, limits, owner: new RecordingOwner() }),
+          (transport) => new ConnectionWriteBuffer(transport, { flushScheduler, limits, owner: new RecordingOwner() }),
         );
         const memberships = [
           [0, 1, 2],
           [0, 2],
         ];
         const batches = memberships.map(
-          (of) => new FanOutFrameBuffer(turn, { members: outboxes.filter((_, i) => of.includes(i)) }),
+          (of) => new FanOutFrameBuffer(flushScheduler, { members: outboxes.filter((_, i) => of.includes(i)) }),
         );
         const expected: Buffer[][] = [[], [], []];
         for (const [n, { kind, to, size }] of steps.entries()) {

@@ -25,7 +25,7 @@ import { type Flushable, type FlushScheduler, SHARED_FRAME_BYTES } from './flush
 import { InflightByteLimiter } from './inflight-byte-limiter.js';
 import { type BurstRefusal, Qos0BurstLimit } from './qos0-burst-limit.js';
 import { COUNTED_BYTES_MIN, UnsentByteQueue } from './unsent-byte-queue.js';
-import type { OutboxLimits, OutboxOwner } from './write-buffer-types.js';
+import type { WriteBufferLimits, WriteBufferOwner } from './write-buffer-types.js';
 
 /** From this size, copying costs more than adding another buffer to the write. */
 export const BY_REFERENCE_BYTES = 4096;
@@ -42,12 +42,12 @@ const LARGEST_RANGE_BYTES = 32 * 1024;
 assert(BY_REFERENCE_BYTES < LARGEST_RANGE_BYTES, 'a range must fit several copied packets');
 assert(LARGEST_RANGE_BYTES < FLUSH_EARLY_BYTES, 'a flush must fit several ranges');
 
-export class Outbox implements Flushable, BatchMember {
+export class ConnectionWriteBuffer implements Flushable, BatchMember {
   readonly #transport: ClientTransport;
   /** The broker-wide flush scheduler. Public because shared batches use it too. */
-  readonly turn: FlushScheduler;
-  readonly #limits: OutboxLimits;
-  readonly #owner: OutboxOwner;
+  readonly flushScheduler: FlushScheduler;
+  readonly #limits: WriteBufferLimits;
+  readonly #owner: WriteBufferOwner;
 
   #slab: Buffer | undefined;
   #start = 0;
@@ -90,10 +90,14 @@ export class Outbox implements Flushable, BatchMember {
 
   constructor(
     transport: ClientTransport,
-    deps: { readonly turn: FlushScheduler; readonly limits: OutboxLimits; readonly owner: OutboxOwner },
+    deps: {
+      readonly flushScheduler: FlushScheduler;
+      readonly limits: WriteBufferLimits;
+      readonly owner: WriteBufferOwner;
+    },
   ) {
     this.#transport = transport;
-    this.turn = deps.turn;
+    this.flushScheduler = deps.flushScheduler;
     this.#limits = deps.limits;
     this.#owner = deps.owner;
   }
@@ -140,7 +144,7 @@ export class Outbox implements Flushable, BatchMember {
   /** Enables pacing of QoS 1 and 2, so that responses arrive within the keep alive. 0 disables pacing. */
   paceFor(keepAliveSeconds: number): void {
     this.#keepAliveMs = keepAliveSeconds * 1000;
-    if (keepAliveSeconds > 0) this.#pacedSinceMs = this.turn.clock.now();
+    if (keepAliveSeconds > 0) this.#pacedSinceMs = this.flushScheduler.clock.now();
   }
 
   /** Whether the session's next connection should be treated as slow from the start. */
@@ -165,14 +169,14 @@ export class Outbox implements Flushable, BatchMember {
   /** Returns whether a QoS 0 message of this size may be written despite congestion. */
   admitsBurst(bytes: number): boolean {
     if (!this.#isCongested || this.#state === 'closed') return false;
-    this.#burst ??= new Qos0BurstLimit(this.#limits, this.turn);
+    this.#burst ??= new Qos0BurstLimit(this.#limits, this.flushScheduler);
     return this.#burst.admits((this.#deferred?.qos0Bytes ?? 0) + bytes);
   }
 
   /** Writes a complete encoded packet other than PUBLISH. */
   write(packet: Buffer): void {
-    this.turn.packetsWritten++;
-    if (this.turn.traces.isOn) this.#trace(packet[0]);
+    this.flushScheduler.packetsWritten++;
+    if (this.flushScheduler.traces.isOn) this.#trace(packet[0]);
     this.writePart(packet);
     if (this.#unsent !== undefined) this.#countResponse(packet.length);
   }
@@ -204,8 +208,8 @@ export class Outbox implements Flushable, BatchMember {
   /** Writes a four-byte ack: PUBACK, PUBREC, PUBREL or PUBCOMP with reason code 0. */
   writeAck(firstByte: number, packetId: number): void {
     if (this.#state === 'closed') return;
-    this.turn.packetsWritten++;
-    if (this.turn.traces.isOn) this.#trace(firstByte, packetId);
+    this.flushScheduler.packetsWritten++;
+    if (this.flushScheduler.traces.isOn) this.#trace(firstByte, packetId);
     const at = this.#reserve(4);
     const slab = this.#slab;
     assert(slab !== undefined, 'a reservation must have a slab');
@@ -217,13 +221,16 @@ export class Outbox implements Flushable, BatchMember {
 
   #countResponse(bytes: number): void {
     this.#responseBytes += bytes;
-    const bytesMax = Math.min(this.#limits.highWaterBytes * RESPONSES_HIGH_WATERS, this.turn.waiting.share);
+    const bytesMax = Math.min(
+      this.#limits.highWaterBytes * RESPONSES_HIGH_WATERS,
+      this.flushScheduler.outboundMemory.share,
+    );
     if (this.#responseBytes > bytesMax && this.#state !== 'closed') this.#owner.onResponsesPileUp();
   }
 
   #trace(firstByte = 0, packetId?: number): void {
     const about = packetId === undefined ? '' : `, packet ${packetId}`;
-    this.turn.traces.note(this.#owner, { way: 'out', say: () => `${packetName(firstByte)}${about}` });
+    this.flushScheduler.traces.note(this.#owner, { way: 'out', say: () => `${packetName(firstByte)}${about}` });
   }
 
   /** Writes a PUBLISH. `packetId` is 0 at QoS 0. A payload outside the frame is written by reference. */
@@ -255,8 +262,8 @@ export class Outbox implements Flushable, BatchMember {
     const { headBytes, payload, packetIdAt, qos } = frame;
     const source = Buffer.from(frame.head);
     source[0] = (source[0] ?? 0) | DUP;
-    this.turn.packetsWritten++;
-    if (this.turn.traces.isOn) this.#trace(source[0]);
+    this.flushScheduler.packetsWritten++;
+    if (this.flushScheduler.traces.isOn) this.#trace(source[0]);
     const tight = payload && frame.tightPayload(payload);
     this.writeFrame(new PublishFrame({ source, start: 0, headBytes }, tight, packetIdAt, qos), packetId);
     this.messages--; // already counted when first sent
@@ -279,7 +286,7 @@ export class Outbox implements Flushable, BatchMember {
   }
 
   #newPace(): InflightByteLimiter {
-    const { clock } = this.turn;
+    const { clock } = this.flushScheduler;
     const earlier = { bytes: this.#flushedBytes + this.#buffered, ms: clock.now() - this.#pacedSinceMs };
     const { isKnownSlow } = this;
     return new InflightByteLimiter({
@@ -294,10 +301,13 @@ export class Outbox implements Flushable, BatchMember {
   #defer(frame: PublishFrame, packetId: number): void {
     if (this.#state === 'closed') return;
     this.#closeShared(); // later frames of the batch must not overtake this one
-    this.#deferred ??= new BlockedPublishQueue(this.turn, this.#onEvictedOnce());
+    this.#deferred ??= new BlockedPublishQueue(this.flushScheduler, this.#onEvictedOnce());
     this.#deferred.push(frame, packetId);
     const { highWaterBytes } = this.#limits;
-    const bytesMax = Math.min(highWaterBytes * DEFERRED_HIGH_WATERS, this.turn.waiting.deferredShare(highWaterBytes));
+    const bytesMax = Math.min(
+      highWaterBytes * DEFERRED_HIGH_WATERS,
+      this.flushScheduler.outboundMemory.deferredShare(highWaterBytes),
+    );
     if (!this.#isCongested && this.#deferred.heldBytes > bytesMax) this.#congest();
   }
 
@@ -349,7 +359,7 @@ export class Outbox implements Flushable, BatchMember {
       source.copy(slab, at, start, start + packetIdAt);
       writePacketId(slab, at + packetIdAt, packetId);
     }
-    this.#appendReference(this.turn.sharedPart(frame, own));
+    this.#appendReference(this.flushScheduler.sharedPart(frame, own));
   }
 
   /**
@@ -376,7 +386,7 @@ export class Outbox implements Flushable, BatchMember {
       const only = this.#takeShared() ?? this.#takeRange();
       this.#endIteration();
       if (only === undefined || only.length === 0) return;
-      this.turn.bytesWritten += only.length;
+      this.flushScheduler.bytesWritten += only.length;
       this.#flushedBytes += only.length;
       if (this.#isBackpressured()) this.#unsent?.add(only);
       else {
@@ -389,7 +399,7 @@ export class Outbox implements Flushable, BatchMember {
       this.#segments = undefined;
       this.#endIteration();
       for (const { length } of segments) {
-        this.turn.bytesWritten += length;
+        this.flushScheduler.bytesWritten += length;
         this.#flushedBytes += length;
       }
       if (this.#isBackpressured()) for (const segment of segments) this.#unsent?.add(segment);
@@ -438,7 +448,7 @@ export class Outbox implements Flushable, BatchMember {
   #isBackpressured(): boolean {
     if (this.#unsent !== undefined) return true;
     if (this.#transport.pendingBytes === 0) return false;
-    this.#unsent = new UnsentByteQueue(this.turn.waiting, this.#onEvictedOnce());
+    this.#unsent = new UnsentByteQueue(this.flushScheduler.outboundMemory, this.#onEvictedOnce());
     this.#transport.reportDrain?.();
     return true;
   }
@@ -490,18 +500,21 @@ export class Outbox implements Flushable, BatchMember {
   #schedule(): void {
     if (this.#state !== 'idle') return;
     this.#state = 'scheduled';
-    this.turn.schedule(this);
+    this.flushScheduler.schedule(this);
   }
 
   #openRange(length: number): void {
     const wanted = Math.max(length, this.#expected);
-    if (this.#slab !== undefined && this.turn.extend(this.#slab, { end: this.#end, by: wanted }) === 'extended') {
+    if (
+      this.#slab !== undefined &&
+      this.flushScheduler.extend(this.#slab, { end: this.#end, by: wanted }) === 'extended'
+    ) {
       this.#end += wanted;
       return;
     }
     this.#closeRange();
-    this.#start = this.turn.take(wanted);
-    this.#slab = this.turn.slab;
+    this.#start = this.flushScheduler.take(wanted);
+    this.#slab = this.flushScheduler.slab;
     this.#position = this.#start;
     this.#end = this.#start + wanted;
     this.#expected = Math.min(LARGEST_RANGE_BYTES, this.#expected * 2);
@@ -534,7 +547,7 @@ export class Outbox implements Flushable, BatchMember {
     if (slab === undefined) return undefined;
     this.#slab = undefined;
     assert(this.#position <= this.#end, 'writes must stay within the range');
-    this.turn.giveBack(slab, { usedTo: this.#position, end: this.#end });
+    this.flushScheduler.giveBack(slab, { usedTo: this.#position, end: this.#end });
     return slab.subarray(this.#start, this.#position);
   }
 
@@ -574,7 +587,7 @@ export class Outbox implements Flushable, BatchMember {
 
   #checkShare(pending: number): void {
     if (pending === 0 || this.#isCongested) return;
-    if (pending <= Math.min(this.#limits.highWaterBytes, this.turn.waiting.share)) return;
+    if (pending <= Math.min(this.#limits.highWaterBytes, this.flushScheduler.outboundMemory.share)) return;
     // Request a drain event. The limit may be below the transport's own high-water mark, and below that mark the
     // transport emits no drain event by itself.
     if (this.#unsent === undefined) this.#transport.reportDrain?.();

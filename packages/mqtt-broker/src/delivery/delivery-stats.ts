@@ -1,4 +1,4 @@
-import type { Traces } from '../diagnostics/packet-traces.js';
+import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { BurstRefusal } from './qos0-burst-limit.js';
 
@@ -37,12 +37,12 @@ export class DeliveryStats {
   replayed = 0;
   /** Acks that matched nothing in flight. */
   strayAcks = 0;
-  readonly traces: Traces;
-  readonly #reached: LimitViolationReporter;
+  readonly traces: PacketTraces;
+  readonly #limitReporter: LimitViolationReporter;
 
-  constructor(reached: LimitViolationReporter) {
-    this.#reached = reached;
-    this.traces = reached.events.traces;
+  constructor(limitReporter: LimitViolationReporter) {
+    this.#limitReporter = limitReporter;
+    this.traces = limitReporter.events.traces;
   }
 
   /** Counts a message sent to `clients` clients. A negative number reverses an earlier count. */
@@ -54,7 +54,7 @@ export class DeliveryStats {
   /** Counts messages that matched a session but were not delivered. Pass `client` and `topic` if they are known. */
   drop(reason: DropReason, { client, topic }: DroppedMessage, count = 1): void {
     this.dropped[reason] += count;
-    this.#reached.events.add('dropped', { client, topic, reason }, count);
+    this.#limitReporter.events.add('dropped', { client, topic, reason }, count);
   }
 
   /**
@@ -62,12 +62,12 @@ export class DeliveryStats {
    */
   onCongested(limit: BurstRefusal | undefined, message: DroppedMessage): void {
     this.drop('congested', message);
-    this.#reached.reached(limit ?? 'burst', () => ({ clientId: message.client, topic: message.topic }));
+    this.#limitReporter.report(limit ?? 'burst', () => ({ clientId: message.client, topic: message.topic }));
   }
 
   /** Counts a message dropped because a client, group or node queue is full. `who` supplies the log fields. */
   onQueueFull(limit: 'queue' | 'node_queue', message: DroppedMessage, who: () => object): void {
     this.drop('queueFull', message);
-    this.#reached.reached(limit, who);
+    this.#limitReporter.report(limit, who);
   }
 }

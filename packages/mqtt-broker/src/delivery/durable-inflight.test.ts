@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
-import { Outbox } from './connection-write-buffer.js';
+import { ConnectionWriteBuffer } from './connection-write-buffer.js';
 import { DurableInflight, type Inflight } from './durable-inflight.js';
 import { FlushScheduler } from './flush-scheduler.js';
 
@@ -33,8 +33,11 @@ it('a large payload does not retain its page while it waits for the session log 
   const written: Buffer[] = [];
   const transport = { pendingBytes: 0, writeAll: (chunks: Buffer[]) => written.push(...chunks.slice(1)) };
   // a partial stub
-  const outbox = new Outbox(transport as never, { turn: new FlushScheduler(new ManualClock()) } as never);
-  outbox.resendFrame(frameOf(), 1);
-  outbox.flush();
+  const writeBuffer = new ConnectionWriteBuffer(
+    transport as never,
+    { flushScheduler: new FlushScheduler(new ManualClock()) } as never,
+  );
+  writeBuffer.resendFrame(frameOf(), 1);
+  writeBuffer.flush();
   expect([unsent.payload, ...written].map((bytes) => bytes?.buffer.byteLength)).toEqual([5000, 5000]);
 });

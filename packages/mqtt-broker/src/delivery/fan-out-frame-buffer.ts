@@ -37,7 +37,7 @@ export interface JoinedBatch {
 }
 
 export class FanOutFrameBuffer<Member extends BatchMember> {
-  readonly #turn: FlushScheduler;
+  readonly #flushScheduler: FlushScheduler;
   readonly #onSkipped: ((members: readonly Member[]) => void) | undefined;
   /** Number of frames appended. */
   messages = 0;
@@ -53,13 +53,13 @@ export class FanOutFrameBuffer<Member extends BatchMember> {
    * are deferring messages.
    */
   constructor(
-    turn: FlushScheduler,
+    flushScheduler: FlushScheduler,
     options: {
       readonly members: readonly Member[];
       readonly onSkipped?: (members: readonly Member[]) => void;
     },
   ) {
-    this.#turn = turn;
+    this.#flushScheduler = flushScheduler;
     this.#apart = [...options.members];
     this.#onSkipped = options.onSkipped;
   }
@@ -124,7 +124,7 @@ export class FanOutFrameBuffer<Member extends BatchMember> {
       return;
     }
     if (this.#length + length > BYTES_MAX) {
-      this.#turn.flushAll(); // all joined outboxes are scheduled, so all leave
+      this.#flushScheduler.flushAll(); // all joined outboxes are scheduled, so all leave
       this.#ensureCapacity(length);
       return;
     }

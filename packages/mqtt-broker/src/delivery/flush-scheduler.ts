@@ -10,7 +10,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { Traces } from '../diagnostics/packet-traces.js';
+import { PacketTraces } from '../diagnostics/packet-traces.js';
 import { type FrameLocation, tightCopy } from '../protocol/publish-frame.js';
 import { OutboundMemoryPool } from './outbound-memory-pool.js';
 
@@ -31,7 +31,7 @@ export const SHARED_FRAME_BYTES = 1024;
 /** The flush scheduler of one broker. */
 export class FlushScheduler {
   readonly clock: Clock;
-  readonly waiting: OutboundMemoryPool;
+  readonly outboundMemory: OutboundMemoryPool;
   #dirty: Flushable[] = [];
   /** An empty list for reuse, so that a flush allocates nothing. */
   #spare: Flushable[] | undefined;
@@ -44,16 +44,16 @@ export class FlushScheduler {
   /** The last deferred frame, and a copy of its shared part. */
   #deferred: { readonly frame: FrameLocation; readonly copy: Buffer } | undefined;
   /** Packet traces of the clients that are being traced. */
-  traces: Traces;
+  traces: PacketTraces;
   /** Bytes passed to transports by all outboxes. */
   bytesWritten = 0;
   /** Non-PUBLISH packets written by all outboxes. */
   packetsWritten = 0;
 
-  constructor(clock: Clock, waiting = new OutboundMemoryPool(clock, Number.POSITIVE_INFINITY)) {
+  constructor(clock: Clock, outboundMemory = new OutboundMemoryPool(clock, Number.POSITIVE_INFINITY)) {
     this.clock = clock;
-    this.waiting = waiting;
-    this.traces = new Traces(clock);
+    this.outboundMemory = outboundMemory;
+    this.traces = new PacketTraces(clock);
   }
 
   /** Schedules a flush at the end of this event-loop iteration. Call at most once per outbox and flush. */

@@ -4,7 +4,7 @@
 // (qos0-burst-limit.ts). So their publishers are paused until the client's socket has drained.
 
 import { MiB } from '@robustmq/stdx/byte-size';
-import { Backlog } from '../limits/publisher-backpressure.js';
+import { Backlog } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';
 import type { SessionPort } from './session-connection-interface.js';
@@ -21,7 +21,7 @@ const READ_BYTES_PER_MS = 10_000;
 const NO_CAPACITY = { bytesMax: 0, messagesMax: 0 } as const;
 
 /** One instance serves all clients of a broker. */
-export class LargeMessages {
+export class LargeMessageBackpressure {
   readonly #queueBudget: QueueMemoryBudget;
   /** Sockets that have not yet drained a large message. */
   readonly #full = new Map<SessionPort, Backlog>();
@@ -34,8 +34,8 @@ export class LargeMessages {
   fill(port: SessionPort, message: OutgoingMessage): void {
     const { length } = message.payload;
     if (length < LARGE_BYTES || port.isLeaving) return;
-    const { pendingBytes, turn } = port.outbox;
-    if (pendingBytes <= Math.min(HOLDING_BYTES, turn.waiting.share / 2)) return;
+    const { pendingBytes, flushScheduler } = port.writeBuffer;
+    if (pendingBytes <= Math.min(HOLDING_BYTES, flushScheduler.outboundMemory.share / 2)) return;
     this.#queueBudget.crowds(message, this.#full.get(port) ?? this.#add(port, pendingBytes));
   }
 

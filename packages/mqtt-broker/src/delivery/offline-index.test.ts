@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { FilterOffsets } from './filter-offsets.js';
 import { OfflineIndex } from './offline-index.js';
-import { FilterOffsets } from './queued-offsets-by-filter.js';
 
 let thinned = 0;
 

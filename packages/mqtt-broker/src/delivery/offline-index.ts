@@ -16,7 +16,7 @@ import { inPortions } from '@robustmq/stdx/portioned-loop';
 import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { OfflineIndexView, UnreadRange } from '../log/unread-offset-tracker.js';
-import type { FilterOffsets } from './queued-offsets-by-filter.js';
+import type { FilterOffsets } from './filter-offsets.js';
 
 /** Maximum number of ranges on the node (64 MiB). Above it, adjacent ranges are merged. */
 const RANGES_MAX = 4_194_304;

@@ -10,7 +10,7 @@ import type { SubscriptionGrant } from './delivery-interfaces.js';
 import type { DeliveryStats } from './delivery-stats.js';
 import type { DurableInflightDeps, RestoredDelivery } from './durable-inflight.js';
 
-export interface DurableDeliveryDeps {
+export interface PersistentSessionDeliveryDeps {
   /** The consumer group under which the session's cursors are committed. */
   readonly consumer: string;
   readonly generation: () => number | undefined;

@@ -31,7 +31,7 @@ import { DurableInflight, type DurableInflightDeps, type Inflight } from './dura
 import { checkExpiry } from './message-expiry.js';
 import { oldestPublishTime } from './oldest-queued-message.js';
 import { PacketIdState } from './packet-id-table.js';
-import type { DeliveryOrigin, DurableDeliveryDeps } from './persistent-delivery-deps.js';
+import type { DeliveryOrigin, PersistentSessionDeliveryDeps } from './persistent-delivery-deps.js';
 import { sourceOf } from './qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from './qos2-snapshot-entry.js';
 import {
@@ -74,7 +74,7 @@ export class PersistentSessionDelivery
 {
   cursorState: CursorOwner['cursorState'] = 'kept';
   committedAt: CursorOwner['committedAt'];
-  readonly #deps: DurableDeliveryDeps;
+  readonly #deps: PersistentSessionDeliveryDeps;
   /** Undefined while the client is offline and no message is in flight. */
   #flight: Flight | undefined;
   readonly #positions: UnreadOffsetTracker;
@@ -87,7 +87,7 @@ export class PersistentSessionDelivery
   /** While true, non-shared messages stay in the log, so that a bridge can receive an older backlog first. */
   isDeferred = false;
 
-  constructor(deps: DurableDeliveryDeps, from: DeliveryOrigin) {
+  constructor(deps: PersistentSessionDeliveryDeps, from: DeliveryOrigin) {
     this.#deps = deps;
     this.#positions = new UnreadOffsetTracker(from.positions, deps.log);
     for (const range of from.unread ?? []) this.#positions.takeOver(range);
@@ -521,7 +521,7 @@ export class PersistentSessionDelivery
       return;
     }
     this.#window.spend();
-    link.port.outbox.resendFrame(frame, packetId);
+    link.port.writeBuffer.resendFrame(frame, packetId);
   }
 
   /**
@@ -583,6 +583,6 @@ function write(
   { attempt, packetId }: Pick<Inflight, 'attempt' | 'packetId'>,
   frame: PublishFrame,
 ): void {
-  if (attempt === 'first') port.outbox.writeFrame(frame, packetId);
-  else port.outbox.resendFrame(frame, packetId);
+  if (attempt === 'first') port.writeBuffer.writeFrame(frame, packetId);
+  else port.writeBuffer.resendFrame(frame, packetId);
 }

@@ -23,14 +23,14 @@ export type BurstRefusal = 'burst' | 'node_queue';
 
 export class Qos0BurstLimit {
   readonly #limits: BurstLimits;
-  readonly #turn: FlushScheduler;
+  readonly #flushScheduler: FlushScheduler;
   #endsAtMs: number | undefined;
   #peakBytes = 0;
   refusal: BurstRefusal | undefined;
 
-  constructor(limits: BurstLimits, turn: FlushScheduler) {
+  constructor(limits: BurstLimits, flushScheduler: FlushScheduler) {
     this.#limits = limits;
-    this.#turn = turn;
+    this.#flushScheduler = flushScheduler;
   }
 
   /** Returns whether the queue may hold this many bytes of QoS 0. */
@@ -42,9 +42,9 @@ export class Qos0BurstLimit {
   #refusalOf(bytes: number): BurstRefusal | undefined {
     const { burstBytes, burstMs, highWaterBytes } = this.#limits;
     if (bytes > burstBytes) return 'burst';
-    if (bytes > this.#turn.waiting.deferredShare(highWaterBytes)) return 'node_queue';
+    if (bytes > this.#flushScheduler.outboundMemory.deferredShare(highWaterBytes)) return 'node_queue';
     if (bytes <= Math.max(highWaterBytes, this.#peakBytes)) return undefined;
-    const nowMs = this.#turn.clock.now();
+    const nowMs = this.#flushScheduler.clock.now();
     this.#endsAtMs ??= nowMs + burstMs;
     this.#peakBytes = bytes;
     return nowMs > this.#endsAtMs ? 'burst' : undefined;

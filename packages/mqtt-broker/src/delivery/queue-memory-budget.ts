@@ -2,9 +2,9 @@
 //
 // A single slow subscriber must not delay publishers for long, so its own queue is bounded (subscriber-queue.ts). Many
 // slow subscribers together can exhaust the node's memory, so publishers are paused before the budget is used up
-// (limits/publisher-backpressure.ts). If they resume and exceed the budget, messages are dropped and counted.
+// (limits/backlog.ts). If they resume and exceed the budget, messages are dropped and counted.
 
-import { Backlog, type BacklogKinds, type PausablePublisher } from '../limits/publisher-backpressure.js';
+import { Backlog, type BacklogKinds, type PausablePublisher } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { OutboundMemoryPool } from './outbound-memory-pool.js';
 

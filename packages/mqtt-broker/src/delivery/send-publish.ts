@@ -66,7 +66,7 @@ export function sendPublish<Sent extends Sending>(
     port.observer?.onSent(message, packetId);
   }
   const aliased = port.aliases?.frameOf(message, shape, port.maximumPacketSize);
-  port.outbox.writeFrame(aliased ?? frame, packetId);
+  port.writeBuffer.writeFrame(aliased ?? frame, packetId);
   return 'sent';
 }
 
@@ -124,14 +124,14 @@ export function sendQoS0(
 
 /** Returns whether a congested port accepts a QoS 0 message under its burst allowance. */
 function admitsBurst(port: SessionPort, message: OutgoingMessage): boolean {
-  return !port.isLeaving && port.outbox.admitsBurst(message.heldBytes);
+  return !port.isLeaving && port.writeBuffer.admitsBurst(message.heldBytes);
 }
 
 /** Sends a message at QoS 0. A congested port queues the message within its burst allowance, and otherwise drops it. */
 export function sendOrDrop(port: SessionPort, sending: Sending, stats: DeliveryStats): void {
   if (!port.congested || admitsBurst(port, sending.message)) sendPublish(port, sending, stats);
   else if (!port.isLeaving)
-    stats.onCongested(port.outbox.burstRefusal, { client: port.clientId, topic: sending.message.topicName });
+    stats.onCongested(port.writeBuffer.burstRefusal, { client: port.clientId, topic: sending.message.topicName });
 }
 
 export function shapeFor({ version }: SessionPort, { message, terms }: Sending, qos: QoS): FrameShape {

@@ -125,7 +125,7 @@ export class SendWindow {
 }
 
 export function sendPubrel(link: DeliveryLink, packetId: number): void {
-  link.port.outbox.writeAck(PUBREL_FIRST_BYTE, packetId);
+  link.port.writeBuffer.writeAck(PUBREL_FIRST_BYTE, packetId);
 }
 
 /**
@@ -134,5 +134,5 @@ export function sendPubrel(link: DeliveryLink, packetId: number): void {
 export function sendPubrelForUnknown(link: DeliveryLink, packetId: number): void {
   const packet = { packetId, reasonCode: ReasonCode.packetIdentifierNotFound };
   const bytes = encodeAck(PacketType.pubrel, packet, link.profile);
-  if (bytes) link.port.outbox.write(bytes);
+  if (bytes) link.port.writeBuffer.write(bytes);
 }

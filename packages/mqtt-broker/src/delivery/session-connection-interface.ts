@@ -1,10 +1,10 @@
 import type { ClientIdentity } from '../access/authorizer.js';
-import type { ProtocolCheck } from '../limits/protocol-strictness.js';
+import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientObserver } from './client-event-callbacks.js';
-import type { Outbox } from './connection-write-buffer.js';
+import type { ConnectionWriteBuffer } from './connection-write-buffer.js';
 import type { DeliveredMessage, DeliveryChange } from './in-process-message-types.js';
 import type { OutboundAliases } from './outbound-aliases.js';
 
@@ -19,7 +19,7 @@ export interface SessionPort extends ClientIdentity {
   /** Undefined if the client accepts no topic aliases. [MQTT-3.1.2-27] */
   readonly aliases: OutboundAliases | undefined;
   /** Buffer for encoded packets, flushed to the socket once per event-loop iteration. */
-  readonly outbox: Outbox;
+  readonly writeBuffer: ConnectionWriteBuffer;
   /** Returns whether this protocol violation is tolerated. If it is not, the caller must disconnect the client. */
   tolerates(check: ProtocolCheck): boolean;
   /** Application hook that allows, blocks or modifies a message for this client. Undefined if no hook is installed. */

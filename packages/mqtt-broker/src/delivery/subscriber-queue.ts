@@ -4,13 +4,13 @@
 //   - The queue is bounded by message count, by bytes and by the node's budget. Excess messages are dropped and
 //     counted. A single message fits regardless of its size.
 //   - Backpressure starts before messages are dropped. A publisher whose message nearly fills the queue is paused until
-//     the queue is half empty (limits/publisher-backpressure.ts). Messages from a peer broker get extra headroom until their publisher
+//     the queue is half empty (limits/backlog.ts). Messages from a peer broker get extra headroom until their publisher
 //     is paused.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
-import { Backlog } from '../limits/publisher-backpressure.js';
+import { Backlog } from '../limits/backlog.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { DeliveryStats, DroppedMessage } from './delivery-stats.js';
 import type { QueueMemoryBudget } from './queue-memory-budget.js';

@@ -3,14 +3,14 @@
 import type { TracedClient } from '../diagnostics/packet-traces.js';
 import type { BurstLimits } from './qos0-burst-limit.js';
 
-export interface OutboxLimits extends BurstLimits {
+export interface WriteBufferLimits extends BurstLimits {
   /** The outbox is congested when more bytes than this are waiting for the kernel. */
   readonly highWaterBytes: number;
   /** The client is disconnected when more bytes than this are unsent. */
   readonly bytesMax: number;
 }
 
-export interface OutboxOwner extends TracedClient {
+export interface WriteBufferOwner extends TracedClient {
   /** Called when a congested outbox has drained. */
   onWritable(): void;
   onCongested(): void;

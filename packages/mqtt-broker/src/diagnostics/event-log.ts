@@ -11,7 +11,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
 import { topicMatches } from '../protocol/topic-filter.js';
-import { Traces } from './packet-traces.js';
+import { PacketTraces } from './packet-traces.js';
 import { TopK } from './top-k.js';
 
 type ConnectionEventKind = 'connected' | 'left' | 'closed' | 'taken over' | 'refused';
@@ -84,7 +84,7 @@ export interface EventQuery {
 /** The events of one broker. */
 export class EventLog {
   /** Each event is also added to the traces that match it. */
-  readonly traces: Traces;
+  readonly traces: PacketTraces;
   readonly #time: RecordTime;
   readonly #rings = new Map<EventKind, Ring>();
   readonly #startMs: number;
@@ -95,7 +95,7 @@ export class EventLog {
   constructor(clock: Clock) {
     this.#time = new RecordTime(clock);
     this.#startMs = this.#time.now();
-    this.traces = new Traces(clock);
+    this.traces = new PacketTraces(clock);
   }
 
   add(kind: EventKind, fields: EventFields, count = 1): void {

@@ -14,7 +14,7 @@ import type { Message } from '../protocol/message.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { DistinctCount } from './distinct-count.js';
 import { RecentMessages } from './recent-messages.js';
-import { TopicCount, TopicNode } from './topic-tree-node.js';
+import { TopicCount, TopicTreeNode } from './topic-tree-node.js';
 
 /** Counting stops when view() has not been called for this long. */
 const VIEWER_TIMEOUT_MS = 60_000;
@@ -53,7 +53,7 @@ export interface CountedTopic {
 /** The node and counters for the messages of a topic. */
 interface TopicSlot {
   readonly by: Counting;
-  readonly node: TopicNode;
+  readonly node: TopicTreeNode;
   readonly counts: TopicCount;
   /** `branch` if the topic is aggregated under a branch because it has no node of its own. */
   readonly kind: 'topic' | 'branch';
@@ -61,7 +61,7 @@ interface TopicSlot {
 
 /** The counts since the first view(). Discarded when no viewer remains. */
 export interface Counting {
-  readonly root: TopicNode;
+  readonly root: TopicTreeNode;
   readonly sinceMs: number;
   /** Incremented on each change of the tree. */
   round: number;
@@ -81,7 +81,7 @@ interface OpenTopic {
 }
 
 /** The live topic tree of one broker. */
-export class LiveTopics {
+export class LiveTopicCounters {
   /** Whether callers must pass messages to count(). */
   isOn = false;
   readonly #clock: Clock;
@@ -89,7 +89,7 @@ export class LiveTopics {
   #lastViewedMs = 0;
   #timer: Timer | undefined;
   /** Topics whose counts have not been propagated to their parent branches yet. */
-  #touched: TopicNode[] = [];
+  #touched: TopicTreeNode[] = [];
   /** Topics whose newest message has not been copied yet. */
   #unread: TopicCount[] = [];
   readonly #storeValues = (): void => this.#storeNewest();
@@ -146,7 +146,7 @@ export class LiveTopics {
       return { counting: this.#counting, state: 'goes on' };
     }
     this.#counting = {
-      root: new TopicNode('', undefined),
+      root: new TopicTreeNode('', undefined),
       sinceMs: this.#lastViewedMs,
       round: 1,
       bytes: 0,
@@ -300,9 +300,9 @@ export class LiveTopics {
     this.#touched = [];
     counting.round++;
     for (const node of touched) {
-      const { own, others, parent, pending, rate } = node;
+      const { own, overflow, parent, pending, rate } = node;
       own?.addUp(nowMs);
-      others?.addUp(nowMs);
+      overflow?.addUp(nowMs);
       rate.add(pending, nowMs);
       node.pending = 0;
       node.changed = counting.round;
@@ -335,7 +335,7 @@ export class LiveTopics {
   }
 }
 
-function branchFor(node: TopicNode, counting: Counting): TopicSlot {
-  node.others ??= new TopicCount();
-  return { by: counting, node, counts: node.others, kind: 'branch' };
+function branchFor(node: TopicTreeNode, counting: Counting): TopicSlot {
+  node.overflow ??= new TopicCount();
+  return { by: counting, node, counts: node.overflow, kind: 'branch' };
 }

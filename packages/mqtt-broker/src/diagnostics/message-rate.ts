@@ -22,7 +22,7 @@ export function intervalRate(count: number, gapMs: number, idleMs: number): numb
 }
 
 /** Messages per second of one topic, branch or client. */
-export class Rate {
+export class MessageRate {
   #period = 0;
   #now = 0;
   #before = 0;

@@ -59,7 +59,7 @@ interface Running extends TraceOptions {
 }
 
 /** The traces of one broker. */
-export class Traces {
+export class PacketTraces {
   /** Whether callers must report packets. */
   isOn = false;
   readonly #clock: Clock;

@@ -2,7 +2,7 @@
 
 import type { Message } from '../protocol/message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
-import { Rate } from './message-rate.js';
+import { MessageRate } from './message-rate.js';
 
 /** Publishers counted individually per topic. Further publishers share one counter. */
 const PUBLISHERS_MAX = 16;
@@ -25,7 +25,7 @@ export interface LastMessage {
  */
 export class PublisherCount {
   readonly publisher: string | undefined;
-  readonly rate = new Rate();
+  readonly rate = new MessageRate();
   /** Messages not yet added to the rate. */
   pending = 0;
 
@@ -108,23 +108,23 @@ export class TopicCount {
 /** Removes the correlation data, which would keep the whole socket read buffer in memory. */
 export function withoutCorrelationData(properties: MessageProperties | undefined): MessageProperties | undefined {
   if (properties?.correlationData === undefined) return properties;
-  const { correlationData: _, ...others } = properties;
-  return others;
+  const { correlationData: _, ...rest } = properties;
+  return rest;
 }
 
 /** Shared by all leaf nodes, which are the majority. */
-const NO_CHILDREN: ReadonlyMap<string, TopicNode> = new Map();
+const NO_CHILDREN: ReadonlyMap<string, TopicTreeNode> = new Map();
 
-export class TopicNode {
+export class TopicTreeNode {
   readonly path: string;
-  readonly parent: TopicNode | undefined;
-  children: ReadonlyMap<string, TopicNode> = NO_CHILDREN;
+  readonly parent: TopicTreeNode | undefined;
+  children: ReadonlyMap<string, TopicTreeNode> = NO_CHILDREN;
   /** The counts of this topic itself. Undefined if the node is only a branch. */
   own: TopicCount | undefined;
   /** The aggregated counts of descendant topics that have no node of their own. */
-  others: TopicCount | undefined;
+  overflow: TopicCount | undefined;
   /** The rate of all topics in this subtree. */
-  readonly rate = new Rate();
+  readonly rate = new MessageRate();
   /** The number of topics in this subtree. */
   topics = 0;
   /** The number of those topics that were added from retained messages. */
@@ -136,20 +136,20 @@ export class TopicNode {
   /** The round in which this subtree last changed. Rounds increase monotonically. */
   changed = 0;
 
-  constructor(level: string, parent: TopicNode | undefined) {
+  constructor(level: string, parent: TopicTreeNode | undefined) {
     this.parent = parent;
     this.path = parent?.parent === undefined ? level : `${parent.path}/${level}`;
   }
 
-  addChild(level: string): TopicNode {
-    const child = new TopicNode(level, this);
+  addChild(level: string): TopicTreeNode {
+    const child = new TopicTreeNode(level, this);
     if (this.children === NO_CHILDREN) this.children = new Map([[level, child]]);
-    else (this.children as Map<string, TopicNode>).set(level, child); // created above
+    else (this.children as Map<string, TopicTreeNode>).set(level, child); // created above
     return child;
   }
 
   /** Yields this node and its ancestors, excluding the root. */
-  *selfAndAncestors(): Generator<TopicNode> {
-    for (let node: TopicNode = this; node.parent !== undefined; node = node.parent) yield node;
+  *selfAndAncestors(): Generator<TopicTreeNode> {
+    for (let node: TopicTreeNode = this; node.parent !== undefined; node = node.parent) yield node;
   }
 }

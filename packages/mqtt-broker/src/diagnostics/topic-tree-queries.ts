@@ -4,7 +4,7 @@ import type { QoS } from '../protocol/packets.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { Counting } from './live-topic-counters.js';
 import { TopK } from './top-k.js';
-import type { TopicCount, TopicNode } from './topic-tree-node.js';
+import type { TopicCount, TopicTreeNode } from './topic-tree-node.js';
 
 export interface RowsQuery {
   /** Branches whose children are requested. Undefined means the top level. */
@@ -24,7 +24,7 @@ export interface RowsQuery {
   readonly isSampled?: boolean | undefined;
 }
 
-const byName = (one: TopicNode, other: TopicNode): number => (one.path < other.path ? -1 : 1);
+const byName = (one: TopicTreeNode, other: TopicTreeNode): number => (one.path < other.path ? -1 : 1);
 
 /** Selects the first rows of a branch or search, in sort order, from topics offered one at a time. */
 export class FirstRows {
@@ -32,17 +32,17 @@ export class FirstRows {
   total = 0;
   readonly #query: RowsQuery;
   readonly #matches: (path: string) => boolean;
-  readonly #found: TopK<TopicNode>;
+  readonly #found: TopK<TopicTreeNode>;
 
   constructor({ sinceMs }: Counting, query: RowsQuery, nowMs: number) {
-    const rateOf = ({ rate }: TopicNode) => rate.perSecond(nowMs, sinceMs);
-    const byRate = (one: TopicNode, other: TopicNode) => rateOf(other) - rateOf(one) || byName(one, other);
+    const rateOf = ({ rate }: TopicTreeNode) => rate.perSecond(nowMs, sinceMs);
+    const byRate = (one: TopicTreeNode, other: TopicTreeNode) => rateOf(other) - rateOf(one) || byName(one, other);
     this.#query = query;
     this.#matches = query.matching === undefined ? () => true : matcherOf(query.matching);
     this.#found = new TopK(query.limit, query.sort === 'name' ? byName : byRate);
   }
 
-  offer(node: TopicNode): void {
+  offer(node: TopicTreeNode): void {
     const { after, matching } = this.#query;
     if (matching !== undefined && node.own === undefined) return; // a branch, not a topic
     if ((after !== undefined && node.path <= after) || !this.#matches(node.path)) return;
@@ -51,14 +51,14 @@ export class FirstRows {
   }
 
   /** Returns the selected rows, limited to those changed after `since` if the query sets it. */
-  changed(): TopicNode[] {
+  changed(): TopicTreeNode[] {
     const { since = -1 } = this.#query;
     return this.#found.items.filter(({ changed }) => changed > since);
   }
 }
 
-export function nodeAt(root: TopicNode, path: string): TopicNode | undefined {
-  let node: TopicNode | undefined = root;
+export function nodeAt(root: TopicTreeNode, path: string): TopicTreeNode | undefined {
+  let node: TopicTreeNode | undefined = root;
   for (const level of path.split('/')) node = node?.children.get(level);
   return node;
 }
@@ -75,10 +75,10 @@ function matcherOf(matching: string): (path: string) => boolean {
 }
 
 /** Yields all topics in a subtree, and the branches that aggregate topics over the limit. */
-export function* topicsBelow(branch: TopicNode): Generator<TopicNode> {
+export function* topicsBelow(branch: TopicTreeNode): Generator<TopicTreeNode> {
   const left = [branch];
   for (let node = left.pop(); node !== undefined; node = left.pop()) {
-    if (node.own !== undefined || node.others !== undefined) yield node;
+    if (node.own !== undefined || node.overflow !== undefined) yield node;
     if (node.children.size > 0) for (const child of node.children.values()) left.push(child);
   }
 }
@@ -136,9 +136,9 @@ export class Publishers {
     this.#topics = new TopK(query.topicsMax, byRate);
   }
 
-  offer({ path, own, others }: TopicNode, nowMs: number): void {
+  offer({ path, own, overflow }: TopicTreeNode, nowMs: number): void {
     if (!this.#matches(path)) return;
-    if (others !== undefined) this.#add(path, others, nowMs);
+    if (overflow !== undefined) this.#add(path, overflow, nowMs);
     if (own === undefined) return;
     const rate = this.#add(path, own, nowMs);
     if (rate > 0) this.#topics.offer({ path, rate, qos: own.qos, payloadBytes: own.payloadBytes });

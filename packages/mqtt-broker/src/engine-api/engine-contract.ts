@@ -18,7 +18,7 @@ import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { StreamsStatus } from '../cluster/stream-status.js';
 import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
-import type { BacklogKinds } from '../limits/publisher-backpressure.js';
+import type { BacklogKinds } from '../limits/backlog.js';
 import type { StreamPolicy } from '../log/stream-config-parser.js';
 import type {
   ConnectPacket,
@@ -242,9 +242,9 @@ export interface SessionEngine {
   readonly cluster: ServingTogether | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;
   /** The `$SYS` statistics that the brokers of a cluster exchange; undefined for a standalone broker. */
-  readonly readings: Pick<PeerSysStats, 'node' | 'tell' | 'ofOthers'> | undefined;
+  readonly peerStats: Pick<PeerSysStats, 'node' | 'tell' | 'ofPeers'> | undefined;
   /** Announces to peers whether this broker accepts clients. */
-  takeClients(answer: 'yes' | 'no'): void;
+  acceptClients(answer: 'yes' | 'no'): void;
   /**
    * Persists cursors and sessions, and stops the engine. Close the connections first: a session that is still attached
    * is treated as having lost its connection.

@@ -1,7 +1,7 @@
 // The options of the session engine. Numeric and enumerated options are described in limits/option-tables.ts.
 
 import { type OptionsOf, resolveOptions, SESSION_OPTIONS } from '../limits/option-tables.js';
-import { resolveStorageRules, type StorageRule } from '../log/storage-routing-rules.js';
+import { resolveStorageRules, type StorageRule } from '../log/storage-rules.js';
 import { type ResolvedStreamPolicy, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import type { Warn } from '../protocol/config-entry-parser.js';
 import { MqttError } from '../protocol/errors.js';
@@ -20,7 +20,7 @@ export interface EngineOptions extends OptionsOf<typeof SESSION_OPTIONS> {
   readonly streams?: readonly (StreamPolicy | string)[];
   /**
    * Rules that route topics to a named storage, such as `redis telemetry/#`. The first matching rule applies
-   * (log/storage-routing-rules.ts). Pass the storages to startBroker(). Default: none.
+   * (log/storage-rules.ts). Pass the storages to startBroker(). Default: none.
    */
   readonly storageRules?: readonly (StorageRule | string)[];
   /**

@@ -16,7 +16,7 @@ import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { EngineSessions } from './engine-sessions.js';
 
 export interface ClusterWiringDeps {
-  readonly cluster: JoinedCluster;
+  readonly joinedCluster: JoinedCluster;
   readonly storage: ShardStorage;
   readonly clock: Clock;
   /** The message shards. */
@@ -43,17 +43,17 @@ export class ClusterWiring {
   }
 
   get admitsPeers(): boolean {
-    return this.#deps.cluster.others.admitsPeers;
+    return this.#deps.joinedCluster.cluster.admitsPeers;
   }
 
-  get readings(): PeerSysStats {
-    return this.#deps.cluster.others.readings;
+  get peerStats(): PeerSysStats {
+    return this.#deps.joinedCluster.cluster.peerStats;
   }
 
   get numbers(): ClusterNumbers {
-    const { cluster, messages, sessions } = this.#deps;
-    const { peers, messagesReceived, takeover, announcer } = cluster.others;
-    const { forwarded: messagesSent, awaitingPeers } = messages.path;
+    const { joinedCluster, messages, sessions } = this.#deps;
+    const { peers, messagesReceived, takeover, announcer } = joinedCluster.cluster;
+    const { forwarded: messagesSent, awaitingPeers } = messages.publishPath;
     return {
       peers,
       messagesSent,
@@ -64,7 +64,7 @@ export class ClusterWiring {
   }
 
   get servingBrokers(): ServingTogether {
-    const { node: here, listed, unreachable: silent, peers } = this.#deps.cluster.others;
+    const { node: here, listed, unreachable: silent, peers } = this.#deps.joinedCluster.cluster;
     const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
       isHeard && aheadMs ? [{ node, aheadMs }] : [],
     );
@@ -84,7 +84,7 @@ export class ClusterWiring {
    * it.
    */
   listen(topicFilter: string): () => void {
-    const { announcer } = this.#deps.cluster.others;
+    const { announcer } = this.#deps.joinedCluster.cluster;
     void announcer.hold(topicFilter, 'live');
     let state: 'told' | 'taken back' = 'told';
     return () => {
@@ -94,23 +94,23 @@ export class ClusterWiring {
   }
 
   acceptClients(answer: 'yes' | 'no'): void {
-    this.#deps.cluster.others.acceptClients(answer);
+    this.#deps.joinedCluster.cluster.acceptClients(answer);
   }
 
   /** Resolves when the broker may accept clients. Errors: MetaError. */
   async start(): Promise<void> {
-    const { cluster, messages, sessions } = this.#deps;
-    const { others, lowWatermarks } = cluster;
+    const { joinedCluster, messages, sessions } = this.#deps;
+    const { cluster, lowWatermarks } = joinedCluster;
     await lowWatermarks.publish(messages.dispatched.ends());
-    const duty = others.admitsPeers ? this.#followPeers() : undefined;
-    others.start({
-      onMessage: (...given) => messages.path.onPeerMessage(...given),
+    const duty = cluster.admitsPeers ? this.#followPeers() : undefined;
+    cluster.start({
+      onMessage: (...given) => messages.publishPath.onPeerMessage(...given),
       onFilterChanged: (filter) => messages.index.forgetMatches(filter),
-      give: (question, hand) => sessions.components.sender.handOver(question, hand),
+      handOver: (question, hand) => sessions.components.sender.handOver(question, hand),
       ticketOf: (clientId) => sessions.components.registry.ticketOf(clientId),
       ends: () => messages.dispatched.ends(),
       sessions: () => sessions.components.registry.durable,
-      retaining: () => messages.retained.pendingWrites(),
+      pendingRetainedWrites: () => messages.retained.pendingWrites(),
       publisher: (clientId) => sessions.components.registry.get(clientId)?.link,
       onGroupFrame: (frame, from) => sessions.components.groups.onFrame(frame, from),
       onActivityFrame: (content, from) => messages.silence.onFrame(content, from),
@@ -130,27 +130,27 @@ export class ClusterWiring {
     await sessions.components.adoption.run(STANDALONE_EPOCH);
     await new Promise<void>((resolve) => {
       this.#onChange = () => {
-        if (others.isReady || this.#state === 'closed') resolve();
+        if (cluster.isReady || this.#state === 'closed') resolve();
       };
       this.#onChange();
     });
     if (this.#state === 'closed') return;
-    await others.serve();
+    await cluster.serve();
     messages.silence.onBrokersChanged();
     messages.delayed.start((clientId, packetId, at) => sessions.storeIncoming(clientId, packetId, at), duty);
   }
 
   /** Starts following the writes of peers. Returns this broker's role in publishing delayed messages. */
   #followPeers(): DelayedDuty {
-    const { cluster, messages, ids } = this.#deps;
-    const { others } = cluster;
+    const { joinedCluster, messages, ids } = this.#deps;
+    const { cluster } = joinedCluster;
     for (const [shard, id] of ids.entries()) this.follow(shard, id);
-    messages.retained.follow(() => others.awaitRetainedWrites());
+    messages.retained.follow(() => cluster.awaitRetainedWrites());
     this.#stops.push(() => messages.retained.unfollow());
     return {
-      epoch: others.epoch,
-      isOurs: () => others.oldest === others.epoch,
-      isRemembered: (epoch) => others.isRemembered(epoch),
+      epoch: cluster.epoch,
+      isOurs: () => cluster.oldest === cluster.epoch,
+      isRemembered: (epoch) => cluster.isRemembered(epoch),
     };
   }
 
@@ -159,19 +159,19 @@ export class ClusterWiring {
     this.#state = 'closed';
     this.#onChange();
     for (const stop of this.#stops) stop();
-    await this.#deps.cluster.others.close();
+    await this.#deps.joinedCluster.cluster.close();
   }
 
   /** Dispatches the messages that peers append to the shard. */
   follow(shard: number, id: ShardId): void {
     const { storage, clock, messages } = this.#deps;
-    const { path, dispatched } = messages;
+    const { publishPath, dispatched } = messages;
     let state: 'quiet' | 'looking' = 'quiet';
     const look = () => {
       state = 'quiet';
       const grownTo = dispatched.knownEndOf(shard);
       if (this.#state === 'closed' || grownTo <= dispatched.endOf(shard)) return;
-      if (!path.log.isBusy(shard)) path.onGrown(shard, grownTo);
+      if (!publishPath.log.isBusy(shard)) publishPath.onGrown(shard, grownTo);
       else {
         state = 'looking';
         clock.setTimer(RECHECK_MS, look);

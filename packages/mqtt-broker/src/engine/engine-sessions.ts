@@ -49,15 +49,15 @@ export class EngineSessions {
   /** Restores inherited sessions. Wills and timers start only after all sessions are restored. Errors: StorageError. */
   async start({ inherited, sessions: recovered, places }: OpenedLog): Promise<void> {
     const { messages, sessionLog, onProgress } = this.#deps;
-    const { groups, handshakes, backlogScan: search, unreleased, checkpoints } = this.components;
+    const { groups, qos2Tracker, backlogScan: search, unreleased, checkpoints } = this.components;
     if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
-    if (places === 'lowered') await sessionLog.snapshot(this.components.logEnds(), handshakes.states());
+    if (places === 'lowered') await sessionLog.snapshot(this.components.logEnds(), qos2Tracker.states());
     await this.#takeFromMany();
     await this.components.lifecycle.startTimers(onProgress);
     messages.cursors.start({
       groups: () => groups.owners(),
       sessions: () => this.components.registry.deliveries(),
-      settledEnds: () => messages.path.settledEnds(),
+      settledEnds: () => messages.publishPath.settledEnds(),
       areComplete: () => groups.hasAllCursors,
       onInterval: () => {
         groups.review();
@@ -177,7 +177,7 @@ export class EngineSessions {
 
   /** See EngineQueries.rewindClient(). */
   rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
-    const { clock, logger, shards, storage, reached, rights: permissions } = this.#deps;
+    const { clock, logger, shards, storage, limitReporter, permissions } = this.#deps;
     const { reader, index } = this.#deps.messages;
     const { registry, lifecycle, rewinder, writeTimeout } = this.components;
     return rewindClient(clientId, options, {
@@ -185,7 +185,7 @@ export class EngineSessions {
       logger,
       shards,
       storage,
-      events: reached.events,
+      events: limitReporter.events,
       permissions,
       reader,
       index,
@@ -205,6 +205,6 @@ export class EngineSessions {
   async #snapshotIfDue(entriesMax?: number): Promise<void> {
     const { messages, sessionLog } = this.#deps;
     if (messages.hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
-    await sessionLog.snapshotIfDue(this.components.logEnds(), () => this.components.handshakes.states(), entriesMax);
+    await sessionLog.snapshotIfDue(this.components.logEnds(), () => this.components.qos2Tracker.states(), entriesMax);
   }
 }

@@ -6,18 +6,18 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { endClient } from '../admin/disconnect-client.js';
-import { EngineQueries } from '../admin/topic-traffic-queries.js';
+import { EngineQueries } from '../admin/engine-queries.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import { LowWatermarks } from '../cluster/log-trim-watermarks.js';
+import { LowWatermarks } from '../cluster/low-watermarks.js';
 import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
 import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import type { EngineStats, SessionEngine } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import { Backlog, pauseCounts } from '../limits/backlog.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import { Backlog, pauseCounts } from '../limits/publisher-backpressure.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
 import { DataLossReporter } from '../losses/data-loss-reporter.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
@@ -44,7 +44,7 @@ export interface EngineDeps {
   readonly storages?: Readonly<Record<string, ShardStorage>> | undefined;
   readonly meta: MetaClient;
   /** The metadata store for sessions, which share no transaction with other data. Default: `meta`. */
-  readonly sessions?: MetaClient;
+  readonly sessionMeta?: MetaClient;
   readonly clock: Clock;
   readonly logger?: Logger;
   /**
@@ -52,19 +52,19 @@ export interface EngineDeps {
    * recheckSubscriptions(); wills and delayed messages are rechecked when due. Default: a granted permission is never
    * revoked.
    */
-  readonly rights?: CurrentPermissions;
+  readonly permissions?: CurrentPermissions;
   /** Records which limits were reached. Default: a new report. */
-  readonly reached?: LimitViolationReporter;
+  readonly limitReporter?: LimitViolationReporter;
   /** Detects whether another process may have taken over. Default: the check provided by `others`. */
   readonly ownership?: ReplacedBrokerCheck;
   /** The memory budget for messages that clients have not read, shared with the queues. Default: not tracked. */
-  readonly waiting?: OutboundMemoryPool;
+  readonly outboundMemory?: OutboundMemoryPool;
   /** Seeds the random share strategies. */
   readonly seed?: string;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
-  readonly others?: ClusterFacade | undefined;
+  readonly cluster?: ClusterFacade | undefined;
 }
 
 const STAYS_ALLOWED: CurrentPermissions = {
@@ -85,38 +85,41 @@ export async function createEngine(
 ): Promise<ObservedEngine> {
   const deps = { ...rest, storage: allStorages(rest.storage, { tenant: options.tenant, otherStorages: storages }) };
   const logger = deps.logger ?? nullLogger;
-  const reached = deps.reached ?? new LimitViolationReporter(deps.clock, logger);
+  const limitReporter = deps.limitReporter ?? new LimitViolationReporter(deps.clock, logger);
   const { appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
-  const { clock, rights = STAYS_ALLOWED, others = singleNodeCluster({ clock, logger, reached }) } = deps;
-  const { backlogs } = others;
+  const { clock, permissions = STAYS_ALLOWED, cluster = singleNodeCluster({ clock, logger, limitReporter }) } = deps;
+  const { backlogs } = cluster;
   const newBacklog = () => new Backlog(backlogs.storage, { bytesMax, messagesMax });
   const openMirrors = async () => {
     const losses = await DataLossReporter.open({ ...deps, logger, tenant: options.tenant });
-    const common = { ...deps, logger, options, reached, losses, newBacklog };
+    const common = { ...deps, logger, options, limitReporter, losses, newBacklog };
     return [losses, ...(await Promise.all([RetainedStore.open(common), DelayedStore.open(common)]))] as const;
   };
-  const joining = { ...deps, others, logger, otherStorages: Object.keys(storages) };
+  const joining = { ...deps, cluster, logger, otherStorages: Object.keys(storages) };
   const join = () => openShardsAndJoin(options, joining);
   const mirrors = openMirrors();
   const [joined, [losses, retained, delayed]] = await Promise.all([
     // Load the slow data before joining. Once this broker has joined, peers wait for it on every new filter.
-    others.admitsPeers ? mirrors.then(join) : join(),
+    cluster.admitsPeers ? mirrors.then(join) : join(),
     mirrors,
   ]);
   const { shards } = joined;
-  const cluster = { others, lowWatermarks: new LowWatermarks({ meta: others.meta, tenant: options.tenant, others }) };
-  const store = new SessionStore(others.fencedMeta(deps.sessions ?? deps.meta), options.tenant, { clock, logger });
+  const joinedCluster = {
+    cluster,
+    lowWatermarks: new LowWatermarks({ meta: cluster.meta, tenant: options.tenant, cluster }),
+  };
+  const store = new SessionStore(cluster.fencedMeta(deps.sessionMeta ?? deps.meta), options.tenant, { clock, logger });
   const logs = new SessionLogManager({ ...joining, tenant: options.tenant, shards, delayedShard: delayed.id, losses });
-  const opened = await logs.open(others.epoch, store);
-  const ownership = deps.ownership ?? others.ownershipCheck();
-  const common = { ...deps, options, logger, reached, losses, rights, shards, cluster, ownership };
+  const opened = await logs.open(cluster.epoch, store);
+  const ownership = deps.ownership ?? cluster.ownershipCheck();
+  const common = { ...deps, options, logger, limitReporter, losses, permissions, shards, joinedCluster, ownership };
   const messages = createMessagePipeline({
     ...common,
     backlogs,
     newBacklog,
     retained,
     delayed,
-    waiting: deps.waiting,
+    outboundMemory: deps.outboundMemory,
     seed: deps.seed ?? 'share',
     connectMsOf: (clientId): number | undefined => {
       const session = sessions.components.registry.get(clientId);
@@ -128,12 +131,19 @@ export async function createEngine(
   const sessions = new EngineSessions({ ...common, store, messages, sessionLog, logs });
   await sessions.start(opened);
   const onBrokersChanged = () => streams.check();
-  const clusterWiring = new ClusterWiring({ ...deps, cluster, ids: shards.ids, messages, sessions, onBrokersChanged });
+  const clusterWiring = new ClusterWiring({
+    ...deps,
+    joinedCluster,
+    ids: shards.ids,
+    messages,
+    sessions,
+    onBrokersChanged,
+  });
   const streams: StreamChanges = new StreamChanges({ ...joining, ...joined, options, messages, clusterWiring });
   const { registry, lifecycle } = sessions.components;
   const insight = new EngineQueries({
     clock,
-    reached,
+    limitReporter,
     sessions: registry,
     endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => sessions.rewindClient(clientId, rewind),
@@ -142,7 +152,7 @@ export async function createEngine(
   });
   const engine = new Engine({ messages, sessions, losses, clusterWiring, insight, streams }, options);
   try {
-    await Promise.race([clusterWiring.start(), others.lost]); // start() hangs once membership is lost
+    await Promise.race([clusterWiring.start(), cluster.lost]); // start() hangs once membership is lost
     streams.start();
   } catch (error) {
     await engine.close();
@@ -181,7 +191,8 @@ class Engine implements ObservedEngine {
   }
 
   get stats(): EngineStats {
-    const { stats, path, index, cursors, retained, delayed, delayedStore, replays, queueBudget } = this.#messages;
+    const { stats, publishPath, index, cursors, retained, delayed, delayedStore, replays, queueBudget } =
+      this.#messages;
     const { registry, lifecycle, groups } = this.#sessions.components;
     const { foreign } = groups; // remote share group members, which their own brokers count
     const messagesKept = cursors.storedMessages;
@@ -201,17 +212,18 @@ class Engine implements ObservedEngine {
       delayedFired: delayed.fired,
       queuedBytes: queueBudget.bytes,
       publishersHeld: pauseCounts(queueBudget.kinds),
-      messagesReceived: path.received,
-      messagesFromClients: path.received - path.readings,
-      payloadBytesReceived: path.receivedBytes,
+      messagesReceived: publishPath.received,
+      messagesFromClients: publishPath.received - publishPath.readings,
+      payloadBytesReceived: publishPath.receivedBytes,
       messagesDelivered: stats.delivered,
       payloadBytesDelivered: stats.deliveredBytes,
-      messagesStored: path.stored,
+      messagesStored: publishPath.stored,
       lossesUnconfirmed: this.#losses.unconfirmed,
       silence: this.#messages.silence.counts,
       messagesKept,
-      messageBytesKept: path.stored === 0 ? 0 : Math.round((messagesKept * path.storedBytes) / path.stored),
-      acks: path.acks.numbers,
+      messageBytesKept:
+        publishPath.stored === 0 ? 0 : Math.round((messagesKept * publishPath.storedBytes) / publishPath.stored),
+      acks: publishPath.acks.numbers,
       messagesDropped: { ...stats.dropped },
     };
   }
@@ -229,11 +241,11 @@ class Engine implements ObservedEngine {
     return this.#shown?.numbers;
   }
 
-  get readings(): SessionEngine['readings'] {
-    return this.#shown?.readings;
+  get peerStats(): SessionEngine['peerStats'] {
+    return this.#shown?.peerStats;
   }
 
-  takeClients(answer: 'yes' | 'no'): void {
+  acceptClients(answer: 'yes' | 'no'): void {
     this.#clusterWiring.acceptClients(answer);
   }
 
@@ -241,16 +253,16 @@ class Engine implements ObservedEngine {
   attach: SessionEngine['attach'] = (request) => this.#sessions.components.connectCoordinator.attach(request);
 
   publish: SessionEngine['publish'] = async (message) => {
-    const { path, delayed } = this.#messages;
+    const { publishPath, delayed } = this.#messages;
     const address = parseDelayedTopic(message.topicName, this.#delayMaxSeconds);
-    if (address === undefined) return path.publishLocal(message);
+    if (address === undefined) return publishPath.publishLocal(message);
     if (address === 'invalid')
       throw new MqttError(
         'TOPIC_NAME_INVALID',
         `${JSON.stringify(message.topicName)}: a delayed topic must be $delayed/<0 to ${this.#delayMaxSeconds}>/<topic>`,
       );
     const { topicName, delaySeconds } = address;
-    if (delaySeconds === 0) return path.publishLocal({ ...message, topicName });
+    if (delaySeconds === 0) return publishPath.publishLocal({ ...message, topicName });
     return delayed.publishLocal({ ...message, topicName }, delaySeconds);
   };
 

@@ -11,16 +11,10 @@ import type { ShardStorage } from '@robustmq/storage-adapter';
 import { BROKER_KEYS, decodeBroker } from '../cluster/broker-list.js';
 import { fenceUnlisted } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import { ShardLayout } from '../cluster/shard-numbering.js';
+import { ShardLayout } from '../cluster/shard-layout.js';
 import { decodePlan, digestOf, NO_STREAMS, ownPlan, planKey, type StreamPlan } from '../cluster/stream-plan.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import {
-  holdersOf,
-  type MessageShards,
-  openMessageShards,
-  streamSetOf,
-  writtenBy,
-} from '../log/open-message-shards.js';
+import { holdersOf, type MessageShards, openMessageShards, streamSetOf, writtenBy } from '../log/message-shards.js';
 import { checkStorages } from '../log/stream-shard-assignment.js';
 import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { resetOffsetsFrom } from '../session/load-sessions.js';
@@ -30,8 +24,8 @@ export interface JoinDeps {
   readonly storage: ShardStorage;
   readonly otherStorages: readonly string[];
   readonly meta: MetaClient;
-  readonly sessions?: MetaClient;
-  readonly others: ClusterFacade;
+  readonly sessionMeta?: MetaClient;
+  readonly cluster: ClusterFacade;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onProgress?: ((text: string) => void) | undefined;
@@ -45,16 +39,16 @@ export interface JoinedShards {
 
 /** Errors: StorageError, MetaError, INVALID_OPTION. */
 export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: JoinDeps): Promise<JoinedShards> {
-  const { meta, others, clock, logger } = deps;
-  const kept = new SessionStore(deps.sessions ?? meta, options.tenant, { clock, logger });
-  const layout = new ShardLayout(others.meta, options.tenant, (n) => resetOffsetsFrom(n, kept, deps.onProgress));
+  const { meta, cluster, clock, logger } = deps;
+  const kept = new SessionStore(deps.sessionMeta ?? meta, options.tenant, { clock, logger });
+  const layout = new ShardLayout(cluster.meta, options.tenant, (n) => resetOffsetsFrom(n, kept, deps.onProgress));
   checkStorages(holdersOf(streamSetOf(options), options), deps.otherStorages);
   const report = { wanted: digestOf(streamSetOf(options)), step: 0 };
   for (;;) {
     const opened = await openByPlan(options, { ...deps, agreement: layout });
     // The join fails if the layout or the plan has changed, as when another starting broker was assigned a slot. In
     // that case, open the shards again.
-    if (opened === undefined || (await others.join([layout.isUnchanged, ...opened.expected], report)) === undefined)
+    if (opened === undefined || (await cluster.join([layout.isUnchanged, ...opened.expected], report)) === undefined)
       continue;
     const { shards, plan } = opened;
     shards.route(plan);
@@ -72,22 +66,22 @@ async function untilBridgesMoved({ streams }: MessageShards, { meta, clock }: Jo
 
 /** Returns the shards, the plan, and the conditions of the join. Returns undefined if a starting peer interfered. */
 async function openByPlan(options: ResolvedEngineOptions, deps: JoinDeps & { readonly agreement: ShardLayout }) {
-  const { meta, others, clock } = deps;
+  const { meta, cluster, clock } = deps;
   if (options.streams.length + options.storageRules.length === 0) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
     const shards = await openMessageShards(options, deps);
     if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
   }
   const { stored, revision, replace } = await readPlan(options.tenant, deps);
-  const { kvs } = await others.meta.range({ prefix: BROKER_KEYS.brokers });
+  const { kvs } = await cluster.meta.range({ prefix: BROKER_KEYS.brokers });
   const isFollowed = kvs.some((one) => decodeBroker(0, one.value)?.streams || one.createRevision < revision);
   // A broker that has lost its lease may still append by the old plan, after the log ends have been read.
   const isOutdated = stored.change !== undefined || digestOf(stored.active) !== digestOf(streamSetOf(options));
-  if (!isFollowed && isOutdated) await fenceUnlisted(others.meta, deps.storage);
+  if (!isFollowed && isOutdated) await fenceUnlisted(cluster.meta, deps.storage);
   const shards = await openMessageShards(options, { ...deps, set: isFollowed ? writtenBy(stored) : undefined });
   const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
   const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
-  const modRevision = plan.step === (others.admitsPeers ? stored : last).step ? revision : await replace(plan);
+  const modRevision = plan.step === (cluster.admitsPeers ? stored : last).step ? revision : await replace(plan);
   if (modRevision === undefined) return undefined;
   return { shards, plan, expected: [unchanged(planKey(options.tenant), { modRevision })] };
 }
@@ -105,16 +99,16 @@ async function newestPlan(meta: MetaClient, tenant: string): Promise<StreamPlan>
 const copyKey = (tenant: string): string => `mqtt/${tenant}/own-streams`;
 
 /** Reads the plan and the newest epoch. `replace` returns the new revision, unless one of them has changed since. */
-export async function readPlan(tenant: string, { meta, others }: JoinDeps) {
+export async function readPlan(tenant: string, { meta, cluster }: JoinDeps) {
   const key = planKey(tenant);
-  const [kv, newest] = await Promise.all([others.meta.get(key), others.meta.get(BROKER_KEYS.newest)]);
+  const [kv, newest] = await Promise.all([cluster.meta.get(key), cluster.meta.get(BROKER_KEYS.newest)]);
   const replace = async (plan: StreamPlan, { when = [], then = [] }: Partial<Transaction> = {}) => {
     const value = Buffer.from(JSON.stringify(plan));
-    const { succeeded, revision } = await others.meta.transact({
+    const { succeeded, revision } = await cluster.meta.transact({
       when: [unchanged(key, kv), unchanged(BROKER_KEYS.newest, newest), ...when],
       then: [{ put: { key, value } }, ...then],
     });
-    if (!others.admitsPeers) meta.put(copyKey(tenant), value).catch(() => {}); // a full disk must not stop the broker
+    if (!cluster.admitsPeers) meta.put(copyKey(tenant), value).catch(() => {}); // a full disk must not stop the broker
     return succeeded ? revision : undefined;
   };
   return { stored: decodePlan(kv?.value), revision: kv?.modRevision ?? 0, newest: Number(`${newest?.value}`), replace };

@@ -10,7 +10,7 @@ import { decodePlan, digestOf, nextStep, planKey, type StreamPlan, withEnds } fr
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
 import type { StreamControl } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { holdersOf, type StreamSet, streamSetOf, writtenBy } from '../log/open-message-shards.js';
+import { holdersOf, type StreamSet, streamSetOf, writtenBy } from '../log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import { checkStorages, labelOf, openSlots, withSlots } from '../log/stream-shard-assignment.js';
 import { outdatedBridges } from '../metadata/bridge-queues.js';
@@ -56,24 +56,24 @@ export class StreamChanges implements StreamControl {
   }
 
   get #peers(): ListedBroker[] {
-    const { others } = this.#deps;
-    return others.listed.filter(({ epoch }) => epoch !== others.epoch).sort((a, b) => a.node - b.node);
+    const { cluster } = this.#deps;
+    return cluster.listed.filter(({ epoch }) => epoch !== cluster.epoch).sort((a, b) => a.node - b.node);
   }
 
   /** Called once the broker has joined and has adopted the sessions of stopped brokers. */
   start(): void {
     this.#state = 'open';
-    if (this.#deps.others.admitsPeers) this.check();
+    if (this.#deps.cluster.admitsPeers) this.check();
   }
 
   async set(streams: readonly (StreamPolicy | string)[]): Promise<void> {
-    const { options, otherStorages, others, clock, logger } = this.#deps;
+    const { options, otherStorages, cluster, clock, logger } = this.#deps;
     const wanted = streamSetOf({ ...options, streams: resolveStreamPolicies(streams, (text) => logger.warn(text)) });
     checkStreamChange(options.streams, wanted.streams);
     checkStorages(holdersOf(wanted, options), otherStorages);
     this.#wanted = wanted;
     this.check();
-    if (!others.admitsPeers) await waitAtMost(clock, SET_MS_MAX, this.#running);
+    if (!cluster.admitsPeers) await waitAtMost(clock, SET_MS_MAX, this.#running);
   }
 
   /** Takes the steps that are due. Called whenever the plan, the broker list or the configuration changes. */
@@ -98,9 +98,9 @@ export class StreamChanges implements StreamControl {
 
   /** Watches the plan, unless the cluster has never had a stream and this broker wants none. Errors: MetaError. */
   async #watchPlan(): Promise<void> {
-    const { others, options, shards } = this.#deps;
+    const { cluster, options, shards } = this.#deps;
     const isNeeded = shards.ids.length > shards.spread || digestOf(this.#wanted) !== '';
-    if (this.#watch !== undefined || !others.admitsPeers || !isNeeded) return;
+    if (this.#watch !== undefined || !cluster.admitsPeers || !isNeeded) return;
     this.#watch = await PrefixWatcher.open(planKey(options.tenant), {
       ...this.#deps,
       onProgress: undefined,
@@ -117,12 +117,12 @@ export class StreamChanges implements StreamControl {
 
   /** Never rejects. */
   async #take(plan: StreamPlan): Promise<void> {
-    const { others, clock, logger } = this.#deps;
+    const { cluster, clock, logger } = this.#deps;
     const failed = (error: unknown) => `this node cannot apply the change: ${errorMessage(error)}`;
     const obstacle = await this.#apply(plan).catch(failed);
     if (this.#state !== 'open') return;
     const own = { wanted: digestOf(this.#wanted), step: this.#applied.step };
-    others.reportStreams(own);
+    cluster.reportStreams(own);
     const reports = [own, ...this.#peers.map(({ streams }) => streams)];
     const next = nextStep(plan, this.#wanted, reports, Math.floor(clock.wallTime()));
     this.#obstacle = (next && (await this.#write(next).catch(failed))) ?? obstacle;
@@ -153,32 +153,32 @@ export class StreamChanges implements StreamControl {
 
   /** Opens the plan's shards, applies their retention, and reads their log ends. */
   async #openShards(plan: StreamPlan): Promise<void> {
-    const { options, shards, layout, others, messages, clusterWiring } = this.#deps;
+    const { options, shards, layout, cluster, messages, clusterWiring } = this.#deps;
     // A stream keeps its settings until the switch, because a cancelled change must not have deleted messages.
     const all = [plan.change?.to ?? plan.active, writtenBy(plan)].flatMap((set) => holdersOf(set, options));
     const holders = [...new Map(all.map((holder) => [labelOf(holder), holder])).values()];
-    const agreement = others.admitsPeers ? layout : undefined;
+    const agreement = cluster.admitsPeers ? layout : undefined;
     const slots = await openSlots(holders, { ...this.#deps, tenant: options.tenant, behind: shards.spread, agreement });
     if (this.#state !== 'open') return;
     for (const shard of shards.add(slots)) {
       const [id, end] = [at(shards.ids, shard), at(shards.ends, shard)];
       for (const part of [messages.dispatched, messages.cursors]) part.addShard(at(shards.starts, shard));
       messages.offlineIndex.addShard();
-      messages.path.log.addShard({ id, end, storage: at(shards.storages, shard) });
-      messages.path.onGrown(shard, end);
-      if (others.admitsPeers) clusterWiring.follow(shard, id);
+      messages.publishPath.log.addShard({ id, end, storage: at(shards.storages, shard) });
+      messages.publishPath.onGrown(shard, end);
+      if (cluster.admitsPeers) clusterWiring.follow(shard, id);
     }
   }
 
   /** Returns why the step was not written, or undefined if it was, or if a peer was faster. Errors: MetaError. */
   async #write(due: StreamPlan): Promise<string | undefined> {
-    const { meta, options, others, layout, shards } = this.#deps;
-    const epochs = others.listed.map(({ epoch }) => epoch);
+    const { meta, options, cluster, layout, shards } = this.#deps;
+    const epochs = cluster.listed.map(({ epoch }) => epoch);
     const { stored, newest, replace } = await readPlan(options.tenant, this.#deps);
     if (stored.step >= due.step) return void this.#onPlan(stored);
     // The reports must include every broker that can still append, and every session must have an owner.
-    const isComplete = others.listed.every(({ epoch, state }) => epochs.includes(epoch) && state !== 'joining');
-    if (!isComplete || !others.isSettled || (others.isListed(newest) && !epochs.includes(newest)))
+    const isComplete = cluster.listed.every(({ epoch, state }) => epochs.includes(epoch) && state !== 'joining');
+    if (!isComplete || !cluster.isSettled || (cluster.isListed(newest) && !epochs.includes(newest)))
       return 'a node is starting or has just stopped';
     // Both checks follow the reports of all brokers, so no bridge starts to rely on a stream, and no append is pending.
     const shardOf = (filter: string) => shards.streams.coveringThroughout(filter)?.shard;

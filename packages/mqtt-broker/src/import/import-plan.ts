@@ -6,7 +6,7 @@
 import { at } from '@robustmq/stdx/at';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
-import { shardConfig } from '../log/open-message-shards.js';
+import { shardConfig } from '../log/message-shards.js';
 import { MqttError } from '../protocol/errors.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { ImportedRange } from '../session/imported-queue.js';

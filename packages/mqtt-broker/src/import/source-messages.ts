@@ -4,14 +4,14 @@ import { STORAGE_LIMITS } from '@robustmq/storage-adapter';
 import { decodeProperties } from '../protocol/decode-properties.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
-import { PacketReader } from '../protocol/packet-field-reader.js';
+import { PacketReader } from '../protocol/packet-reader.js';
 import type { MessageProperties } from '../protocol/packets.js';
 import { PropertyScope } from '../protocol/property-rules.js';
 import { checkTopicName, type TopicLimits } from '../protocol/topic-filter.js';
 import type { ImportSource, SourceMessage } from './import-source.js';
 
 export const EXPIRED = 'expired';
-/** An upper bound of what stored-message-codec.ts adds to the names and the body. */
+/** An upper bound of what stored-message.ts adds to the names and the body. */
 const HEADER_BYTES = 32;
 
 export interface MessageLimits {

@@ -11,8 +11,8 @@ import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adap
 import { isBridge } from '../access/bridge-client-id.js';
 import { NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { QoS2SnapshotEntry } from '../delivery/qos2-snapshot-entry.js';
-import { openMessageShards } from '../log/open-message-shards.js';
-import { encodeStoredMessage } from '../log/stored-message-codec.js';
+import { openMessageShards } from '../log/message-shards.js';
+import { encodeStoredMessage } from '../log/stored-message.js';
 import { topicShard } from '../log/topic-partitioner.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ImportedQueue } from '../session/imported-queue.js';

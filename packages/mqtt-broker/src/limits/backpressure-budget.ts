@@ -17,7 +17,7 @@ interface Allowance {
  * A publisher has a wait budget of one second, which absorbs bursts. The budget refills by 100 ms per second. So in the
  * long run a publisher is paused for at most a tenth of the time, however many subscribers are slow.
  */
-export class WaitAllowances {
+export class BackpressureBudget {
   readonly #clock: Clock;
   readonly #allowances = new WeakMap<object, Allowance>();
 

@@ -49,7 +49,7 @@ export class LimitViolationReporter {
   /**
    * `who` supplies log fields such as the client id, address and topic. A function is called only if a line is logged.
    */
-  reached(limit: LimitName, who: object | (() => object)): void {
+  report(limit: LimitName, who: object | (() => object)): void {
     this.#lines.count(limit, who);
     // dropped messages have their own events
     if (limit === 'queue' || limit === 'node_queue' || typeof who === 'function') return;

@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import type { AppendRecord, AppendResult, Offset, Producer, ShardId } from '@robustmq/storage-adapter';
-import type { Backlog } from '../limits/publisher-backpressure.js';
+import type { Backlog } from '../limits/backlog.js';
 import type { SearchedRange } from './ambiguous-append-resolver.js';
 
 /** A publication that has no record of its own, but must not overtake earlier records. */

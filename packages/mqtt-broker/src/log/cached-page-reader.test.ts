@@ -4,7 +4,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { ReadOptions, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { CachedPageReader } from './cached-page-reader.js';
-import { encodeStoredMessage } from './stored-message-codec.js';
+import { encodeStoredMessage } from './stored-message.js';
 
 it.each([10, 5000])('a cached message of %i bytes does not retain the page that it was read from', async (length) => {
   const clock = new ManualClock();
@@ -14,8 +14,8 @@ it.each([10, 5000])('a cached message of %i bytes does not retain the page that 
   const page = Buffer.concat([stored], 65_536);
   const records = [{ offset: 0, payload: page.subarray(0, stored.length) }];
   const storage = { read: async () => ({ records, next: 1, end: 1 }) } as unknown as ShardStorage; // a partial stub
-  const reached = new LimitViolationReporter(clock, nullLogger);
-  const deps = { storage, clock, logger: nullLogger, reached, onLost: () => {} };
+  const limitReporter = new LimitViolationReporter(clock, nullLogger);
+  const deps = { storage, clock, logger: nullLogger, limitReporter, onLost: () => {} };
   const reader = new CachedPageReader(deps, ['messages' as ShardId]);
   const message = await reader.readAt({ shard: 0, offset: 0 }, 'a consumer');
   const shape = { version: 5, qos: 1, retain: false, identifiers: undefined } as const;
@@ -40,8 +40,8 @@ describe('read-ahead', () => {
       return { records, next: from + records.length };
     };
     const storage = { read } as unknown as ShardStorage; // a partial stub
-    const reached = new LimitViolationReporter(clock, nullLogger);
-    const deps = { storage, clock, logger: nullLogger, reached, onLost: () => {} };
+    const limitReporter = new LimitViolationReporter(clock, nullLogger);
+    const deps = { storage, clock, logger: nullLogger, limitReporter, onLost: () => {} };
     const reader = new CachedPageReader(deps, ['a', 'b'] as ShardId[]);
     const topicAt = async (shard: number, from: number) =>
       (await reader.read(shard, { from, maxRecords: 1, consumer: 'a device' })).messages[0]?.message.topicName;

@@ -23,7 +23,7 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
 import { ReadCoalescer } from './read-coalescer.js';
-import { StoredMessage } from './stored-message-codec.js';
+import { StoredMessage } from './stored-message.js';
 
 /** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
 const PAGE_BYTES = 256 * 1024;
@@ -43,7 +43,7 @@ export class CachedPageReader {
   readonly #storage: ShardStorage;
   readonly clock: Clock;
   readonly #logger: Logger;
-  readonly #reached: LimitViolationReporter;
+  readonly #limitReporter: LimitViolationReporter;
   readonly #onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
   readonly #shards: readonly ShardId[];
   readonly #cache: (CachedPage | undefined)[] = [];
@@ -58,7 +58,7 @@ export class CachedPageReader {
       readonly storage: ShardStorage;
       readonly clock: Clock;
       readonly logger: Logger;
-      readonly reached: LimitViolationReporter;
+      readonly limitReporter: LimitViolationReporter;
       /** Called when no replica has these messages any more, once for each reader that reaches them. */
       readonly onLost: (range: { readonly shard: ShardId; readonly from: number; readonly to: number }) => void;
     },
@@ -68,7 +68,7 @@ export class CachedPageReader {
     this.clock = deps.clock;
     this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#logger = deps.logger;
-    this.#reached = deps.reached;
+    this.#limitReporter = deps.limitReporter;
     this.#onLost = deps.onLost;
     this.#shards = shards;
   }
@@ -139,7 +139,7 @@ export class CachedPageReader {
       if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
       const { logStart, end } = await this.#storage.describeShard(id);
       if (from > end) throw error; // the shard was truncated; cannot resume
-      this.#reached.reached('retention', { consumer, shard: id, records: logStart - from });
+      this.#limitReporter.report('retention', { consumer, shard: id, records: logStart - from });
       return { messages: [], next: logStart };
     }
   }

@@ -16,11 +16,11 @@ import {
   StorageError,
   type StoredRecord,
 } from '@robustmq/storage-adapter';
-import type { Backlog } from '../limits/publisher-backpressure.js';
+import type { Backlog } from '../limits/backlog.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { scanProgress } from './offset-gaps.js';
 import { ShardAppender, type ShardAppenderDeps } from './shard-appender.js';
-import { type FollowedShardDeps, ShardTailer } from './shard-tailer.js';
+import { ShardTailer, type ShardTailerDeps } from './shard-tailer.js';
 
 const LOAD_PAGE = { maxRecords: 4096, maxBytes: 4 * 1024 * 1024 } as const;
 
@@ -40,7 +40,7 @@ export interface ShardMirror<C> {
   onOverdue?(change: C): void;
 }
 
-export interface MirroredShardDeps extends FollowedShardDeps {
+export interface CompactedShardCacheDeps extends ShardTailerDeps {
   readonly clock: Clock;
   /** See ShardAppenderDeps. */
   readonly newBacklog?: () => Backlog;
@@ -67,7 +67,7 @@ interface Own<C> {
 
 export class CompactedShardCache<C> {
   readonly id: ShardId;
-  readonly #deps: MirroredShardDeps;
+  readonly #deps: CompactedShardCacheDeps;
   readonly #location: ShardDescription;
   readonly #options: MirroredShardOptions;
   readonly #mirror: ShardMirror<C>;
@@ -75,13 +75,13 @@ export class CompactedShardCache<C> {
   /** Tails the shard if peers also write it. */
   #reader: ShardTailer | undefined;
   /** By key, the offset of a local record that the mirror has applied but the reader has not reached yet. */
-  readonly #ahead = new Map<string, number>();
+  readonly #appliedEarly = new Map<string, number>();
   /** Callers waiting for the reader to reach an offset. */
   readonly #waiting = new Set<{ readonly end: number; readonly resolve: () => void }>();
 
   /** `location` describes the shard at startup. The mirror is empty until load(). */
   constructor(
-    deps: MirroredShardDeps,
+    deps: CompactedShardCacheDeps,
     location: ShardDescription,
     { mirror, ...options }: MirroredShardOptions & { readonly mirror: ShardMirror<C> },
   ) {
@@ -196,9 +196,9 @@ export class CompactedShardCache<C> {
     for (const record of records) {
       if (!hasKey(record)) continue;
       const { key, offset } = record;
-      const ahead = this.#ahead.get(key) ?? -1;
-      if (ahead <= offset) this.#ahead.delete(key);
-      if (ahead < offset) this.#mirror.onRecord(record);
+      const appliedEarly = this.#appliedEarly.get(key) ?? -1;
+      if (appliedEarly <= offset) this.#appliedEarly.delete(key);
+      if (appliedEarly < offset) this.#mirror.onRecord(record);
     }
     for (const waiter of this.#waiting) {
       if (waiter.end > this.mirroredTo) continue;
@@ -211,7 +211,7 @@ export class CompactedShardCache<C> {
   #onStored({ record, change }: Own<C>, offset: Offset): void {
     const isRead = this.isShared && offset < this.mirroredTo;
     if (!this.isShared || (this.#options.ownRecords === 'when kept' && !isRead)) {
-      if (this.isShared) this.#ahead.set(record.key, offset);
+      if (this.isShared) this.#appliedEarly.set(record.key, offset);
       this.#mirror.onRecord({ tags: [], ...record, offset, timestampMs: this.#deps.clock.wallTime() });
     }
     this.#mirror.onStored(change, offset);

@@ -4,7 +4,7 @@
 //
 // The marker is a stored message with an empty topic. Its payload is the original offset, in eight bytes.
 
-import { encodeStoredMessage, type PacketOrigin, type StoredMessage } from './stored-message-codec.js';
+import { encodeStoredMessage, type PacketOrigin, type StoredMessage } from './stored-message.js';
 
 export function encodePublishedMark(
   message: StoredMessage,

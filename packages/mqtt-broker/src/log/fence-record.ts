@@ -1,5 +1,5 @@
 import type { AppendRecord } from '@robustmq/storage-adapter';
-import { encodeStoredMessage } from './stored-message-codec.js';
+import { encodeStoredMessage } from './stored-message.js';
 
 /**
  * The record that fences a message shard (shard-appender.ts). It is an expired QoS 0 message, so every reader skips it.

@@ -6,7 +6,7 @@ import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { type Offset, type Producer, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { FENCE_RECORD } from './fence-record.js';
-import type { MessageShards } from './open-message-shards.js';
+import type { MessageShards } from './message-shards.js';
 import { topicShard } from './topic-partitioner.js';
 
 /** The producer of one message. `shard` is set if the message was found there. */

@@ -53,8 +53,8 @@ export class OffsetRanges {
   }
 
   /** Adds ranges in any order. */
-  merge(others: Iterable<OffsetRange>): void {
-    this.#replace([...this.values(), ...others].sort((a, b) => a.from - b.from));
+  merge(added: Iterable<OffsetRange>): void {
+    this.#replace([...this.values(), ...added].sort((a, b) => a.from - b.from));
     if (this.size > RANGES_MAX) this.thin(RANGES_MAX / 2);
   }
 

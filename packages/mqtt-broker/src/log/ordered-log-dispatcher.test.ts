@@ -12,7 +12,7 @@ describe('A log with several writers', () => {
     const dispatched = new DispatchedOffsets([5]);
     const got: number[] = [];
     const follower = new OrderedLogDispatcher({
-      messages: messages as unknown as CachedPageReader, // only what a single-shard reader calls
+      reader: messages as unknown as CachedPageReader, // only what a single-shard reader calls
       dispatched,
       onRead: (_, { offset }) => void got.push(offset),
     });

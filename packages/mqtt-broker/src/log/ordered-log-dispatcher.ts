@@ -11,8 +11,8 @@ import type { StoredAt } from './message-position.js';
 import { type LogConsumer, ShardReader } from './shard-reader.js';
 import type { UnreadRange } from './unread-offset-tracker.js';
 
-export interface LogFollowerDeps {
-  readonly messages: CachedPageReader;
+export interface OrderedLogDispatcherDeps {
+  readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
   /** Receives the next message of a shard. */
   readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => void;
@@ -20,11 +20,11 @@ export interface LogFollowerDeps {
 
 /** Decides for each stored record whether it is dispatched immediately or after earlier records. */
 export class OrderedLogDispatcher {
-  readonly #deps: LogFollowerDeps;
+  readonly #deps: OrderedLogDispatcherDeps;
   /** One reader for each shard to which peers have appended since startup. */
   readonly #reading = new Map<number, ShardConsumer>();
 
-  constructor(deps: LogFollowerDeps) {
+  constructor(deps: OrderedLogDispatcherDeps) {
     this.#deps = deps;
   }
 
@@ -65,14 +65,14 @@ export class OrderedLogDispatcher {
 class ShardConsumer implements LogConsumer {
   readonly consumer = 'broker';
   readonly #shard: number;
-  readonly #deps: LogFollowerDeps;
+  readonly #deps: OrderedLogDispatcherDeps;
   readonly #reader: ShardReader;
   #to = 0;
 
-  constructor(shard: number, deps: LogFollowerDeps) {
+  constructor(shard: number, deps: OrderedLogDispatcherDeps) {
     this.#shard = shard;
     this.#deps = deps;
-    this.#reader = new ShardReader(deps.messages, this);
+    this.#reader = new ShardReader(deps.reader, this);
   }
 
   readTo(offset: number): void {

@@ -37,9 +37,9 @@ export class ReadCoalescer {
 
   #enqueue(request: Request): void {
     const page = Math.floor(request.range.from / PAGE_RECORDS);
-    const others = this.#waiting.get(page);
-    if (others === undefined) this.#waiting.set(page, [request]);
-    else others.push(request);
+    const coalesced = this.#waiting.get(page);
+    if (coalesced === undefined) this.#waiting.set(page, [request]);
+    else coalesced.push(request);
   }
 
   #readNext(): void {
@@ -59,21 +59,21 @@ export class ReadCoalescer {
 
   /** Never rejects. Errors are passed to the requests. */
   async #serve(page: number, requests: readonly Request[]): Promise<void> {
-    const [first, ...others] = requests.toSorted((a, b) => a.range.from - b.range.from);
+    const [first, ...coalesced] = requests.toSorted((a, b) => a.range.from - b.range.from);
     assert(first !== undefined, 'a page read requires a request');
     const { from } = first.range;
-    const maxRecords = others.length === 0 ? first.range.maxRecords : (page + 1) * PAGE_RECORDS - from;
+    const maxRecords = coalesced.length === 0 ? first.range.maxRecords : (page + 1) * PAGE_RECORDS - from;
     assert(maxRecords > 0, 'a page must have at least one record');
     try {
       const found = await this.#readPage({ ...first.range, maxRecords });
       first.resolve(found);
-      for (const request of others) {
+      for (const request of coalesced) {
         if (request.range.from < found.next) request.resolve(pageFrom(found, request.range.from));
         else this.#enqueue(request); // beyond the size limit of this read
       }
     } catch (error) {
       first.reject(error);
-      for (const request of others) this.#enqueue(request); // the error may affect only earlier offsets
+      for (const request of coalesced) this.#enqueue(request); // the error may affect only earlier offsets
     }
   }
 }

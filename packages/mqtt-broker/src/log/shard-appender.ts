@@ -32,8 +32,8 @@ import type {
   ShardId,
   ShardStorage,
 } from '@robustmq/storage-adapter';
+import { Backlog, backlogKinds, NO_LIMITS } from '../limits/backlog.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
-import { Backlog, backlogKinds, NO_LIMITS } from '../limits/publisher-backpressure.js';
 import {
   errorForLaterRecords,
   findBatch,
@@ -478,8 +478,8 @@ export class ShardAppender<P> {
   #orderAfter(batch: Batch<P>, waiting: OrderedAfter<P>): void {
     const behind = batch.records.length - 1;
     assert(behind >= 0, 'an ordered publication must follow a record');
-    const others = batch.orderedAfter.get(behind);
-    if (others) others.push(waiting);
+    const waiters = batch.orderedAfter.get(behind);
+    if (waiters) waiters.push(waiting);
     else batch.orderedAfter.set(behind, [waiting]);
   }
 

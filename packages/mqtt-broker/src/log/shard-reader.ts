@@ -34,13 +34,13 @@ const RETRY_MS = 1000;
 
 /** The log reader of one consumer, created when the consumer first lags. */
 export class ShardReader {
-  readonly #messages: CachedPageReader;
+  readonly #reader: CachedPageReader;
   readonly #consumer: LogConsumer;
   #state: 'idle' | 'reading' = 'idle';
   #retry: Timer | undefined;
 
-  constructor(messages: CachedPageReader, consumer: LogConsumer) {
-    this.#messages = messages;
+  constructor(reader: CachedPageReader, consumer: LogConsumer) {
+    this.#reader = reader;
     this.#consumer = consumer;
   }
 
@@ -62,8 +62,8 @@ export class ShardReader {
       () => this.#consumer.onIdle?.(),
       (error: unknown) => {
         this.#state = 'idle';
-        this.#messages.onFailed(this.#consumer.consumer, error);
-        this.#retry = this.#messages.clock.setTimer(RETRY_MS, () => this.start());
+        this.#reader.onFailed(this.#consumer.consumer, error);
+        this.#retry = this.#reader.clock.setTimer(RETRY_MS, () => this.start());
       },
     );
   }
@@ -77,7 +77,7 @@ export class ShardReader {
   async #read(): Promise<void> {
     for (let steps = 1; this.#state === 'reading'; steps++) {
       // Yield, so that a long scan with few matches does not block the event loop.
-      if (steps % PAGES_PER_ITERATION === 0) await new Promise<void>((go) => this.#messages.clock.setImmediate(go));
+      if (steps % PAGES_PER_ITERATION === 0) await new Promise<void>((go) => this.#reader.clock.setImmediate(go));
       const before = this.#consumer.beforeReading?.();
       if (before !== undefined) {
         await before;
@@ -93,13 +93,13 @@ export class ShardReader {
     const { shard, offset: from, to } = range;
     assert(from < to, 'a range must not be empty');
     const maxRecords = Math.min(PAGE_RECORDS, to - from);
-    const page = await this.#messages.read(shard, { from, maxRecords, consumer: this.#consumer.consumer });
+    const page = await this.#reader.read(shard, { from, maxRecords, consumer: this.#consumer.consumer });
     const end = this.#consumer.endOfRange(range);
     if (end === undefined) return 'taken';
     for (const { offset, message } of page.messages) {
       if (offset >= end) break;
       const at = { shard, offset };
-      if (this.#consumer.offer(message, at, expiryNow(this.#messages.clock, message)) === 'taken') continue;
+      if (this.#consumer.offer(message, at, expiryNow(this.#reader.clock, message)) === 'taken') continue;
       this.#consumer.moveTo(at);
       return 'refused';
     }

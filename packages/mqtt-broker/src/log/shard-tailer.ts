@@ -13,7 +13,7 @@ import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 
 const RETRY_MS = 1000;
 
-export interface FollowedShardDeps {
+export interface ShardTailerDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -28,7 +28,7 @@ export interface FollowedShardDeps {
 export class ShardTailer {
   /** All records below this offset have been emitted. */
   next: number;
-  readonly #deps: FollowedShardDeps;
+  readonly #deps: ShardTailerDeps;
   readonly #shard: { readonly id: ShardId; readonly holds: string };
   readonly #onRecords: (records: readonly StoredRecord[]) => void;
   #stop: () => void;
@@ -37,7 +37,7 @@ export class ShardTailer {
    * `holds` describes the shard's records in log messages. No records are emitted before the next event-loop iteration.
    */
   constructor(
-    deps: FollowedShardDeps,
+    deps: ShardTailerDeps,
     shard: { readonly id: ShardId; readonly holds: string; readonly end: number },
     onRecords: (records: readonly StoredRecord[]) => void,
   ) {

@@ -16,7 +16,7 @@ import type { ShardConfig, ShardId, ShardStorage } from '@robustmq/storage-adapt
 import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
-import { DEFAULT_STORAGE } from './storage-routing-rules.js';
+import { DEFAULT_STORAGE } from './storage-rules.js';
 
 /** A stream or storage that needs a shard. */
 export interface SlotHolder {

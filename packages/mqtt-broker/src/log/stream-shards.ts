@@ -8,7 +8,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { ShardConfig } from '@robustmq/storage-adapter';
 import { MqttError } from '../protocol/errors.js';
 import { covers, overlaps, topicMatches } from '../protocol/topic-filter.js';
-import { DEFAULT_STORAGE } from './storage-routing-rules.js';
+import { DEFAULT_STORAGE } from './storage-rules.js';
 import { isKindOfStore, type ResolvedStreamPolicy } from './stream-config-parser.js';
 import type { SlotHolder } from './stream-shard-assignment.js';
 

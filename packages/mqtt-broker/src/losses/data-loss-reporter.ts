@@ -11,7 +11,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { decodeLoss, encodeMessagesLoss, isConfirmed, type Loss, lossesPrefix, lossKey } from './data-loss-record.js';
 
-export interface LossReportDeps {
+export interface DataLossReporterDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly clock: Clock;
@@ -29,7 +29,7 @@ const GATHER_MS = 1000;
 const RETRY_MS = 10_000;
 
 export class DataLossReporter {
-  readonly #deps: LossReportDeps;
+  readonly #deps: DataLossReporterDeps;
   #known: readonly Loss[] = [];
   #unreported: Range[] = [];
   readonly #logged = new WeakSet<Range>();
@@ -37,12 +37,12 @@ export class DataLossReporter {
   #isClosed = false;
   #watched: PrefixWatcher | undefined;
 
-  private constructor(deps: LossReportDeps) {
+  private constructor(deps: DataLossReporterDeps) {
     this.#deps = deps;
   }
 
   /** Errors: MetaError. */
-  static async open(deps: LossReportDeps): Promise<DataLossReporter> {
+  static async open(deps: DataLossReporterDeps): Promise<DataLossReporter> {
     const report = new DataLossReporter(deps);
     const entries = new Map<string, Buffer>();
     const onChange = (changes: ReadonlyMap<string, Buffer | undefined>) => {

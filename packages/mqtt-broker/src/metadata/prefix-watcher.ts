@@ -13,7 +13,7 @@ import { readPrefix } from './read-prefix.js';
 
 const RETRY_MS = 1000;
 
-export interface WatchedPrefixDeps {
+export interface PrefixWatcherDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -31,18 +31,18 @@ export type Changes = ReadonlyMap<string, Buffer | undefined>;
 
 export class PrefixWatcher {
   readonly #prefix: string;
-  readonly #deps: WatchedPrefixDeps;
+  readonly #deps: PrefixWatcherDeps;
   readonly #abort = new AbortController();
   #retry: Timer | undefined;
   #keys = new Set<string>();
 
-  private constructor(prefix: string, deps: WatchedPrefixDeps) {
+  private constructor(prefix: string, deps: PrefixWatcherDeps) {
     this.#prefix = prefix;
     this.#deps = deps;
   }
 
   /** Resolves after the initial read. Errors: MetaError. */
-  static async open(prefix: string, deps: WatchedPrefixDeps): Promise<PrefixWatcher> {
+  static async open(prefix: string, deps: PrefixWatcherDeps): Promise<PrefixWatcher> {
     const watched = new PrefixWatcher(prefix, deps);
     const revision = await watched.#read(deps.onProgress);
     void watched.#follow(revision + 1);
@@ -55,7 +55,7 @@ export class PrefixWatcher {
   }
 
   /** Returns the revision that was read. */
-  async #read(onProgress?: WatchedPrefixDeps['onProgress']): Promise<number> {
+  async #read(onProgress?: PrefixWatcherDeps['onProgress']): Promise<number> {
     const { entries, revision } = await readPrefix(this.#deps.meta, this.#prefix, {
       signal: this.#abort.signal,
       onProgress,

@@ -5,29 +5,29 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
+import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { JoinedCluster } from '../cluster/cluster-handle.js';
-import { ChangedSubscriptions } from '../cluster/resubscribe-delivery-path.js';
 import { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import type { DelayedStore } from '../delayed/delayed-store.js';
 import { DeliveryStats } from '../delivery/delivery-stats.js';
-import { LargeMessages } from '../delivery/large-message-backpressure.js';
+import { LargeMessageBackpressure } from '../delivery/large-message-backpressure.js';
 import { OfflineIndex } from '../delivery/offline-index.js';
 import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
-import { LiveTopics } from '../diagnostics/live-topic-counters.js';
+import { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { Backlog, BacklogKinds } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { Backlog, BacklogKinds } from '../limits/publisher-backpressure.js';
 import { CachedPageReader } from '../log/cached-page-reader.js';
 import { DispatchedOffsets } from '../log/dispatched-offsets.js';
-import type { MessageShards } from '../log/open-message-shards.js';
+import type { MessageShards } from '../log/message-shards.js';
 import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { Dispatcher } from '../publish/dispatcher.js';
-import { RepeatedPublish } from '../publish/duplicate-qos2-publish.js';
-import { LocalListeners } from '../publish/in-process-subscribers.js';
+import { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
+import { InProcessSubscribers } from '../publish/in-process-subscribers.js';
 import { PublishPath } from '../publish/publish-path.js';
 import { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { RetainedStore } from '../retained/retained-store.js';
@@ -38,7 +38,7 @@ import { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import { SilenceWatch } from '../silence/silence-watch.js';
-import { StreamConsumers } from '../streams/in-process-consumers.js';
+import { InProcessConsumers } from '../streams/in-process-consumers.js';
 import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
 
@@ -51,13 +51,13 @@ export interface MessagePipelineDeps {
   readonly backlogs: BacklogKinds;
   readonly newBacklog: () => Backlog;
   readonly retained: RetainedStore;
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   readonly losses: DataLossReporter;
   readonly delayed: DelayedStore;
   readonly ownership: ReplacedBrokerCheck;
-  readonly waiting: OutboundMemoryPool | undefined;
-  readonly cluster: JoinedCluster;
-  readonly rights: CurrentPermissions;
+  readonly outboundMemory: OutboundMemoryPool | undefined;
+  readonly joinedCluster: JoinedCluster;
+  readonly permissions: CurrentPermissions;
   readonly connectMsOf: (clientId: string) => number | undefined;
   /** Seeds the random share strategies. */
   readonly seed: string;
@@ -70,13 +70,13 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
   const log = createLog(deps);
   const delivery = createDelivery(deps, log);
   const { retained, delayed: delayedStore, shards, options } = deps;
-  const { replays, consumers, shares, queueBudget, large } = delivery;
-  const live = new LiveTopics(deps.clock);
-  const path = new PublishPath({
+  const { replays, consumers, shares, queueBudget, largeMessages } = delivery;
+  const liveTopics = new LiveTopicCounters(deps.clock);
+  const publishPath = new PublishPath({
     ...deps,
     ...log,
     ...delivery,
-    live,
+    liveTopics,
     onDispatched: (message, at) => {
       if (at.shard < shards.spread) return; // not a stream shard
       replays.onStored(message, at);
@@ -84,39 +84,47 @@ export function createMessagePipeline(deps: MessagePipelineDeps) {
     },
   });
   const { tenant } = options;
-  const delayed = new DelayedPublisher({ ...deps, ...delivery, tenant, store: delayedStore, publishPath: path });
-  const publish = path.publishLocal.bind(path);
-  const watching = { ...deps, tenant, live, publish, others: deps.cluster.others, events: deps.reached.events };
+  const delayed = new DelayedPublisher({ ...deps, ...delivery, tenant, store: delayedStore, publishPath });
+  const publish = publishPath.publishLocal.bind(publishPath);
+  const watching = {
+    ...deps,
+    tenant,
+    liveTopics,
+    publish,
+    cluster: deps.joinedCluster.cluster,
+    events: deps.limitReporter.events,
+  };
   return {
     ...log,
     ...delivery,
     silence: new SilenceWatch(watching, options.watch),
     retained,
-    live,
-    path,
-    repeated: new RepeatedPublish({ ...deps, path }),
+    liveTopics,
+    publishPath,
+    duplicatePublish: new DuplicateQos2Publish({ ...deps, publishPath }),
     delayedStore,
     delayed,
     /** Resolves when all current publishes and retained writes have been stored or have failed. */
-    settled: () => Promise.all([path.log.settled(), retained.settled()]),
+    settled: () => Promise.all([publishPath.log.settled(), retained.settled()]),
     /** Resolves when all in-flight appends have finished. */
-    whenIdle: () => Promise.all([path.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]),
+    whenIdle: () => Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]),
     /**
      * Whether an append was abandoned with an unknown outcome. If so, the related state must be preserved for the next
      * startup to resolve.
      */
-    hasAbandonedAppend: () => path.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend,
+    hasAbandonedAppend: () => publishPath.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend,
     /**
      * Returns cumulative counts of records and bytes. Callers estimate the growth of the log from their increase.
      * `bytes` counts what this broker has stored or read, so it includes the messages of peers.
      */
     logSize: () => ({
       records: log.dispatched.ends().reduce((sum, end) => sum + end, 0),
-      bytes: path.storedBytes + log.reader.bytesRead,
+      bytes: publishPath.storedBytes + log.reader.bytesRead,
     }),
     /** Stops all delivery to clients. */
     close: () => {
-      for (const part of [live, path, shares, replays, consumers, large, queueBudget]) part.close();
+      for (const part of [liveTopics, publishPath, shares, replays, consumers, largeMessages, queueBudget])
+        part.close();
     },
   };
 }
@@ -132,7 +140,7 @@ function createLog(deps: MessagePipelineDeps) {
     endOf,
     knownEndOf,
     reader: new CachedPageReader({ ...deps, onLost }, shards.ids),
-    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, lowWatermarks: deps.cluster.lowWatermarks }),
+    cursors: new CursorCommitter({ ...deps, endOf, knownEndOf, lowWatermarks: deps.joinedCluster.lowWatermarks }),
   };
 }
 
@@ -145,34 +153,34 @@ function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof create
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
-  const stats = new DeliveryStats(deps.reached);
-  const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, deps.backlogs, deps.waiting);
+  const stats = new DeliveryStats(deps.limitReporter);
+  const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, deps.backlogs, deps.outboundMemory);
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
   const reading = { ...deps, ...log, stats, offlineIndex: offlineIndex, queueBudget };
   const shares = new ShareDispatcher({
     ...reading,
     log: { endOf, ends: () => log.dispatched.ends(), retired },
-    storesAll: deps.cluster.others.admitsPeers,
+    storesAll: deps.joinedCluster.cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
-  const listeners = new LocalListeners(new LimitedLog(clock, logger, { level: 'warn' }));
-  const { others } = deps.cluster;
+  const inProcessSubscribers = new InProcessSubscribers(new LimitedLog(clock, logger, { level: 'warn' }));
+  const { cluster } = deps.joinedCluster;
   const { dispatched } = log;
-  const changed = new ChangedSubscriptions({ clock, announcer: others.announcer, dispatched });
-  const large = new LargeMessages(queueBudget);
+  const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
+  const largeMessages = new LargeMessageBackpressure(queueBudget);
   const dispatcher = new Dispatcher({
     index,
     shares,
     stats,
     shards,
-    listeners,
+    inProcessSubscribers,
     offlineIndex,
-    large,
-    others,
-    changed,
+    largeMessages,
+    cluster,
+    changedSubscriptions,
   });
   const replays = new ReplaySubscriptions({ ...reading, tenant: options.tenant, streams, ids });
-  const consumers = new StreamConsumers({ ...reading, streams, ids });
+  const consumers = new InProcessConsumers({ ...reading, streams, ids });
   const pendingRetained = new UndeliveredRetainedTracker(logger);
   const retainedReader = new PagedRetainedDelivery({
     retained,
@@ -185,10 +193,10 @@ function createDelivery(deps: MessagePipelineDeps, log: ReturnType<typeof create
     index,
     stats,
     queueBudget,
-    large,
+    largeMessages,
     offlineIndex: offlineIndex,
     shares,
-    changed,
+    changedSubscriptions,
     dispatcher,
     replays,
     consumers,

@@ -102,9 +102,9 @@ export class ListenerProcess {
 
   #listen(order: Order & { readonly what: 'listen' }): Promise<Listener> {
     const { listener, options, socketsMax, connectTimeoutMs, packetBytes, ticketKeys } = order;
-    const reached = (limit: LimitName, who: object | (() => object)) =>
+    const report = (limit: LimitName, who: object | (() => object)) =>
       this.#report({ what: 'limit', listener, limit, who: typeof who === 'function' ? who() : who });
-    const sockets = new OpenSocketLimiter(socketsMax, (address) => reached('connections', { address }));
+    const sockets = new OpenSocketLimiter(socketsMax, (address) => report('connections', { address }));
     this.#sockets.push(sockets);
     return openListener(options, {
       accept: (transport) => this.#accept(listener, transport),
@@ -113,7 +113,7 @@ export class ListenerProcess {
       refusals: { say: (fields, message) => this.#report({ what: 'refused', listener, fields, message }) },
       connectTimeoutMs,
       sockets,
-      reached: { reached },
+      limitReporter: { report },
       packetBytes,
       reusePort: true,
       ticketKeys: Buffer.from(ticketKeys, 'base64'),

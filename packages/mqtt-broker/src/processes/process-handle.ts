@@ -196,7 +196,7 @@ export class ProcessHandle {
         this.#listeners.get(report.listener)?.deps.refusals.say(report.fields, report.message);
         return;
       case 'limit':
-        this.#listeners.get(report.listener)?.deps.reached.reached(report.limit, report.who);
+        this.#listeners.get(report.listener)?.deps.limitReporter.report(report.limit, report.who);
     }
   }
 

@@ -1,5 +1,5 @@
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import type { ProcessNumbers } from './listener-process-pool.js';
+import type { ProcessNumbers } from './listener-processes.js';
 
 /** Registers the metrics of the listener processes. A single-process server does not have them. */
 export function registerProcessMetrics(metrics: MetricsRegistry, numbers: () => readonly ProcessNumbers[]): void {

@@ -4,7 +4,7 @@
 // `MQTT-…` are clauses of MQTT 5.0, `MQTT311-…` of MQTT 3.1.1, `MQTT5 §…` rules that 5.0 states without a number.
 
 import { describe, expect, it } from '@jest/globals';
-import { ClientFrameDecoder } from './client-side-decoder.js';
+import { ClientFrameDecoder } from './client-frame-decoder.js';
 import { MqttError } from './errors.js';
 import { FrameDecoder, resolveFrameDecoderOptions } from './frame-decoder.js';
 import { PacketRecorder } from './testing/packet-recorder.js';

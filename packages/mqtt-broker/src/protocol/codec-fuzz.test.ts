@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { ClientFrameDecoder } from './client-side-decoder.js';
+import { ClientFrameDecoder } from './client-frame-decoder.js';
 import {
   encodeAck,
   encodeAuth,

@@ -8,7 +8,7 @@ import { checkAuthentication } from './decode-connect.js';
 import { protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { type DecodeContext, decodePacketId } from './decode-subscribe.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import {
   type AckHandler,
   type AckPacket,

@@ -10,7 +10,7 @@
 import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import type { ConnectPacket, Properties, ProtocolVersion, QoS, Will } from './packets.js';
 import { PropertyScope } from './property-rules.js';
 import { quoted } from './quote-client-text.js';

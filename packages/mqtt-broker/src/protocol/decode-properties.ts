@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { malformed, protocolError } from './decode-errors.js';
 import { MqttError } from './errors.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import type { Properties } from './packets.js';
 import { type PropertyRule, PropertyScope, RULE_BY_ID } from './property-rules.js';
 import { quoted } from './quote-client-text.js';

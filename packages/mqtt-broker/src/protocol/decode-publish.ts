@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { readTopicName } from './decode-topic-name.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import { variableByteIntegerBytes } from './packet-writer.js';
 import {
   type PacketId,

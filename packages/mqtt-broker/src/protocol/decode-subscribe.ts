@@ -5,7 +5,7 @@
 import { malformed, protocolError } from './decode-errors.js';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import type {
   ProtocolVersion,
   QoS,

@@ -1,7 +1,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { malformed } from './decode-errors.js';
 import { readText } from './decode-utf8.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import { quoted } from './quote-client-text.js';
 
 const PLUS = 0x2b;

@@ -6,7 +6,7 @@ import { decodePublish, type PublishContext } from './decode-publish.js';
 import { type DecodeContext, decodeSubscribe, decodeUnsubscribe } from './decode-subscribe.js';
 import { foreignProtocolOf } from './detect-protocol.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import { PacketType, type ProtocolVersion, type ServerPacketHandler } from './packets.js';
 import { PropertyScope } from './property-rules.js';
 

@@ -18,7 +18,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { malformed } from './decode-errors.js';
 import { MqttError } from './errors.js';
-import { PacketReader } from './packet-field-reader.js';
+import { PacketReader } from './packet-reader.js';
 import { variableByteIntegerBytes, writeVariableByteInteger } from './packet-writer.js';
 
 /**

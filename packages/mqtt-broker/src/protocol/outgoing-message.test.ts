@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { encodeStoredMessage } from '../log/stored-message-codec.js';
-import { ClientFrameDecoder } from './client-side-decoder.js';
+import { encodeStoredMessage } from '../log/stored-message.js';
+import { ClientFrameDecoder } from './client-frame-decoder.js';
 import { OutgoingMessage } from './outgoing-message.js';
 import type { PublishPacket } from './packets.js';
 import { encodePublish } from './publish-frame.js';

@@ -4,7 +4,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { decodeProperties } from './decode-properties.js';
 import { MqttError } from './errors.js';
-import { PacketReader } from './packet-field-reader.js';
+import { PacketReader } from './packet-reader.js';
 import { PropertyScope } from './property-rules.js';
 import { bytesOf, type Part, rawProperties } from './testing/raw-packet.js';
 

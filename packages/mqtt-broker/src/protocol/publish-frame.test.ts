@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ClientFrameDecoder } from './client-side-decoder.js';
+import { ClientFrameDecoder } from './client-frame-decoder.js';
 import { receivedFrame } from './decode-publish.js';
 import type { ProtocolVersion, PublishPacket } from './packets.js';
 import {

@@ -47,8 +47,8 @@ function parseLevel(level: string, names: readonly string[]): TemplateLevel | st
   if (name !== undefined && names.includes(name)) return { kind: 'value', name };
   if (name !== undefined && /^[1-9]\d{0,4}$/.test(name)) return { kind: 'capture', number: Number(name) };
   if (name !== undefined) {
-    const others = names.map((one) => `\${${one}}`).join(' or ');
-    return `${level} is not a wildcard number${others === '' ? '' : `, nor ${others}`}`;
+    const alternatives = names.map((one) => `\${${one}}`).join(' or ');
+    return `${level} is not a wildcard number${alternatives === '' ? '' : `, nor ${alternatives}`}`;
   }
   if (level.includes('${')) return 'a placeholder must fill a whole level';
   // An empty level is valid, but an empty topic name is not. So an empty level is checked as `x`.

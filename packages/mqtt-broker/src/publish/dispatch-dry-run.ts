@@ -101,7 +101,7 @@ export function outcomeOf(message: MessageQuery, receiver: Receiver<Session>): R
   if (port !== undefined && packetBytes > port.maximumPacketSize) return 'too large';
   if (lowerQoS(message.qos, terms.qos) === 0) {
     if (port === undefined) return 'not kept';
-    return port.isLeaving || port.outbox.burstRefusal !== undefined ? 'slow' : 'got';
+    return port.isLeaving || port.writeBuffer.burstRefusal !== undefined ? 'slow' : 'got';
   }
   if (port === undefined) return session.lifetime === 'durable' ? 'away' : 'not kept';
   if (session.delivery.capacity > 0) return 'got';

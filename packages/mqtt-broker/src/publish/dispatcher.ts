@@ -2,21 +2,21 @@
 // Other messages are dispatched once they are stored.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { ChangedSubscriptions, DeliveryPath } from '../cluster/changed-subscriptions.js';
 import type { SubscribedPeers } from '../cluster/peer-routing-table.js';
-import type { ChangedSubscriptions, DeliveryPath } from '../cluster/resubscribe-delivery-path.js';
-import type { Outbox } from '../delivery/connection-write-buffer.js';
+import type { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { FanOutFrameBuffer } from '../delivery/fan-out-frame-buffer.js';
+import type { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { MessageListener } from '../delivery/in-process-message-types.js';
-import type { LargeMessages } from '../delivery/large-message-backpressure.js';
+import type { LargeMessageBackpressure } from '../delivery/large-message-backpressure.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
 import { hasDeliveryChecks, sendOrDrop, sendPublish } from '../delivery/send-publish.js';
 import type { CountedTopic } from '../diagnostics/live-topic-counters.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageShards } from '../log/open-message-shards.js';
+import type { MessageShards } from '../log/message-shards.js';
 import { topicShard } from '../log/topic-partitioner.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { INLINE_PAYLOAD_BYTES_MAX, type PublishFrame } from '../protocol/publish-frame.js';
@@ -26,7 +26,7 @@ import { queuedOffsetsOf } from '../session/queued-offsets.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex, SessionMatch } from '../session/subscription-index-types.js';
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
-import type { LocalListeners } from './in-process-subscribers.js';
+import type { InProcessSubscribers } from './in-process-subscribers.js';
 
 /**
  * If a topic has at least this many receivers, QoS 0 frames are written to a shared batch. The batch is rebuilt
@@ -86,7 +86,7 @@ interface WideBatches {
   readonly receivers: readonly Receiver<Session>[];
   readonly batches: readonly {
     readonly version: 4 | 5;
-    readonly batch: FanOutFrameBuffer<Outbox>;
+    readonly batch: FanOutFrameBuffer<ConnectionWriteBuffer>;
     readonly members: number;
   }[];
   /** Receivers that need individual frames. */
@@ -99,11 +99,11 @@ export class Dispatcher {
   readonly #shares: ShareDispatcher;
   readonly #stats: DeliveryStats;
   readonly #shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
-  readonly #listeners: LocalListeners;
+  readonly #inProcessSubscribers: InProcessSubscribers;
   readonly #offlineIndex: OfflineIndex;
-  readonly #large: LargeMessages;
+  readonly #largeMessages: LargeMessageBackpressure;
   readonly #peerLookup: PeerLookup;
-  readonly #changed: ChangedSubscriptions;
+  readonly #changedSubscriptions: ChangedSubscriptions;
   /** The message that is being written to shared batches. */
   #wide: OutgoingMessage | undefined;
 
@@ -112,21 +112,21 @@ export class Dispatcher {
     readonly shares: ShareDispatcher;
     readonly stats: DeliveryStats;
     readonly shards: Pick<MessageShards, 'written' | 'streams' | 'rules'>;
-    readonly listeners: LocalListeners;
+    readonly inProcessSubscribers: InProcessSubscribers;
     readonly offlineIndex: OfflineIndex;
-    readonly large: LargeMessages;
-    readonly others: PeerLookup;
-    readonly changed: ChangedSubscriptions;
+    readonly largeMessages: LargeMessageBackpressure;
+    readonly cluster: PeerLookup;
+    readonly changedSubscriptions: ChangedSubscriptions;
   }) {
     this.#index = deps.index;
     this.#shares = deps.shares;
     this.#stats = deps.stats;
     this.#shards = deps.shards;
-    this.#listeners = deps.listeners;
+    this.#inProcessSubscribers = deps.inProcessSubscribers;
     this.#offlineIndex = deps.offlineIndex;
-    this.#large = deps.large;
-    this.#peerLookup = deps.others;
-    this.#changed = deps.changed;
+    this.#largeMessages = deps.largeMessages;
+    this.#peerLookup = deps.cluster;
+    this.#changedSubscriptions = deps.changedSubscriptions;
   }
 
   match(topicName: string): SessionMatch {
@@ -156,11 +156,11 @@ export class Dispatcher {
   }
 
   hasListeners(): boolean {
-    return this.#listeners.size > 0;
+    return this.#inProcessSubscribers.size > 0;
   }
 
   listen(topicFilter: string, listener: MessageListener): () => void {
-    return this.#listeners.listen(topicFilter, listener);
+    return this.#inProcessSubscribers.listen(topicFilter, listener);
   }
 
   dispatch(message: OutgoingMessage, match: SessionMatch, at?: StoredAt): void {
@@ -168,7 +168,7 @@ export class Dispatcher {
     if (message.qos === 0 && match.receivers.length >= WIDE && !message.retain) this.#dispatchWide(message, match);
     else this.#deliverEach(message, match.receivers, at);
     if (match.groups.length > 0) this.#dispatchToGroups(message, match, at);
-    if (this.#listeners.size > 0) this.#listeners.notify(message);
+    if (this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
   }
 
   #dispatchToGroups(message: OutgoingMessage, match: SessionMatch, at: StoredAt | undefined): void {
@@ -199,7 +199,7 @@ export class Dispatcher {
       const isRead = message.qos > 0 && this.#shares.backlogOf(group).isDurable;
       if (isRead === (path === 'log')) this.#shares.dispatch(message, group, isRead ? at : undefined);
     }
-    if (path === 'direct' && this.#listeners.size > 0) this.#listeners.notify(message);
+    if (path === 'direct' && this.#inProcessSubscribers.size > 0) this.#inProcessSubscribers.notify(message);
   }
 
   /** Returns the lists in which the position of a stored message is recorded, excluding those of share groups. */
@@ -244,7 +244,7 @@ export class Dispatcher {
     if (at === undefined || message.qos === 0 || session.lifetime === 'transient') return 'direct';
     const terms = session.mayStartAfter(at) ? session.grantFor(message, at, this.#index) : receiver;
     if (terms !== undefined && terms.qos > 0) return 'log';
-    return this.#changed.pathOf(session, message.topicName, at) ?? (terms && 'direct');
+    return this.#changedSubscriptions.pathOf(session, message.topicName, at) ?? (terms && 'direct');
   }
 
   #deliverQoS0(message: OutgoingMessage, terms: SubscriptionGrant & Pick<Receiver<Session>, 'session'>): void {
@@ -252,7 +252,7 @@ export class Dispatcher {
     if (port === undefined) return; // QoS 0 is not queued for offline clients
     if (port.congested) sendOrDrop(port, { message, terms }, this.#stats);
     else sendPublish(port, { message, terms }, this.#stats);
-    if (port.congested) this.#large.fill(port, message);
+    if (port.congested) this.#largeMessages.fill(port, message);
   }
 
   #dispatchWide(message: OutgoingMessage, match: SessionMatch): void {
@@ -289,8 +289,8 @@ export class Dispatcher {
    * frames.
    */
   #batchWide(receivers: readonly Receiver<Session>[]): WideBatches {
-    const v4: Outbox[] = [];
-    const v5: Outbox[] = [];
+    const v4: ConnectionWriteBuffer[] = [];
+    const v5: ConnectionWriteBuffer[] = [];
     const apart: Receiver<Session>[] = [];
     for (const receiver of receivers) {
       const port = receiver.session.openPort;
@@ -298,8 +298,8 @@ export class Dispatcher {
       const plain =
         receiver.toPublisher === receiver && receiver.subscriptionIdentifiers === undefined && !hasDeliveryChecks(port);
       if (!plain || port.maximumPacketSize < BATCHED_FRAME_BYTES_MAX) apart.push(receiver);
-      else if (port.version === 5) v5.push(port.outbox);
-      else v4.push(port.outbox);
+      else if (port.version === 5) v5.push(port.writeBuffer);
+      else v4.push(port.writeBuffer);
     }
     const batches: WideBatches['batches'][number][] = [];
     if (v4.length > 0) batches.push(this.#batchOf(v4, 4));
@@ -307,24 +307,28 @@ export class Dispatcher {
     return { receivers, batches, apart };
   }
 
-  #batchOf(members: readonly Outbox[], version: 4 | 5): WideBatches['batches'][number] {
+  #batchOf(members: readonly ConnectionWriteBuffer[], version: 4 | 5): WideBatches['batches'][number] {
     const [first] = members;
     assert(first, 'a batch must have members');
-    const onSkipped = (skipped: readonly Outbox[]) => this.#deferOrDrop(skipped, version);
-    return { version, batch: new FanOutFrameBuffer(first.turn, { members, onSkipped }), members: members.length };
+    const onSkipped = (skipped: readonly ConnectionWriteBuffer[]) => this.#deferOrDrop(skipped, version);
+    return {
+      version,
+      batch: new FanOutFrameBuffer(first.flushScheduler, { members, onSkipped }),
+      members: members.length,
+    };
   }
 
   /** Queues or drops the current message for the members that its batch skipped. */
-  #deferOrDrop(members: readonly Outbox[], version: 4 | 5): void {
+  #deferOrDrop(members: readonly ConnectionWriteBuffer[], version: 4 | 5): void {
     const message = this.#wide;
     assert(message, 'a batch can skip members only during dispatch');
     const { topicName: topic } = message;
     const frame = plainFrame(message, version);
     let dropped = 0;
-    for (const outbox of members) {
-      if (!outbox.congested || outbox.admitsBurst(frame.bytes)) outbox.writeFrame(frame, 0);
+    for (const writeBuffer of members) {
+      if (!writeBuffer.congested || writeBuffer.admitsBurst(frame.bytes)) writeBuffer.writeFrame(frame, 0);
       else if (++dropped <= DROPS_NAMED_MAX)
-        this.#stats.onCongested(outbox.burstRefusal, { client: outbox.clientId, topic });
+        this.#stats.onCongested(writeBuffer.burstRefusal, { client: writeBuffer.clientId, topic });
     }
     if (dropped > DROPS_NAMED_MAX) this.#stats.drop('congested', { topic }, dropped - DROPS_NAMED_MAX);
     this.#stats.onDelivered(message.payload.length, -dropped);

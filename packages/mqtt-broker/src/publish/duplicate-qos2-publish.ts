@@ -20,15 +20,15 @@ import type { LinkToClient } from '../session/session.js';
 import { PendingPublish } from './pending-publish.js';
 import { messageOf, type PublishPath } from './publish-path.js';
 
-export interface RepeatedPublishDeps extends RetainedDuplicateDeps {
+export interface DuplicateQos2PublishDeps extends RetainedDuplicateDeps {
   readonly clock: Clock;
-  readonly path: PublishPath;
+  readonly publishPath: PublishPath;
 }
 
-export class RepeatedPublish {
-  readonly #deps: RepeatedPublishDeps;
+export class DuplicateQos2Publish {
+  readonly #deps: DuplicateQos2PublishDeps;
 
-  constructor(deps: RepeatedPublishDeps) {
+  constructor(deps: DuplicateQos2PublishDeps) {
     this.#deps = deps;
   }
 
@@ -38,7 +38,7 @@ export class RepeatedPublish {
     const isPutBack = this.#putBack(link, packet);
     if (known.kind === 'storing') {
       if (isPutBack !== undefined && known.ack instanceof PendingPublish)
-        this.#deps.path.settlement.waitFor(known.ack, isPutBack);
+        this.#deps.publishPath.settlement.waitFor(known.ack, isPutBack);
       return; // its acknowledgement is already pending
     }
     const steps: Promise<unknown>[] = isPutBack === undefined ? [] : [isPutBack];
@@ -70,10 +70,13 @@ export class RepeatedPublish {
     packet: PublishPacket,
     { at, isRetained }: { readonly at: StoredAt; readonly isRetained: boolean },
   ): Promise<unknown>[] {
-    const { path } = this.#deps;
+    const { publishPath } = this.#deps;
     const message = this.#rebuildMessage(link, packet, at.publishedAtMs);
-    const position = { ...at, id: path.log.idOf(at.shard) };
-    return [...(isRetained ? [] : [retainDuplicate(this.#deps, message, position)]), path.redispatch(message, at)];
+    const position = { ...at, id: publishPath.log.idOf(at.shard) };
+    return [
+      ...(isRetained ? [] : [retainDuplicate(this.#deps, message, position)]),
+      publishPath.redispatch(message, at),
+    ];
   }
 
   /**

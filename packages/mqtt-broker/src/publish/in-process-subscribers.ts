@@ -10,7 +10,7 @@ import type { MessageListener } from '../delivery/in-process-message-types.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 
-export class LocalListeners {
+export class InProcessSubscribers {
   readonly #failures: LimitedLog;
   readonly #byFilter = new TopicTrie<Set<MessageListener>>();
 

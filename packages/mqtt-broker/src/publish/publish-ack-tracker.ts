@@ -10,14 +10,14 @@
 //     After a restart, the broker would then mistake the next packet with that id for a retransmission.
 
 import { assert } from '@robustmq/stdx/assert';
-import { idOfPosition, type MessageDeduplicator } from '../cluster/message-deduplication.js';
+import { idOfPosition, type MessageDeduplicator } from '../cluster/message-deduplicator.js';
 import { mayBeApplied } from '../log/ambiguous-append-resolver.js';
 import { reasonOfFailure } from '../log/storage-reason-code.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import type { AckLatency } from './ack-latency.js';
 import type { PendingPublish } from './pending-publish.js';
 
-export class Settlement {
+export class PublishAckTracker {
   readonly #once: MessageDeduplicator;
   readonly #waits: AckLatency;
 

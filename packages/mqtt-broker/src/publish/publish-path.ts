@@ -25,15 +25,15 @@ import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { PeerMessageOrigin } from '../cluster/cluster-facade.js';
 import { forwardToPeers, sendPayloadAhead } from '../cluster/forward-to-peers.js';
 import type { FrameOutcome } from '../cluster/frame-resend-buffer.js';
-import { idOfPosition, MessageDeduplicator } from '../cluster/message-deduplication.js';
-import type { PayloadTransfer } from '../cluster/payload-chunking.js';
+import { idOfPosition, MessageDeduplicator } from '../cluster/message-deduplicator.js';
+import type { PayloadTransfer } from '../cluster/payload-transfers.js';
 import type { SubscribedPeers } from '../cluster/peer-routing-table.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
-import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
-import type { Backlog } from '../limits/publisher-backpressure.js';
+import type { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
+import type { Backlog } from '../limits/backlog.js';
 import { RateLimitedEventLog } from '../limits/rate-limited-event-log.js';
 import { errorForLaterRecords } from '../log/ambiguous-append-resolver.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
@@ -41,10 +41,10 @@ import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { FENCE_RECORD } from '../log/fence-record.js';
 import type { MessageProducer as Producer } from '../log/find-earlier-attempt.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageShards } from '../log/open-message-shards.js';
+import type { MessageShards } from '../log/message-shards.js';
 import { OrderedLogDispatcher } from '../log/ordered-log-dispatcher.js';
 import { ShardAppender, type ShardAppenderHandler } from '../log/shard-appender.js';
-import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
+import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { Message } from '../protocol/message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
@@ -57,7 +57,7 @@ import { AckLatency } from './ack-latency.js';
 import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
 import { PendingPublish } from './pending-publish.js';
-import { Settlement } from './publish-ack-tracker.js';
+import { PublishAckTracker } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
 
 export interface PublishPathDeps {
@@ -74,7 +74,7 @@ export interface PublishPathDeps {
   readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
   /** Topics under live observation. */
-  readonly live: LiveTopics;
+  readonly liveTopics: LiveTopicCounters;
   /** Called after a stored message was dispatched. */
   readonly onDispatched: (message: OutgoingMessage, at: StoredAt) => void;
 }
@@ -100,7 +100,7 @@ interface Matched {
 export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   readonly log: ShardAppender<PendingPublish>;
   /** Decides when each message is acknowledged. */
-  readonly settlement: Settlement;
+  readonly settlement: PublishAckTracker;
   readonly acks: AckLatency;
   readonly #deps: PublishPathDeps;
   readonly #follower: OrderedLogDispatcher;
@@ -128,10 +128,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   constructor(deps: PublishPathDeps) {
     this.#deps = deps;
     this.acks = new AckLatency(deps.clock);
-    this.settlement = new Settlement(this.#once, this.acks);
+    this.settlement = new PublishAckTracker(this.#once, this.acks);
     const { clock, logger, storage, shards, newBacklog, reader, dispatched } = deps;
     this.#follower = new OrderedLogDispatcher({
-      messages: reader,
+      reader,
       dispatched,
       onRead: (message, place, nowMs) => this.#onRead(message, place, nowMs),
     });
@@ -172,10 +172,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     link.published++;
     this.receivedBytes += packet.payload.length;
     const message = messageOf(link, packet, this.#deps.clock);
-    const { dispatcher, queueBudget, live, stats } = this.#deps;
+    const { dispatcher, queueBudget, liveTopics, stats } = this.#deps;
     const match = dispatcher.match(packet.topicName);
     const audience = dispatcher.audience(match);
-    if (live.isOn) live.count(message, audience);
+    if (liveTopics.isOn) liveTopics.count(message, audience);
     if (stats.traces.isOn) this.#traceReceivers(link, packet, match);
     if (!packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
       this.#publishFast(link, packet, { message, match, audience });
@@ -189,8 +189,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   #traceReceivers({ port }: LinkToClient, { topicName, qos, payload }: PublishPacket, match: SessionMatch): void {
     const { dispatcher, stats } = this.#deps;
     const message = { topicName, qos, payloadBytes: payload.length, publisherId: port.clientId };
-    const others = dispatcher.audience(match).peers?.any ?? [];
-    const nodes = others.map(({ node }) => node);
+    const subscribedPeers = dispatcher.audience(match).peers?.any ?? [];
+    const nodes = subscribedPeers.map(({ node }) => node);
     const trace = () => describeReceivers(reportReceivers(message, match, dispatcher.groupsOf(match)), nodes);
     stats.traces.note(port, { way: 'broker', topic: topicName, say: trace });
   }
@@ -285,10 +285,10 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
 
   #publishAndWait(message: OutgoingMessage, producer: Producer | undefined, isWill = false): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { dispatcher, live } = this.#deps;
+      const { dispatcher, liveTopics } = this.#deps;
       const match = dispatcher.match(message.topicName);
-      if (isWill) live.countUnwatched(message, dispatcher.audience(match));
-      else if (live.isOn) live.count(message, dispatcher.audience(match));
+      if (isWill) liveTopics.countUnwatched(message, dispatcher.audience(match));
+      else if (liveTopics.isOn) liveTopics.count(message, dispatcher.audience(match));
       this.#publish(
         new PendingPublish(message, { waiter: { resolve, reject }, producerId: producer?.id }),
         { match, mustFollow: true },

@@ -19,7 +19,7 @@ import type { SubscriptionGrant } from '../delivery/delivery-interfaces.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { sendQoS0 } from '../delivery/send-publish.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
 import type { RetainedStore } from './retained-store.js';
@@ -68,7 +68,7 @@ interface Reading {
   room: 'there' | 'missing';
 }
 
-export interface RetainedReaderDeps {
+export interface PagedRetainedDeliveryDeps {
   readonly retained: RetainedStore;
   readonly stats: DeliveryStats;
   readonly clock: Clock;
@@ -78,13 +78,13 @@ export interface RetainedReaderDeps {
 }
 
 export class PagedRetainedDelivery {
-  readonly #deps: RetainedReaderDeps;
+  readonly #deps: PagedRetainedDeliveryDeps;
   readonly #readings = new Map<Session, Reading[]>();
   /** Sessions that are ready for their next page, in FIFO order. */
   readonly #due = new Set<Session>();
   #turns: 'none' | 'coming' = 'none';
 
-  constructor(deps: RetainedReaderDeps) {
+  constructor(deps: PagedRetainedDeliveryDeps) {
     assert(deps.options.retainedPageMessages > 0, 'the page size must be positive');
     this.#deps = deps;
   }

@@ -6,7 +6,7 @@
 
 import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { StoredAt } from '../log/message-position.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { RetainedStore } from './retained-store.js';
 

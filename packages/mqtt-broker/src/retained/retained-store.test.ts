@@ -23,7 +23,7 @@ const open = (own: ShardStorage = storage) =>
     clock,
     logger: nullLogger,
     options: { tenant: 'default', retainedMessagesMax: 10, retainedBytesMax: 10_000, retainedAgeSecondsMax: 0 },
-    reached: new LimitViolationReporter(clock, nullLogger),
+    limitReporter: new LimitViolationReporter(clock, nullLogger),
     losses: { messagesLost: () => {} },
   });
 

@@ -1,7 +1,7 @@
 // Stores retained messages in a compacted shard keyed by topic, and serves lookups from an in-memory trie that mirrors
 // the shard.
 //
-//   mqtt/<tenant>/retained     key: topic name, payload: stored-message-codec.ts; an empty payload is a tombstone
+//   mqtt/<tenant>/retained     key: topic name, payload: stored-message.ts; an empty payload is a tombstone
 //
 // Invariants:
 //   - The trie changes only after the append is stored (compacted-shard-cache.ts), so subscribers see only state that
@@ -21,15 +21,15 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
+import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { Backlog } from '../limits/publisher-backpressure.js';
 import {
   CompactedShardCache,
+  type CompactedShardCacheDeps,
   type KeyedAppend,
   type KeyedRecord,
-  type MirroredShardDeps,
 } from '../log/compacted-shard-cache.js';
-import { encodeStoredMessage, StoredMessage } from '../log/stored-message-codec.js';
+import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import { isTight } from '../protocol/publish-frame.js';
@@ -39,8 +39,8 @@ import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js'
 import { sizeOf } from './retained-memory-estimate.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
-import { RemovalTimes, removalRecord, timeOfRemoval } from './tombstone-timestamps.js';
-import { RetainedInTransit } from './unapplied-peer-retained.js';
+import { removalRecord, TombstoneTimestamps, timeOfRemoval } from './tombstone-timestamps.js';
+import { UnappliedPeerRetained } from './unapplied-peer-retained.js';
 
 /** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;
@@ -67,14 +67,14 @@ interface Changes {
   last: StoreCallbacks;
 }
 
-export interface RetainedStoreDeps extends MirroredShardDeps {
+export interface RetainedStoreDeps extends CompactedShardCacheDeps {
   readonly options: {
     readonly tenant: string;
     readonly retainedMessagesMax: number;
     readonly retainedBytesMax: number;
     readonly retainedAgeSecondsMax: number;
   };
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
 }
 
 /**
@@ -88,14 +88,14 @@ const AHEAD_MS_MAX = 10_000;
 export class RetainedStore {
   readonly #deps: RetainedStoreDeps;
   /**
-   * Holds encoded messages (stored-message-codec.ts). They are decoded for each delivery, and the result is not
+   * Holds encoded messages (stored-message.ts). They are decoded for each delivery, and the result is not
    * cached.
    */
   readonly #trie = new RetainedTrie<Buffer>();
   readonly #shard: CompactedShardCache<StoreCallbacks>;
   readonly #sweep: ExpirySweep;
   readonly #shown = new Set<string>();
-  readonly #removals = new RemovalTimes();
+  readonly #removals = new TombstoneTimestamps();
   /**
    * Topics whose latest change, stored or pending, came from a retransmitted packet. The value is the id of the client
    * that sent it. The oldest entries are evicted.
@@ -104,7 +104,7 @@ export class RetainedStore {
   /** Pending writes, by topic. */
   readonly #changes = new Map<string, Changes>();
   /** Messages from peers that local subscribers have received, but that are not in the trie yet. */
-  readonly #inTransit: RetainedInTransit;
+  readonly #inTransit: UnappliedPeerRetained;
   readonly #expired: PendingTombstones;
   /** Resolves when the peers have stored their pending retained messages. */
   #awaitPeerWrites = () => Promise.resolve();
@@ -135,7 +135,7 @@ export class RetainedStore {
     const onExpired = (expired: readonly StoredMessage[]) => this.expire(...expired);
     const expiryOf = (message: StoredMessage) => this.expiryOf(message);
     this.#sweep = new ExpirySweep({ clock: deps.clock, trie: this.#trie, expiryOf, onExpired });
-    this.#inTransit = new RetainedInTransit(deps.clock, (topicName) => this.changedAtMs(topicName));
+    this.#inTransit = new UnappliedPeerRetained(deps.clock, (topicName) => this.changedAtMs(topicName));
     this.#expired = new PendingTombstones({
       clock: deps.clock,
       mirroredTo: () => this.#shard.mirroredTo,
@@ -213,7 +213,7 @@ export class RetainedStore {
     if (!full && this.#bytes - freed + sizeOf(message.topicName, message.payload) <= retainedBytesMax) return 'room';
     this.#sweep.expedite();
     this.refused++;
-    this.#deps.reached.reached('retained', {
+    this.#deps.limitReporter.report('retained', {
       topic: message.topicName,
       clientId: message.publisherId,
       bytes: message.payload.length,

@@ -16,7 +16,7 @@ const REMOVALS_KNOWN = 4096;
 const TAG = 'removed-at:';
 
 /** Removal times by topic. The oldest entries are evicted. */
-export class RemovalTimes {
+export class TombstoneTimestamps {
   readonly #times = new Map<string, number>();
 
   get(topicName: string): number | undefined {

@@ -9,7 +9,7 @@ import { wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Session } from '../session/session.js';
 import { isFenced } from '../session/session-record-writer.js';
-import type { SubscriptionRecheck } from '../subscribe/subscription-reauthorization.js';
+import type { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import { addressOf } from '../transport/transport.js';
 import type { MetadataWriteTimeout } from './metadata-write-timeout.js';
@@ -141,7 +141,7 @@ export class ConnectCoordinator {
     if (sessionExpirySeconds === 0) return factory.create(clientId, 'transient');
     const sessions = registry.durable + cluster.remoteSessions;
     if (sessions < sessionsMax) return factory.create(clientId, 'durable');
-    limitReporter.reached('sessions', { clientId, sessions, bound: sessionsMax });
+    limitReporter.report('sessions', { clientId, sessions, bound: sessionsMax });
     throw new MqttError('QUOTA_EXCEEDED', 'the session limit is reached');
   }
 }

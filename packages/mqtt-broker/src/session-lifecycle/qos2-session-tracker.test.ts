@@ -26,18 +26,18 @@ function sessionOf(clientId: string, lifetime: 'durable' | 'transient' = 'durabl
 }
 
 it('A snapshot visits only sessions with QoS 2 packets in flight', () => {
-  const handshakes = new Qos2SessionTracker();
+  const qos2Tracker = new Qos2SessionTracker();
   const [idle, storing, stored, ended] = ['idle', 'storing', 'stored', 'ended'].map((name) => sessionOf(name)) as [
     Session,
     Session,
     Session,
     Session,
   ];
-  for (const session of [idle, storing, stored, ended, sessionOf('transient', 'transient')]) handshakes.begin(session);
+  for (const session of [idle, storing, stored, ended, sessionOf('transient', 'transient')]) qos2Tracker.begin(session);
   storing.incoming.set(1, { kind: 'received', at: undefined });
   stored.incoming.set(1, { kind: 'received', at: { shard: 0, offset: 7 } });
   ended.phase = 'ended';
-  const states = () => [...handshakes.states()].map(({ clientId }) => clientId);
+  const states = () => [...qos2Tracker.states()].map(({ clientId }) => clientId);
   expect(states()).toEqual(['stored']);
   expect(asked).toEqual(['idle', 'storing', 'stored']);
   asked = [];

@@ -6,25 +6,25 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { JoinedCluster } from '../cluster/cluster-handle.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { MessageShards } from '../log/open-message-shards.js';
+import type { MessageShards } from '../log/message-shards.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { SessionStore } from '../session/session-store.js';
 import { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
-import { HandoverRecord } from '../shared-subscriptions/coordinator-handover-record.js';
 import { ForwardedMessageDelivery } from '../shared-subscriptions/forwarded-message-delivery.js';
 import { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
-import { PersistedGroups } from '../shared-subscriptions/stored-group-names.js';
-import { Subscriptions } from '../subscribe/subscribe-handler.js';
-import { SubscriptionRecheck } from '../subscribe/subscription-reauthorization.js';
+import { HandoverRecord } from '../shared-subscriptions/handover-record.js';
+import { StoredGroupNames } from '../shared-subscriptions/stored-group-names.js';
+import { SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { WillPublisher } from '../will/will-publisher.js';
 import { BacklogScan } from './backlog-scan.js';
 import { ClientIdTakeover } from './client-id-takeover.js';
@@ -59,31 +59,32 @@ export interface SessionComponentDeps {
   readonly messages: MessagePipeline;
   readonly sessionLog: Qos2SessionLog;
   readonly ownership: ReplacedBrokerCheck;
-  readonly reached: LimitViolationReporter;
-  readonly rights: CurrentPermissions;
+  readonly limitReporter: LimitViolationReporter;
+  readonly permissions: CurrentPermissions;
   readonly meta: MetaClient;
   readonly logs: SessionLogManager;
-  readonly cluster: JoinedCluster;
+  readonly joinedCluster: JoinedCluster;
 }
 
 export type SessionComponents = ReturnType<typeof createSessionComponents>;
 
 export function createSessionComponents(deps: SessionComponentDeps) {
   const { options, clock, logger, storage, store, meta, shards, sessionLog, ownership, onProgress } = deps;
-  const { reached: limitReporter, rights: permissions, logs: sessionLogs } = deps;
-  const { others: cluster, lowWatermarks } = deps.cluster;
-  const { path: publishPath, index, offlineIndex, dispatched, dispatcher, reader, cursors, stats } = deps.messages;
-  const { retained, retainedReader, retainedOnSubscribe, pendingRetained, shares, replays, changed } = deps.messages;
-  const { delayed, delayedStore, repeated, queueBudget, logSize, hasAbandonedAppend, settled } = deps.messages;
+  const { limitReporter, permissions, logs: sessionLogs } = deps;
+  const { cluster, lowWatermarks } = deps.joinedCluster;
+  const { publishPath, index, offlineIndex, dispatched, dispatcher, reader, cursors, stats } = deps.messages;
+  const { retained, retainedReader, retainedOnSubscribe, pendingRetained, shares, replays, changedSubscriptions } =
+    deps.messages;
+  const { delayed, delayedStore, duplicatePublish, queueBudget, logSize, hasAbandonedAppend, settled } = deps.messages;
   const { tenant } = options;
   const { events } = limitReporter;
 
   const registry = new SessionRegistry();
   const sessions = () => registry.values();
-  const handshakes = new Qos2SessionTracker();
+  const qos2Tracker = new Qos2SessionTracker();
   const unreleased = new UnreleasedPackets(sessionLog, {
     clock,
-    sessions: () => handshakes.sessions(),
+    sessions: () => qos2Tracker.sessions(),
     starts: shards.starts,
     endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
   });
@@ -130,13 +131,13 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     clock,
     logger,
     options,
-    others: cluster,
+    cluster,
     lowWatermarks,
     index,
     shares,
     cursors,
-    persisted: new PersistedGroups(cluster.fencedMeta(meta), tenant),
-    ahead: handoverRecord,
+    groupNames: new StoredGroupNames(cluster.fencedMeta(meta), tenant),
+    handoverRecord,
     checkpoints,
     forwarded,
     ends: () => dispatched.ends(),
@@ -149,14 +150,14 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     tenant,
     clock,
     logger,
-    others: cluster,
+    cluster,
     isStored: isStoredIn(store),
   });
-  const subscriptions: Subscriptions = new Subscriptions({
+  const subscriptions: SubscribeHandler = new SubscribeHandler({
     options,
     clock,
     logger,
-    reached: limitReporter,
+    limitReporter,
     index,
     retained,
     retainedReader,
@@ -165,7 +166,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     groups,
     replays,
     announcer: cluster.announcer,
-    changed,
+    changedSubscriptions,
     exclusive,
     onGranting: (port) => recheck.granting(port),
   });
@@ -174,7 +175,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
   const routing = new SessionRouting({
     index,
     subscriptions,
-    changed,
+    changedSubscriptions,
     groups,
     shares,
     forwarded,
@@ -191,7 +192,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     events,
     clock,
     logger,
-    rights: permissions,
+    permissions,
     subscriptions,
     dispatcher,
     sessions,
@@ -208,7 +209,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     shards,
     publishPath,
     retained,
-    rights: permissions,
+    permissions,
     stats,
     onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
   });
@@ -219,7 +220,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     cursors,
     checkpoints,
     lowWatermarks,
-    handshakes,
+    qos2Tracker,
     hasAbandonedAppend,
     logEnds,
   });
@@ -246,7 +247,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     store,
     reader,
     sessionLog,
-    handshakes,
+    qos2Tracker,
     shards,
     dispatched,
     index,
@@ -327,11 +328,11 @@ export function createSessionComponents(deps: SessionComponentDeps) {
       permissions,
       ownership,
       publishPath,
-      repeated,
+      duplicatePublish,
       delayed,
       subscriptions,
       unreleased,
-      handshakes,
+      qos2Tracker,
       routing,
       registry,
       lifecycle,
@@ -346,7 +347,7 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     adoption,
     writeTimeout,
     rewinder,
-    handshakes,
+    qos2Tracker,
     unreleased,
     logEnds,
     handoverRecord,

@@ -7,18 +7,18 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { ClientIdentity } from '../access/authorizer.js';
 import { isBridge } from '../access/bridge-client-id.js';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { DurableDeliveryDeps } from '../delivery/persistent-delivery-deps.js';
+import type { PersistentSessionDeliveryDeps } from '../delivery/persistent-delivery-deps.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import type { StoredAt } from '../log/message-position.js';
-import type { MessageShards } from '../log/open-message-shards.js';
+import type { MessageShards } from '../log/message-shards.js';
 import type { LogPositionsDeps, OfflineIndexView } from '../log/unread-offset-tracker.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
@@ -40,7 +40,7 @@ export interface SessionFactoryDeps {
   readonly store: SessionStore;
   readonly reader: CachedPageReader;
   readonly sessionLog: Qos2SessionLog;
-  readonly handshakes: Qos2SessionTracker;
+  readonly qos2Tracker: Qos2SessionTracker;
   readonly shards: MessageShards;
   readonly dispatched: DispatchedOffsets;
   readonly index: SessionIndex;
@@ -53,7 +53,7 @@ export interface SessionFactoryDeps {
   readonly onFenced: (session: SessionToWrite) => void;
 }
 
-export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
+export class SessionContext implements PersistentSessionDeliveryDeps, LogPositionsDeps {
   readonly #broker: SessionFactoryDeps;
   readonly session: Session;
 
@@ -78,35 +78,35 @@ export class SessionContext implements DurableDeliveryDeps, LogPositionsDeps {
     return this.session.holder?.since;
   }
 
-  get options(): DurableDeliveryDeps['options'] {
+  get options(): PersistentSessionDeliveryDeps['options'] {
     const { options } = this.#broker;
     // A bridge limits its in-flight messages itself, so it gets the largest send window. It may leave some messages
     // unacknowledged while it continues with later ones.
     return isBridge(this.clientId) ? { inflightMax: 65_535, queuedBytesMax: options.queuedBytesMax } : options;
   }
 
-  get stats(): DurableDeliveryDeps['stats'] {
+  get stats(): PersistentSessionDeliveryDeps['stats'] {
     return this.#broker.stats;
   }
 
-  get reader(): DurableDeliveryDeps['reader'] {
+  get reader(): PersistentSessionDeliveryDeps['reader'] {
     return this.#broker.reader;
   }
 
   logStep(...[step, outcome]: Parameters<DurableInflightDeps['logStep']>): void {
-    this.#broker.handshakes.begin(this.session);
+    this.#broker.qos2Tracker.begin(this.session);
     this.#broker.sessionLog.appendStep(this.session, step, outcome);
   }
 
-  grantFor(message: OutgoingMessage, at: StoredAt): ReturnType<DurableDeliveryDeps['grantFor']> {
+  grantFor(message: OutgoingMessage, at: StoredAt): ReturnType<PersistentSessionDeliveryDeps['grantFor']> {
     return this.session.grantFor(message, at, this.#broker.index);
   }
 
-  groupGrantFor(message: OutgoingMessage): ReturnType<DurableDeliveryDeps['groupGrantFor']> {
+  groupGrantFor(message: OutgoingMessage): ReturnType<PersistentSessionDeliveryDeps['groupGrantFor']> {
     return this.session.groupGrantFor(message);
   }
 
-  replayGrantFor(message: OutgoingMessage): ReturnType<DurableDeliveryDeps['replayGrantFor']> {
+  replayGrantFor(message: OutgoingMessage): ReturnType<PersistentSessionDeliveryDeps['replayGrantFor']> {
     return this.session.replayGrantFor(message);
   }
 

@@ -59,7 +59,7 @@ export class SessionFactory {
     const lifetime = record.beginnings.length === 0 ? 'transient' : 'durable';
     const session = this.#make(clientId, { lifetime, stored }, found);
     session.interruptedAt = record.offlineSinceMs === undefined ? this.#deps.dispatched.ends() : sentBelow;
-    if (recovered !== undefined) this.#deps.handshakes.begin(session);
+    if (recovered !== undefined) this.#deps.qos2Tracker.begin(session);
     for (const [packetId, at] of recovered?.inbound ?? []) session.incoming.set(packetId, { kind: 'restored', at });
     for (const [packetId, content] of recovered?.contents ?? []) session.incoming.recordContent(packetId, content);
     return session;

@@ -9,8 +9,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
-import type { PayloadTransfer } from '../cluster/payload-chunking.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
+import type { PayloadTransfer } from '../cluster/payload-transfers.js';
 import type { DelayedPublisher } from '../delayed/delayed-publisher.js';
 import { AckQueue } from '../delivery/ack-queue.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -19,8 +19,8 @@ import { sendOrDrop } from '../delivery/send-publish.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { DetachReason, LinkToSession, PublishDecisions } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { Backlog } from '../limits/publisher-backpressure.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { ackFirstByte, encodeAck, type WireProfile } from '../protocol/encode.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
@@ -34,11 +34,11 @@ import {
 } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
-import type { RepeatedPublish } from '../publish/duplicate-qos2-publish.js';
+import type { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
-import type { Subscriptions } from '../subscribe/subscribe-handler.js';
+import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 import type { SessionLifecycle } from './session-lifecycle.js';
 import type { SessionRegistry } from './session-registry.js';
@@ -54,11 +54,11 @@ export interface SessionPacketHandlerDeps {
   readonly permissions: CurrentPermissions;
   readonly ownership: ReplacedBrokerCheck;
   readonly publishPath: PublishPath;
-  readonly repeated: RepeatedPublish;
+  readonly duplicatePublish: DuplicateQos2Publish;
   readonly delayed: DelayedPublisher;
-  readonly subscriptions: Subscriptions;
+  readonly subscriptions: SubscribeHandler;
   readonly unreleased: UnreleasedPackets;
-  readonly handshakes: Qos2SessionTracker;
+  readonly qos2Tracker: Qos2SessionTracker;
   readonly routing: Pick<SessionRouting, 'onStarted' | 'onLeaving'>;
   readonly registry: Pick<SessionRegistry, 'withLock'>;
   readonly lifecycle: Pick<SessionLifecycle, 'detach'>;
@@ -121,7 +121,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     this.#state = 'started';
     assert(this.session.link === this, 'a sending connection must own the session');
     if (this.session.hasIncoming) this.session.incoming.connectionBegins();
-    this.port.outbox.isKnownSlow = this.session.hasSlowLink;
+    this.port.writeBuffer.isKnownSlow = this.session.hasSlowLink;
     this.session.delivery.start(this);
     this.#deps.routing.onStarted(this.session);
   }
@@ -263,7 +263,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   retire(): void {
     assert(this.#state !== 'retired', 'a connection must be retired only once');
-    if (this.#state === 'started') this.session.hasSlowLink = this.port.outbox.staysSlow;
+    if (this.#state === 'started') this.session.hasSlowLink = this.port.writeBuffer.staysSlow;
     this.#state = 'retired';
     for (const reason of this.#holds ?? []) if (typeof reason !== 'string') reason.forget(this);
   }
@@ -354,14 +354,14 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     // transit would count as a new message.
     if (known?.kind === 'storing' && known.ack.acks !== this.acks) this.acks.adopt(known.ack);
     const isNow = (terms?.delaySeconds ?? 0) === 0;
-    if (known !== undefined && isNow) this.#deps.repeated.receive(this, packet, known);
+    if (known !== undefined && isNow) this.#deps.duplicatePublish.receive(this, packet, known);
     else if (known?.kind === 'storing')
       return; // its ack is already pending
     else if (known !== undefined)
       this.acks.acknowledge(packetId, 2, ReasonCode.success); // duplicate: acknowledge again
     else if (terms?.refusal !== undefined) this.#refuse(packetId, 2, terms.refusal);
     else if (this.#isWithinReceiveMaximum(2)) {
-      this.#deps.handshakes.begin(this.session);
+      this.#deps.qos2Tracker.begin(this.session);
       this.#receive(packet, terms);
       if (content !== undefined) incoming.recordContent(packetId, content);
     }
@@ -399,7 +399,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   #refuseTopic({ packetId, qos, topicName }: PublishPacket, why: string): void {
     const reason = ReasonCode.topicNameInvalid;
-    this.#deps.limitReporter.reached('topic', {
+    this.#deps.limitReporter.report('topic', {
       clientId: this.session.clientId,
       topic: topicName,
       bytes: Buffer.byteLength(topicName),
@@ -412,10 +412,10 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
   #sendPubcomp(packetId: number, reasonCode: ReasonCode): void {
     if (this.#state === 'retired') return;
     if (reasonCode === ReasonCode.success || this.port.version !== 5) {
-      this.port.outbox.writeAck(PUBCOMP_FIRST_BYTE, packetId);
+      this.port.writeBuffer.writeAck(PUBCOMP_FIRST_BYTE, packetId);
       return;
     }
     const bytes = encodeAck(PacketType.pubcomp, { packetId, reasonCode }, this.profile);
-    if (bytes) this.port.outbox.write(bytes);
+    if (bytes) this.port.writeBuffer.write(bytes);
   }
 }

@@ -6,7 +6,7 @@
 // nothing in between.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { LowWatermarks } from '../cluster/log-trim-watermarks.js';
+import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { MqttError } from '../protocol/errors.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -22,7 +22,7 @@ interface SessionRewinderDeps {
   readonly cursors: CursorCommitter;
   readonly checkpoints: Pick<IndexCheckpoints, 'onArrived'>;
   readonly lowWatermarks: Pick<LowWatermarks, 'lowerTo'>;
-  readonly handshakes: Qos2SessionTracker;
+  readonly qos2Tracker: Qos2SessionTracker;
   /** Returns whether an append was abandoned with an unknown outcome. */
   readonly hasAbandonedAppend: () => boolean;
   /** Returns the offsets up to which a snapshot of the session log covers this broker's appends. */
@@ -41,7 +41,7 @@ export class SessionRewinder {
    * StorageError, MetaError, MqttError. The stored record then still has the intent.
    */
   async complete(session: Session): Promise<void> {
-    const { clock, sessionLog, dispatched, cursors, checkpoints, lowWatermarks, handshakes } = this.#deps;
+    const { clock, sessionLog, dispatched, cursors, checkpoints, lowWatermarks, qos2Tracker } = this.#deps;
     const { clientId, epoch, durable, rewind } = session;
     if (durable === undefined || rewind?.pending === undefined) return;
     await sessionLog.appendState({ kind: 'state', clientId, epoch, kept: [] }); // waits for the session's earlier steps
@@ -61,7 +61,7 @@ export class SessionRewinder {
     // The session log lists the QoS 2 messages that the client has received.
     await sessionLog.snapshotNow(() => {
       if (this.#deps.hasAbandonedAppend()) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
-      return { now: this.#deps.logEnds(), states: handshakes.states() };
+      return { now: this.#deps.logEnds(), states: qos2Tracker.states() };
     });
     session.rewind = { atMs };
     await session.writer.save(); // if this fails, the next CONNECT writes the record

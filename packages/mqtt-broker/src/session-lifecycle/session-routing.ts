@@ -2,8 +2,8 @@
 // retained delivery, replays and cursors.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
-import type { ChangedSubscriptions } from '../cluster/resubscribe-delivery-path.js';
 import type { PagedRetainedDelivery } from '../retained/paged-retained-delivery.js';
 import type { UndeliveredRetainedTracker } from '../retained/undelivered-retained-tracker.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
@@ -15,13 +15,13 @@ import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator
 import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import type { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
-import type { Subscriptions } from '../subscribe/subscribe-handler.js';
+import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import type { PendingWrites } from './migration/pending-writes.js';
 
 interface SessionRoutingDeps {
   readonly index: SessionIndex;
-  readonly subscriptions: Subscriptions;
-  readonly changed: ChangedSubscriptions;
+  readonly subscriptions: SubscribeHandler;
+  readonly changedSubscriptions: ChangedSubscriptions;
   readonly groups: GroupCoordinator;
   readonly shares: ShareDispatcher;
   readonly forwarded: ForwardedMessageDelivery;
@@ -71,11 +71,11 @@ export class SessionRouting {
   /** Called when a session outlives its connection. Commits its cursors. */
   async onDetached(session: Session, link: LinkToClient): Promise<void> {
     assert(session.link === undefined, 'an offline session must have no connection');
-    const { index, changed, replays, cursors } = this.#deps;
+    const { index, changedSubscriptions, replays, cursors } = this.#deps;
     index.recordLink(session);
     this.#recordUnanswered(link);
     this.onLeaving(session);
-    void changed.onDisconnected(session);
+    void changedSubscriptions.onDisconnected(session);
     if (session.lifetime === 'durable') await replays.commit(session);
     if (session.durable !== undefined) await cursors.commit(session.durable);
   }

@@ -1,6 +1,6 @@
 import { isBridge } from '../access/bridge-client-id.js';
 import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
-import type { MessageShards } from '../log/open-message-shards.js';
+import type { MessageShards } from '../log/message-shards.js';
 import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';

@@ -1,7 +1,7 @@
 // Associates each topic filter with the offsets of the messages queued for its persistent sessions.
 
 import { assert } from '@robustmq/stdx/assert';
-import { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
+import { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { FilterSubscribers } from '../routing/filter-subscribers.js';
 import type { Session } from './session.js';
 import type { SessionIndex } from './subscription-index-types.js';

@@ -12,7 +12,7 @@ import { offsetOfPublished } from '../log/delayed-publish-marker.js';
 import type { StoredAt } from '../log/message-position.js';
 import { scanProgress } from '../log/offset-gaps.js';
 import { OffsetSets } from '../log/offset-sets.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import type { DataLossReporter } from '../losses/data-loss-reporter.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import { contentOf } from './incoming-packets.js';

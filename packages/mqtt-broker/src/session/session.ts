@@ -18,7 +18,7 @@ import type { PersistentSessionDelivery } from '../delivery/persistent-session-d
 import { sendQoS0 } from '../delivery/send-publish.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
-import type { PausablePublisher } from '../limits/publisher-backpressure.js';
+import type { PausablePublisher } from '../limits/backlog.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -334,7 +334,7 @@ export class Session implements GroupMember {
   }
 
   expedite(): void {
-    this.openPort?.outbox.expedite();
+    this.openPort?.writeBuffer.expedite();
   }
 
   record(): Required<SessionRecord> {

@@ -2,7 +2,7 @@
 //
 // The cursor is the offset of the oldest unacknowledged message. A coordinator that resumes from the cursor would
 // redeliver all acknowledged messages after it. During a graceful shutdown, the coordinator therefore passes these
-// offsets to its successor (shared-subscriptions/coordinator-handover-record.ts).
+// offsets to its successor (shared-subscriptions/handover-record.ts).
 
 import type { StoredAt } from '../log/message-position.js';
 

@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { FrameType } from '../cluster/inter-broker-wire-format.js';
-import type { LowWatermarks } from '../cluster/log-trim-watermarks.js';
+import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
 import { decodeForwarded, encodeOutcome, type ForwardOutcome } from '../cluster/share-group-frames.js';
 import type { Assignment, AssignmentOwner } from '../delivery/delivery-interfaces.js';
@@ -16,12 +16,12 @@ import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import { checkExpiry } from '../delivery/message-expiry.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import type { Session } from '../session/session.js';
 
-export interface ForwardedMessagesDeps {
+export interface ForwardedMessageDeliveryDeps {
   readonly clock: Clock;
   readonly stats: DeliveryStats;
   readonly lowWatermarks: Pick<LowWatermarks, 'lowerTo'>;
@@ -37,12 +37,12 @@ const NO_OWNER: AssignmentOwner = { settled: () => {}, returned: () => {} };
 const RETRY_MS = 500;
 
 export class ForwardedMessageDelivery {
-  readonly #deps: ForwardedMessagesDeps;
+  readonly #deps: ForwardedMessageDeliveryDeps;
   /** Messages that wait for space in the send window, by session. */
   readonly #waiting = new Map<Session, Forwarded[]>();
   readonly #ended = new AbortController();
 
-  constructor(deps: ForwardedMessagesDeps) {
+  constructor(deps: ForwardedMessageDeliveryDeps) {
     this.#deps = deps;
   }
 
@@ -57,7 +57,7 @@ export class ForwardedMessageDelivery {
     if (number === 0) {
       if (session?.groupGrantFor(message) === undefined) return;
       if (session.take({ ...common, owner: NO_OWNER, isBurst: true }, stats) === 'refused')
-        stats.onCongested(session.openPort?.outbox.burstRefusal, { client: clientId, topic: message.topicName });
+        stats.onCongested(session.openPort?.writeBuffer.burstRefusal, { client: clientId, topic: message.topicName });
       return;
     }
     const answer = (outcome: ForwardOutcome) => from.send(FrameType.returned, encodeOutcome(number, outcome));

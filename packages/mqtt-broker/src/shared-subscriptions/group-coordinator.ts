@@ -23,7 +23,7 @@ import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { type BrokerFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
-import type { LowWatermarks } from '../cluster/log-trim-watermarks.js';
+import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import { type PeerConnection, REACHABLE_MS } from '../cluster/peer-connection.js';
 import {
   decodeGroupUpdate,
@@ -38,25 +38,25 @@ import type { SharedSubscription } from '../routing/shared-group.js';
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SessionIndex } from '../session/subscription-index-types.js';
-import type { HandoverRecord } from './coordinator-handover-record.js';
 import type { ForwardedMessageDelivery } from './forwarded-message-delivery.js';
+import type { HandoverRecord } from './handover-record.js';
 import { RemoteMembers } from './remote-members.js';
 import { consumerOfGroup, type ShareBacklog } from './share-backlog.js';
 import type { ShareDispatcher } from './share-dispatcher.js';
 import type { GroupName } from './share-groups.js';
-import type { PersistedGroups } from './stored-group-names.js';
+import type { StoredGroupNames } from './stored-group-names.js';
 
 export interface GroupCoordinatorDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly options: { readonly tenant: string; readonly inflightMax: number; readonly queuedBytesMax: number };
-  readonly others: ClusterFacade;
+  readonly cluster: ClusterFacade;
   readonly lowWatermarks: LowWatermarks;
   readonly index: SessionIndex;
   readonly shares: ShareDispatcher;
   readonly cursors: CursorCommitter;
-  readonly persisted: PersistedGroups;
-  readonly ahead: HandoverRecord;
+  readonly groupNames: StoredGroupNames;
+  readonly handoverRecord: HandoverRecord;
   readonly checkpoints: {
     /** Loads the index checkpoints of stopped brokers. Never rejects. */
     loadStopped(): Promise<void>;
@@ -133,7 +133,7 @@ export class GroupCoordinator {
     if (this.#coordinatorEpoch === undefined || this.#ended.signal.aborted) return Promise.resolve();
     return new Promise<void>((resolve, reject) => {
       if (age === 'new') member.refuse = reject;
-      if (this.#coordinatorEpoch === this.#deps.others.epoch) this.#ensureCursor(name, age).then(resolve, reject);
+      if (this.#coordinatorEpoch === this.#deps.cluster.epoch) this.#ensureCursor(name, age).then(resolve, reject);
       else {
         member.waiters.push(resolve);
         this.#announceMember(member, age);
@@ -177,8 +177,8 @@ export class GroupCoordinator {
    * loaded. Errors: StorageError, MetaError.
    */
   async restore(onProgress?: (text: string) => void): Promise<void> {
-    const { others, index, shares, cursors, ahead, ends } = this.#deps;
-    this.#coordinatorEpoch = others.epoch;
+    const { cluster, index, shares, cursors, handoverRecord, ends } = this.#deps;
+    this.#coordinatorEpoch = cluster.epoch;
     await this.#readHandover();
     const groups = [...new Set(Array.from(this.#own.values(), ({ membership }) => index.groupOf(membership)))];
     for (const [done, group] of groups.entries()) {
@@ -188,7 +188,7 @@ export class GroupCoordinator {
       const backlog = shares.backlogOf(group);
       const places = await cursors.read(backlog.consumer, { beginnings: [] });
       this.#deps.checkpoints.restoreGroup(backlog, places);
-      backlog.becomeDurable(places, ahead.of(backlog.name, ends()));
+      backlog.becomeDurable(places, handoverRecord.of(backlog.name, ends()));
       cursors.restored(backlog, places);
       shares.wake(backlog);
     }
@@ -204,14 +204,14 @@ export class GroupCoordinator {
    * Deletes the cursors of abandoned groups. A cursor is needed while the group has a member or a member may return.
    */
   review(): void {
-    const { clock, index, others, shares } = this.#deps;
+    const { clock, index, cluster, shares } = this.#deps;
     for (const backlog of shares.backlogs()) this.#dropCursor(backlog);
     if (clock.now() - this.#reviewedMs < REACHABLE_MS) return; // gives peers time to report members
     this.#reviewedMs = clock.now();
     const before = this.#emptiedBefore;
     // Delete no cursor while group members may be missing. For example, a joining broker may still adopt the sessions
     // of a former standalone broker.
-    if (!this.isSettled || others.listed.some(({ state }) => state === 'joining')) {
+    if (!this.isSettled || cluster.listed.some(({ state }) => state === 'joining')) {
       this.#emptied = new Map([...before, ...this.#emptied]);
       this.#emptiedBefore = new Map();
       return;
@@ -233,20 +233,20 @@ export class GroupCoordinator {
 
   /** Handles a change of the broker list. */
   onBrokersChanged(): void {
-    const { others } = this.#deps;
+    const { cluster } = this.#deps;
     for (const [epoch, members] of this.#remote) {
-      if (others.isListed(epoch)) continue;
+      if (cluster.isListed(epoch)) continue;
       if (members.state !== 'ended') {
         members.end();
         this.#withdraw(members, 'transient');
       }
-      if (others.isRemembered(epoch)) continue; // its sessions may not be adopted yet
+      if (cluster.isRemembered(epoch)) continue; // its sessions may not be adopted yet
       this.#withdraw(members, 'all');
       this.#remote.delete(epoch);
     }
-    if (this.#ended.signal.aborted || this.#coordinatorEpoch === others.firstListed) return;
-    this.#coordinatorEpoch = others.firstListed;
-    if (this.#coordinatorEpoch === others.epoch) void this.#takeOver();
+    if (this.#ended.signal.aborted || this.#coordinatorEpoch === cluster.firstListed) return;
+    this.#coordinatorEpoch = cluster.firstListed;
+    if (this.#coordinatorEpoch === cluster.epoch) void this.#takeOver();
     else void this.#announceAll(this.#coordinatorEpoch);
   }
 
@@ -265,14 +265,14 @@ export class GroupCoordinator {
 
   /** Stops dispatching. Resolves when members have acknowledged their messages, or after a timeout. */
   async close(): Promise<void> {
-    const { clock, shares, others } = this.#deps;
+    const { clock, shares, cluster } = this.#deps;
     this.#ended.abort();
     shares.pause();
     this.#begin(); // pending members must not block the shutdown
     for (const { waiters } of this.#own.values()) for (const resolve of waiters.splice(0)) resolve();
     const endMs = clock.now() + UNACKNOWLEDGED_MS_MAX;
     // Only remote members are still connected.
-    const isWaiting = () => others.listed.length > 1 && [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
+    const isWaiting = () => cluster.listed.length > 1 && [...shares.backlogs()].some(({ hasAssigned }) => hasAssigned);
     while (isWaiting() && clock.now() < endMs) await pause(clock, RETRY_MS);
   }
 
@@ -281,9 +281,9 @@ export class GroupCoordinator {
    * cannot report it.
    */
   get isSettled(): boolean {
-    const { others } = this.#deps;
-    const isKnown = (epoch: number) => epoch === others.epoch || this.#remote.get(epoch)?.state === 'known';
-    return others.isSettled && others.unreachable.length === 0 && others.listed.every(({ epoch }) => isKnown(epoch));
+    const { cluster } = this.#deps;
+    const isKnown = (epoch: number) => epoch === cluster.epoch || this.#remote.get(epoch)?.state === 'known';
+    return cluster.isSettled && cluster.unreachable.length === 0 && cluster.listed.every(({ epoch }) => isKnown(epoch));
   }
 
   /**
@@ -297,11 +297,11 @@ export class GroupCoordinator {
 
   /** Takes over the cursors of all groups after the previous coordinator has stopped. */
   async #takeOver(): Promise<void> {
-    const { clock, logger, others, shares, catchUp } = this.#deps;
+    const { clock, logger, cluster, shares, catchUp } = this.#deps;
     const { signal } = this.#ended;
     while (!signal.aborted)
       try {
-        if (!others.isSettling) {
+        if (!cluster.isSettling) {
           await catchUp(); // advance past all group cursors
           await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
           break;
@@ -322,9 +322,9 @@ export class GroupCoordinator {
 
   /** Reads the state that the previous coordinator left in the metadata. Errors: MetaError. */
   async #readHandover(): Promise<void> {
-    const { options, persisted, ahead } = this.#deps;
-    await ahead.take();
-    for (const name of await persisted.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
+    const { options, groupNames, handoverRecord } = this.#deps;
+    await handoverRecord.take();
+    for (const name of await groupNames.read()) this.#emptied.set(consumerOfGroup(options.tenant, name), name);
   }
 
   /** Ensures that the group has a stored cursor, if it needs one. Never rejects. */
@@ -363,8 +363,19 @@ export class GroupCoordinator {
 
   /** Resumes the group from its stored cursor, if it has one. */
   async #loadCursor({ consumer, name }: ShareBacklog, age: 'new' | 'known'): Promise<void> {
-    const { clock, logger, index, shares, cursors, lowWatermarks, checkpoints, ends, knownEnds, ahead, onTaken } =
-      this.#deps;
+    const {
+      clock,
+      logger,
+      index,
+      shares,
+      cursors,
+      lowWatermarks,
+      checkpoints,
+      ends,
+      knownEnds,
+      handoverRecord,
+      onTaken,
+    } = this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
     while (!signal.aborted)
@@ -375,7 +386,7 @@ export class GroupCoordinator {
         if (group === undefined) return;
         const backlog = shares.backlogOf(group);
         checkpoints.restoreGroup(backlog, places);
-        backlog.becomeDurable(places, ahead.of(name, ends()));
+        backlog.becomeDurable(places, handoverRecord.of(name, ends()));
         await this.#commitCursor(backlog);
         shares.wake(backlog);
         onTaken();
@@ -391,11 +402,11 @@ export class GroupCoordinator {
    * SUBSCRIBE of each new local member is rejected. For a new remote member, the SUBSCRIBE times out instead.
    */
   async #commitCursor(backlog: ShareBacklog): Promise<void> {
-    const { clock, logger, shares, cursors, persisted } = this.#deps;
+    const { clock, logger, shares, cursors, groupNames } = this.#deps;
     const { signal } = this.#ended;
     for (;;) {
       try {
-        await persisted.add(backlog.name);
+        await groupNames.add(backlog.name);
         await cursors.commitAllShards(backlog);
       } catch (error) {
         logger.debug({ ...backlog.name, error: errorMessage(error) }, 'a share group cannot be stored yet');
@@ -421,8 +432,8 @@ export class GroupCoordinator {
    * may have migrated to a peer that has not reported it.
    */
   async #releaseCursor(backlog: ShareBacklog): Promise<void> {
-    const { cursors, persisted } = this.#deps;
-    persisted.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
+    const { cursors, groupNames } = this.#deps;
+    groupNames.add(backlog.name).catch(() => {}); // best effort; earlier versions did not record every group
     await cursors.commitAllShards(backlog);
     cursors.release(backlog);
     this.#emptied.set(backlog.consumer, backlog.name);
@@ -440,10 +451,10 @@ export class GroupCoordinator {
 
   /** Deletes a group's cursor. Members that join meanwhile wait for the deletion. */
   #deleteCursor(consumer: string, name: GroupName): void {
-    const { logger, cursors, persisted } = this.#deps;
+    const { logger, cursors, groupNames } = this.#deps;
     const deleting = cursors
       .remove(consumer)
-      .then(() => persisted.remove(name))
+      .then(() => groupNames.remove(name))
       .catch((error: unknown) => {
         this.#emptied.set(consumer, name);
         const fields = { ...name, error: errorMessage(error) };
@@ -524,7 +535,7 @@ export class GroupCoordinator {
   /** Sends a membership update to the coordinator, if the coordinator is a peer. */
   #sendUpdate(update: GroupUpdate): void {
     if (this.#coordinatorEpoch !== undefined)
-      this.#deps.others.peerOf(this.#coordinatorEpoch)?.send(FrameType.member, encodeGroupUpdate(update));
+      this.#deps.cluster.peerOf(this.#coordinatorEpoch)?.send(FrameType.member, encodeGroupUpdate(update));
   }
 
   #capacityOf({ link }: Session): number {

@@ -12,7 +12,7 @@ import {
   type GroupUpdate,
 } from '../cluster/share-group-frames.js';
 import type { Assignment } from '../delivery/delivery-interfaces.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
 import { RemoteMembers } from './remote-members.js';

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
-import { backlogKinds } from '../limits/publisher-backpressure.js';
+import { backlogKinds } from '../limits/backlog.js';
 import { ShareBacklog } from './share-backlog.js';
 
 it('A group that has released its cursor does not pin the log, even if its members have messages in flight', () => {

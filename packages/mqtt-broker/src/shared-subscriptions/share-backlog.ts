@@ -12,8 +12,8 @@
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import type { AssignmentOwner } from '../delivery/delivery-interfaces.js';
+import { FilterOffsets } from '../delivery/filter-offsets.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import { FilterOffsets } from '../delivery/queued-offsets-by-filter.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
 import { SubscriberQueue, type SubscriberQueueDeps, shareName } from '../delivery/subscriber-queue.js';
 import type { CursorOwner } from '../log/cursor-owner-interface.js';
@@ -71,7 +71,7 @@ export class ShareBacklog implements CursorOwner {
   #positions: UnreadOffsetTracker | undefined;
   /** The group's start offset, by message shard. */
   #since: readonly number[] = [];
-  #ahead = NONE_DELIVERED;
+  #deliveredAhead = NONE_DELIVERED;
   readonly #deps: ShareBacklogDeps;
   /** Created when the group first needs to redispatch a message or read the log. */
   reader: ShardReader | undefined;
@@ -100,26 +100,26 @@ export class ShareBacklog implements CursorOwner {
    * Switches the group's backlog from memory to the log. `ahead` lists the messages above `positions` that members have
    * already received.
    */
-  becomeDurable(positions: readonly number[], ahead = NONE_DELIVERED): void {
+  becomeDurable(positions: readonly number[], deliveredAhead = NONE_DELIVERED): void {
     const { log, offlineIndex } = this.#deps;
     assert(this.#positions === undefined, 'the group must not have a cursor yet');
     this.#positions = new UnreadOffsetTracker(positions, { ...log, places: offlineIndex.of(() => [this.places]) });
     this.#since = positions;
     this.cursorState = 'kept';
-    this.#ahead = ahead;
+    this.#deliveredAhead = deliveredAhead;
   }
 
   /** Returns whether a member received this message before this broker took over the group. */
   hadBefore(at: StoredAt): boolean {
-    return this.#ahead.has(at);
+    return this.#deliveredAhead.has(at);
   }
 
   /** Returns the messages above the cursor that members have received, or undefined if there are none. */
   deliveredAhead(): DeliveredOffsetsByShard | undefined {
     if (this.#positions === undefined) return undefined;
-    const ahead = this.#ahead.offsetsWith(this.#positions.lowest(), this.#assigned.values());
+    const deliveredAhead = this.#deliveredAhead.offsetsWith(this.#positions.lowest(), this.#assigned.values());
     const cursors = this.cursors();
-    return ahead.to.some((offset, shard) => offset > (cursors[shard] ?? offset)) ? ahead : undefined;
+    return deliveredAhead.to.some((offset, shard) => offset > (cursors[shard] ?? offset)) ? deliveredAhead : undefined;
   }
 
   /**

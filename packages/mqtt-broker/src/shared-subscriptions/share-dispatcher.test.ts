@@ -3,7 +3,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
-import { backlogKinds } from '../limits/publisher-backpressure.js';
+import { backlogKinds } from '../limits/backlog.js';
 import { createShareStrategy } from '../routing/share-strategy.js';
 import { SubscriptionIndex } from '../routing/subscription-index.js';
 import { ShareDispatcher } from './share-dispatcher.js';

@@ -10,7 +10,7 @@ import { filterInKey } from '../cluster/exclusive-subscription-locks.js';
 import { readPrefix } from '../metadata/read-prefix.js';
 import type { GroupName } from './share-groups.js';
 
-export class PersistedGroups {
+export class StoredGroupNames {
   readonly #meta: MetaClient;
   readonly #prefix: string;
   readonly #recorded = new Set<string>();

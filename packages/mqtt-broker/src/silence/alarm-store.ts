@@ -11,7 +11,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { AppendRecord, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { LocalMessage } from '../delivery/in-process-message-types.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import { readRecords } from '../losses/read-skipping-lost-records.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 import type { SilenceAlarm } from './silence-report.js';

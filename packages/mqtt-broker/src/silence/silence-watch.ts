@@ -2,7 +2,7 @@
 // buffer the names of their published topics until it polls them (activity-polls.ts).
 
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
-import type { LiveTopics } from '../diagnostics/live-topic-counters.js';
+import type { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
 import { whyInvalid } from '../log/stream-config-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
@@ -15,8 +15,8 @@ import { NAME_LENGTH_MAX } from './topic-table.js';
 import { type LimitLookup, limitLookup, resolveWatchRules, type WatchRule } from './watch-rules.js';
 
 export interface SilenceWatchDeps extends AlarmStoreDeps, Pick<SilenceMonitorDeps, 'events'> {
-  readonly live: LiveTopics;
-  readonly others: ClusterFacade;
+  readonly liveTopics: LiveTopicCounters;
+  readonly cluster: ClusterFacade;
   /** When a client of this broker connected, on the monotonic clock. Undefined if it is offline. */
   readonly connectMsOf: (clientId: string) => number | undefined;
 }
@@ -45,36 +45,36 @@ export class SilenceWatch {
 
   /** Call it when the broker starts serving, and whenever the broker list changes. */
   onBrokersChanged(): void {
-    const { others, live } = this.#deps;
-    if (others.oldest !== others.epoch) {
+    const { cluster, liveTopics } = this.#deps;
+    if (cluster.oldest !== cluster.epoch) {
       this.#monitor?.stop();
       this.#monitor = undefined;
     }
-    if (others.oldest !== others.epoch || this.#monitor !== undefined || this.#isClosed) return;
+    if (cluster.oldest !== cluster.epoch || this.#monitor !== undefined || this.#isClosed) return;
     this.#select(this.#rules);
     const peers = () =>
-      others.listed.flatMap(({ epoch, state }) => (state !== 'joining' && others.peerOf(epoch)) || []);
+      cluster.listed.flatMap(({ epoch, state }) => (state !== 'joining' && cluster.peerOf(epoch)) || []);
     const { clock, logger, events, connectMsOf } = this.#deps;
     const store = new AlarmStore(this.#deps);
     const isConnected = (client: string) => connectMsOf(client) !== undefined;
     this.#monitor = new SilenceMonitor(
-      { clock, logger, events, store, peers, isConnected, nextSecond: () => live.nextSecond() },
+      { clock, logger, events, store, peers, isConnected, nextSecond: () => liveTopics.nextSecond() },
       this.#rules,
     );
-    for (const activity of this.#buffer.collect(0).topics) this.#monitor.record(activity, others.node);
+    for (const activity of this.#buffer.collect(0).topics) this.#monitor.record(activity, cluster.node);
     this.#buffer = new ActivityBuffer();
   }
 
   #select(rules: readonly WatchRule[]): void {
     this.#limitOf = limitLookup(rules);
-    this.#deps.live.watch(rules.length === 0 ? undefined : this.#onPublished);
+    this.#deps.liveTopics.watch(rules.length === 0 ? undefined : this.#onPublished);
   }
 
   readonly #onPublished = ({ topicName, publisherId, retain, payload }: Message): void => {
-    const { live, others } = this.#deps;
+    const { liveTopics, cluster } = this.#deps;
     // Deleting the retained message of a retired device is no sign of life, but the next message may be one.
-    if (retain && payload.length === 0) live.nextSecond();
-    else if (this.#monitor !== undefined) this.#monitor.record(this.#activity(topicName, publisherId), others.node);
+    if (retain && payload.length === 0) liveTopics.nextSecond();
+    else if (this.#monitor !== undefined) this.#monitor.record(this.#activity(topicName, publisherId), cluster.node);
     else {
       const limit = this.#limitOf(topicName);
       if (limit !== undefined) this.#buffer.add(this.#activity(truncate(topicName), publisherId), limit);
@@ -92,7 +92,7 @@ export class SilenceWatch {
     const poll: Poll = JSON.parse(content.toString());
     if (poll.kind === 'response') this.#monitor?.onResponse(from, poll);
     // Responding only to the oldest broker prevents two brokers from raising alarms at once.
-    if (poll.kind !== 'request' || from.epoch !== this.#deps.others.oldest) return;
+    if (poll.kind !== 'request' || from.epoch !== this.#deps.cluster.oldest) return;
     this.#select(poll.rules); // also starts a new second
     sendPoll(from, { kind: 'response', at: poll.at, ...this.#buffer.collect(poll.confirmed) });
   }

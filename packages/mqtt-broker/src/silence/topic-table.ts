@@ -201,10 +201,10 @@ export class TopicTable {
 
   /** Undoes the dismissal of topics. Returns their number. */
   resume(filter: string): number {
-    const others = [...this.dismissed].filter((name) => !topicMatches(filter, name));
-    const count = this.dismissed.size - others.length;
+    const remaining = [...this.dismissed].filter((name) => !topicMatches(filter, name));
+    const count = this.dismissed.size - remaining.length;
     if (count === 0) return 0;
-    this.dismissed = new Set(others);
+    this.dismissed = new Set(remaining);
     this.isChanged = true;
     return count;
   }

@@ -48,7 +48,7 @@ export interface StreamMessage {
   readonly position: number;
 }
 
-export interface StreamConsumersDeps {
+export interface InProcessConsumersDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly reader: CachedPageReader;
@@ -63,13 +63,13 @@ export interface StreamConsumersDeps {
 const PAGE_RECORDS = 256;
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
-export class StreamConsumers {
-  readonly #deps: StreamConsumersDeps;
+export class InProcessConsumers {
+  readonly #deps: InProcessConsumersDeps;
   /** Wake-up callbacks of the consumers that are caught up, by shard. */
   readonly #waiting = new Map<number, Set<() => void>>();
   #state: 'open' | 'closed' = 'open';
 
-  constructor(deps: StreamConsumersDeps) {
+  constructor(deps: InProcessConsumersDeps) {
     this.#deps = deps;
   }
 

@@ -26,7 +26,7 @@ export interface ReplayFields {
   /** All message shards. The list grows when a stream is added. */
   readonly shards: readonly unknown[];
   readonly consumer: string;
-  readonly onProgress: (replay: Replay) => void;
+  readonly onProgress: (replay: ReplayCursor) => void;
   /** By shard, the messages that the session itself resends or has resent, for this replay or for a share group. */
   readonly resentOffsets: readonly (ReadonlySet<number> | undefined)[];
   /** Whether QoS 0 messages are upgraded to QoS 1, so that they are acknowledged. */
@@ -35,7 +35,7 @@ export interface ReplayFields {
   readonly until: number | undefined;
 }
 
-export class Replay implements AssignmentOwner, CursorOwner {
+export class ReplayCursor implements AssignmentOwner, CursorOwner {
   readonly consumer: string;
   readonly session: Session;
   shard: number;
@@ -54,7 +54,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
   state: 'open' | 'ended' = 'open';
   isSuperseded = false;
   /** The replay that this one replaces, until SUBACK is sent. It is restored if the new replay cannot be stored. */
-  before: Replay | undefined;
+  before: ReplayCursor | undefined;
   /** The offset at which the replay pauses to move to another stream. */
   leavesAt: number | undefined;
   /** By shard, where the replay resumes when it moves there. A missing entry means offset 0. */
@@ -62,7 +62,7 @@ export class Replay implements AssignmentOwner, CursorOwner {
   /** Created on the first read. */
   reader: ShardReader | undefined;
   readonly #shards: ReplayFields['shards'];
-  readonly #onProgress: (replay: Replay) => void;
+  readonly #onProgress: (replay: ReplayCursor) => void;
   readonly #unacknowledged = new Set<number>();
   readonly #resentOffsets: ReplayFields['resentOffsets'];
 

@@ -38,7 +38,7 @@ import { type ReplayStart, rangeOf, resolveReplayStart, whyImplausible } from '.
 import type { CursorCommitter } from '../session/cursor-committer.js';
 import type { Session } from '../session/session.js';
 import type { SubscriptionRecord } from '../session/subscription-record.js';
-import { Replay, type ReplayFields } from './replay-cursor.js';
+import { ReplayCursor, type ReplayFields } from './replay-cursor.js';
 
 export interface ReplaySubscriptionsDeps {
   readonly storage: ShardStorage;
@@ -65,8 +65,8 @@ export interface ReplayRequest {
 
 export class ReplaySubscriptions {
   readonly #deps: ReplaySubscriptionsDeps;
-  readonly #bySession = new Map<Session, Map<string, Replay>>();
-  readonly #byShard = new Map<number, Set<Replay>>();
+  readonly #bySession = new Map<Session, Map<string, ReplayCursor>>();
+  readonly #byShard = new Map<number, Set<ReplayCursor>>();
   #size = 0;
   #lastNumbered: { readonly of: OutgoingMessage; readonly numbered: OutgoingMessage } | undefined;
 
@@ -144,7 +144,7 @@ export class ReplaySubscriptions {
     return ends;
   }
 
-  of(session: Session, topicFilter: string): Replay | undefined {
+  of(session: Session, topicFilter: string): ReplayCursor | undefined {
     return this.#bySession.get(session)?.get(topicFilter);
   }
 
@@ -187,7 +187,7 @@ export class ReplaySubscriptions {
   }
 
   /** Continues the replay that belongs to this record. Errors: StorageError. */
-  async #continue(known: Replay, record: SubscriptionRecord): Promise<void> {
+  async #continue(known: ReplayCursor, record: SubscriptionRecord): Promise<void> {
     let before = known.before;
     while (before !== undefined && before.record !== record) before = before.before;
     if (before === undefined) {
@@ -206,7 +206,7 @@ export class ReplaySubscriptions {
    * Stores a replay's cursor before SUBACK, because the start position could not be recovered after a restart
    * otherwise. `last` is the replay that owned the cursor before. Errors: StorageError.
    */
-  async #storeCursor(replay: Replay, last: Replay | undefined): Promise<void> {
+  async #storeCursor(replay: ReplayCursor, last: ReplayCursor | undefined): Promise<void> {
     const { cursors } = this.#deps;
     if (last !== undefined) await cursors.commit(last); // finish its pending commit first
     if (replay.session.lifetime !== 'durable' || replay.state !== 'open') return;
@@ -301,7 +301,7 @@ export class ReplaySubscriptions {
   }
 
   /** Moves a client's replay to the oldest stream with unread messages, once its client has acknowledged the rest. */
-  #selectStream(replay: Replay): void {
+  #selectStream(replay: ReplayCursor): void {
     const { streams } = this.#deps;
     const { filter, position, leavesAt, session, state } = replay;
     if (position === undefined || state === 'ended' || isBridge(session.clientId)) return;
@@ -317,7 +317,7 @@ export class ReplaySubscriptions {
     this.#pump(replay);
   }
 
-  #moveToShard(replay: Replay, shard: number, resumesAt: number[]): void {
+  #moveToShard(replay: ReplayCursor, shard: number, resumesAt: number[]): void {
     this.#byShard.get(replay.shard)?.delete(replay);
     Object.assign(replay, { shard, resumesAt, position: undefined });
     this.#list(replay);
@@ -330,8 +330,8 @@ export class ReplaySubscriptions {
   #add(
     session: Session,
     asked: Pick<ReplayFields, 'record' | 'filter' | 'shard' | 'resentOffsets' | 'isAcknowledged' | 'until'>,
-  ): Replay {
-    const replay = new Replay({
+  ): ReplayCursor {
+    const replay = new ReplayCursor({
       ...asked,
       session,
       shards: this.#deps.ids,
@@ -346,12 +346,12 @@ export class ReplaySubscriptions {
     return replay;
   }
 
-  #enter(replay: Replay): void {
+  #enter(replay: ReplayCursor): void {
     const { session, record } = replay;
     replay.state = 'open';
     replay.cursorState = 'kept';
     replay.committedAt = undefined; // the stored cursor may belong to another replay
-    const ofSession = this.#bySession.get(session) ?? new Map<string, Replay>();
+    const ofSession = this.#bySession.get(session) ?? new Map<string, ReplayCursor>();
     assert(!ofSession.has(record.topicFilter), 'a subscription must have only one replay');
     this.#bySession.set(session, ofSession.set(record.topicFilter, replay));
     this.#list(replay);
@@ -359,11 +359,11 @@ export class ReplaySubscriptions {
     if (replay.until !== undefined && session.durable !== undefined) session.durable.isDeferred = true;
   }
 
-  #list(replay: Replay): void {
+  #list(replay: ReplayCursor): void {
     this.#byShard.set(replay.shard, (this.#byShard.get(replay.shard) ?? new Set()).add(replay));
   }
 
-  #drop(replay: Replay): void {
+  #drop(replay: ReplayCursor): void {
     const { session, shard, record } = replay;
     assert(replay.state === 'open', 'a replay must end only once');
     replay.state = 'ended';
@@ -390,19 +390,19 @@ export class ReplaySubscriptions {
     });
   }
 
-  #unreadRanges(session: Session): Replay[] {
+  #unreadRanges(session: Session): ReplayCursor[] {
     return [...(this.#bySession.get(session)?.values() ?? [])].filter(({ isUnreadRange }) => isUnreadRange);
   }
 
   /** Returns whether the bridge must receive older messages before this replay continues. */
-  #isDeferred({ session, record, shard, until }: Replay): boolean {
+  #isDeferred({ session, record, shard, until }: ReplayCursor): boolean {
     if (record.shard === undefined) return false;
     if (until === undefined) return session.durable?.isDeferred === true || session.hasEarlierBacklog;
     // A newer stream has a higher shard number.
     return this.#unreadRanges(session).some((other) => (other.shard - shard || (other.until ?? 0) - until) < 0);
   }
 
-  async #findPosition(replay: Replay, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<void> {
+  async #findPosition(replay: ReplayCursor, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<void> {
     const position = await this.#startOf(replay, start, how);
     if (replay.state === 'ended') return;
     assert(Number.isSafeInteger(position) && position >= 0, 'a position must be a valid offset', position);
@@ -413,7 +413,7 @@ export class ReplaySubscriptions {
     this.#onRangesChanged(replay.session);
   }
 
-  async #startOf(replay: Replay, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<number> {
+  async #startOf(replay: ReplayCursor, start: ReplayStart, how: 'restart' | 'resume' | 'move'): Promise<number> {
     const { storage, ids, knownEndOf, cursors, streams, clock } = this.#deps;
     const { shard, consumer } = replay;
     const id = at(ids, shard);
@@ -446,14 +446,14 @@ export class ReplaySubscriptions {
     return at(starts, replay.shard);
   }
 
-  #pump(replay: Replay): void {
+  #pump(replay: ReplayCursor): void {
     const isLost = replay.findPosition !== undefined && replay.state === 'open' && canTake(replay);
     if (!isLost && this.#next(replay) === undefined) return;
     replay.reader ??= this.#openReader(replay);
     replay.reader.start();
   }
 
-  #openReader(replay: Replay): ShardReader {
+  #openReader(replay: ReplayCursor): ShardReader {
     return new ShardReader(this.#deps.reader, {
       consumer: replay.consumer,
       beforeReading: () => (replay.state === 'open' ? replay.findPosition?.() : undefined),
@@ -469,14 +469,14 @@ export class ReplaySubscriptions {
   }
 
   /** Returns the next range to read, or undefined if the replay is caught up or its client has no capacity. */
-  #next(replay: Replay): UnreadRange | undefined {
+  #next(replay: ReplayCursor): UnreadRange | undefined {
     const { position, shard, state } = replay;
     if (state === 'ended' || position === undefined || !canTake(replay)) return undefined;
     const to = Math.min(this.#deps.endOf(shard), replay.until ?? replay.leavesAt ?? Number.POSITIVE_INFINITY);
     return position < to && !this.#isDeferred(replay) ? { shard, offset: position, to } : undefined;
   }
 
-  #offer(replay: Replay, plain: OutgoingMessage, offset: number): 'taken' | 'refused' {
+  #offer(replay: ReplayCursor, plain: OutgoingMessage, offset: number): 'taken' | 'refused' {
     const { session, terms } = replay;
     const known = session.link?.port.version === 5 ? this.#numbered(plain, offset) : plain;
     const message = replay.isAcknowledged && known.qos === 0 ? this.#acknowledged(known) : known;
@@ -515,7 +515,7 @@ export class ReplaySubscriptions {
  * Returns whether the client can accept a message, so that reading a page is worthwhile. A restarted replay sends
  * nothing until it is confirmed.
  */
-function canTake({ session, terms, before }: Replay): boolean {
+function canTake({ session, terms, before }: ReplayCursor): boolean {
   if (before !== undefined) return false;
   if (terms.qos > 0) return session.delivery.assignmentCapacity > 0;
   const port = session.openPort;

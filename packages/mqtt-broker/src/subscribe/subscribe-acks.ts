@@ -18,7 +18,7 @@ export function sendMqtt31Suback(
     return isFailure(code) ? qos : code;
   });
   const suback = encodeSuback({ packetId, reasonCodes }, profile);
-  if (suback) port.outbox.write(suback);
+  if (suback) port.writeBuffer.write(suback);
 }
 
 export function sendUnsuback(
@@ -27,7 +27,7 @@ export function sendUnsuback(
   reasonCodes: readonly ReasonCode[],
 ): void {
   const unsuback = encodeUnsuback({ packetId, reasonCodes }, profile);
-  if (unsuback) port.outbox.write(unsuback);
+  if (unsuback) port.writeBuffer.write(unsuback);
 }
 
 /** Long enough to remove an unreachable broker from the broker list and take over its shared subscriptions. */

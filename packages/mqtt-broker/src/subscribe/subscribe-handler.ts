@@ -11,10 +11,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import { isBridge } from '../access/bridge-client-id.js';
+import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import type { FilterAnnouncer, MigrationKnowledge } from '../cluster/filter-announcer.js';
 import type { FilterKind } from '../cluster/peer-routing-table.js';
-import type { ChangedSubscriptions } from '../cluster/resubscribe-delivery-path.js';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import { NO_PACKET } from '../engine-api/engine-contract.js';
@@ -39,11 +39,11 @@ import { earlierOf } from './qos-downgrade.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
 import { sendMqtt31Suback, sendUnsuback, withSubackTimeout } from './subscribe-acks.js';
 
-export interface SubscriptionsDeps {
+export interface SubscribeHandlerDeps {
   readonly options: ResolvedEngineOptions;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   readonly index: SessionIndex;
   readonly retained: RetainedStore;
   readonly retainedReader: PagedRetainedDelivery;
@@ -54,7 +54,7 @@ export interface SubscriptionsDeps {
   readonly replays: ReplaySubscriptions;
   /** Announces this broker's filters to its peers. */
   readonly announcer: FilterAnnouncer;
-  readonly changed: ChangedSubscriptions;
+  readonly changedSubscriptions: ChangedSubscriptions;
   /** The cluster-wide ownership of exclusive filters. */
   readonly exclusive: ExclusiveSubscriptionLocks;
   readonly onGranting: (port: SessionPort) => void;
@@ -94,8 +94,8 @@ const OWN_SUBSCRIPTIONS = 1000;
 assert(OWN_SUBSCRIPTIONS < SESSION_OPTIONS.subscriptionsMax.standard, 'the session limit must be higher');
 
 /** Handles SUBSCRIBE and UNSUBSCRIBE for all sessions of one broker. */
-export class Subscriptions {
-  readonly #deps: SubscriptionsDeps;
+export class SubscribeHandler {
+  readonly #deps: SubscribeHandlerDeps;
   /** Number of subscriptions above OWN_SUBSCRIPTIONS, summed over all sessions. */
   #beyondOwn = 0;
   /** Whether any subscription has had a `requestedFilter`. If not, UNSUBSCRIBE need not search for one. */
@@ -108,7 +108,7 @@ export class Subscriptions {
    */
   readonly #notStored = new WeakMap<SubscriptionRecord, ActiveSubscription | undefined>();
 
-  constructor(deps: SubscriptionsDeps) {
+  constructor(deps: SubscribeHandlerDeps) {
     this.#deps = deps;
   }
 
@@ -136,7 +136,7 @@ export class Subscriptions {
     } else {
       const properties = reasonString === undefined ? undefined : { reasonString };
       const suback = encodeSuback({ packetId: packet.packetId, reasonCodes, properties }, link.profile);
-      if (suback) link.port.outbox.write(suback);
+      if (suback) link.port.writeBuffer.write(suback);
     }
     link.port.observer?.onSubscribed(packet.subscriptions, reasonCodes);
     if (kept) await this.#begin(link, granted);
@@ -245,10 +245,10 @@ export class Subscriptions {
   }
 
   /** Removes the subscriptions locally, because the session has moved to a peer. */
-  release(session: Session, others: MigrationKnowledge): void {
+  release(session: Session, peerKnowledge: MigrationKnowledge): void {
     const { replays, announcer, clock } = this.#deps;
     replays.release(session);
-    for (const held of others === 'know' ? [] : session.subscriptions.values()) {
+    for (const held of peerKnowledge === 'know' ? [] : session.subscriptions.values()) {
       const kind = this.#kindOf(session, held);
       if (held.target.kind !== 'replay' && kind !== 'live') announcer.leave(held.target.filter, kind, clock.now());
     }
@@ -364,7 +364,7 @@ export class Subscriptions {
     const target = this.#parse(topicFilter);
     if (target.kind === 'invalid') {
       if (target.limit === 'reached')
-        this.#deps.reached.reached('topic', { clientId: session.clientId, why: target.why });
+        this.#deps.limitReporter.report('topic', { clientId: session.clientId, why: target.why });
       return target;
     }
     const before = subscriptionInEitherForm(session, topicFilter, target);
@@ -454,7 +454,7 @@ export class Subscriptions {
     known: SubscriptionRecord | undefined,
   ): SubscriptionRecord['since'] | undefined {
     if (known === undefined || kind === 'shared' || session.lifetime === 'transient') return undefined;
-    return this.#deps.changed.sinceRaised(session, known, filter);
+    return this.#deps.changedSubscriptions.sinceRaised(session, known, filter);
   }
 
   /**
@@ -464,11 +464,11 @@ export class Subscriptions {
   #isFull({ clientId, subscriptionCount: held }: Session): boolean {
     const { subscriptionsMax, subscriptionsNodeMax } = this.#deps.options;
     if (held >= subscriptionsMax) {
-      this.#deps.reached.reached('subscriptions', { clientId, held, bound: subscriptionsMax });
+      this.#deps.limitReporter.report('subscriptions', { clientId, held, bound: subscriptionsMax });
       return true;
     }
     if (held < OWN_SUBSCRIPTIONS || this.#beyondOwn < subscriptionsNodeMax) return false;
-    this.#deps.reached.reached('node_subscriptions', { clientId, held, bound: subscriptionsNodeMax });
+    this.#deps.limitReporter.report('node_subscriptions', { clientId, held, bound: subscriptionsNodeMax });
     return true;
   }
 
@@ -505,12 +505,13 @@ export class Subscriptions {
     if (target.kind === 'exclusive') this.#exclusive.set(target.filter, session);
     if (target.kind === 'shared') this.#deps.index.addShared(target, subscription);
     else this.#deps.index.add(target.filter, subscription);
-    const { announcer, changed, groups } = this.#deps;
-    if (before !== undefined && kindBefore !== undefined) changed.replaced(session, before, { kind: kindBefore, qos });
+    const { announcer, changedSubscriptions, groups } = this.#deps;
+    if (before !== undefined && kindBefore !== undefined)
+      changedSubscriptions.replaced(session, before, { kind: kindBefore, qos });
     const kind = this.#kindOf(session, { target, record });
     const isKnown = announcer.hold(target.filter, kind);
     // Release the old filter after announcing the new one, so that peers never see a gap.
-    if (kindBefore === 'live' && kind === 'kept') changed.releaseLive(target.filter);
+    if (kindBefore === 'live' && kind === 'kept') changedSubscriptions.releaseLive(target.filter);
     else if (kindBefore !== undefined) announcer.release(target.filter, kindBefore);
     if (target.kind === 'shared') await groups.register(target, subscription, replay === 'resume' ? 'known' : 'new');
     await isKnown;
@@ -551,7 +552,7 @@ export class Subscriptions {
       assert(this.#deps.index.remove(target.filter, session), 'an active subscription must be in the index');
       const kind = this.#kindOf(session, held);
       this.#deps.announcer.release(target.filter, kind);
-      if (kind === 'kept') this.#deps.changed.ended(session, held);
+      if (kind === 'kept') this.#deps.changedSubscriptions.ended(session, held);
       this.#deps.retainedReader.stop(session, target.filter); // [MQTT-3.10.4-2]
     }
     if (session.subscriptionCount === 0) this.#deps.index.dismiss(session);
@@ -593,7 +594,7 @@ export class Subscriptions {
   /** Returns how messages from peers reach the subscription. */
   #kindOf(session: Session, { target, record: { qos } }: ActiveSubscription): FilterKind {
     if (target.kind === 'shared') return 'shared';
-    const isRead = qos > 0 || this.#deps.changed.isLowered(session, target.filter);
+    const isRead = qos > 0 || this.#deps.changedSubscriptions.isLowered(session, target.filter);
     return session.lifetime === 'durable' && isRead ? 'kept' : 'live';
   }
 

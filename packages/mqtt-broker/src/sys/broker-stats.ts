@@ -4,13 +4,13 @@ import type { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import type { EngineStats } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import type { ProtocolChecks } from '../limits/protocol-strictness.js';
+import type { ProtocolChecks } from '../limits/protocol-checks.js';
 
 export interface BrokerNumbers {
   readonly counters: ConnectionCounters;
-  readonly turn: FlushScheduler;
-  readonly reads: ReadScheduler;
-  readonly packets: InboundMemoryBudget;
+  readonly flushScheduler: FlushScheduler;
+  readonly readScheduler: ReadScheduler;
+  readonly inboundMemory: InboundMemoryBudget;
   readonly connections: () => number;
   readonly connectionsRejected: () => number;
   readonly limits: LimitViolationReporter;

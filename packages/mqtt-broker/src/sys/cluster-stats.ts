@@ -9,8 +9,8 @@ import type { Readings } from '../cluster/peer-sys-stats.js';
 const SHARED = new Set(['messages/stored', 'store/messages/count', 'store/messages/bytes', 'retained messages/count']);
 
 /** Sums numeric values. Text values, such as the version, are taken from this broker. */
-export function addUp(own: Readings, others: Iterable<Readings>): Readings {
-  const all = [own, ...others];
+export function addUp(own: Readings, peers: Iterable<Readings>): Readings {
+  const all = [own, ...peers];
   const together = Object.entries(own).map(([name, value]) => {
     const values = all.map((readings) => Number(readings[name])).filter((one) => !Number.isNaN(one));
     if (values.length === 0) return [name, value];

@@ -12,7 +12,7 @@ function sysTopics(clock: ManualClock, engine: SysTopicsDeps['engine']): SysTopi
   const stats = () => ({ sessions: 2, sessionsOnline: 2, messagesDelivered: 0, messagesDropped: {} }) as EngineStats;
   const numbers = {
     counters: newConnectionCounters(),
-    turn: new FlushScheduler(clock),
+    flushScheduler: new FlushScheduler(clock),
     engine: stats,
   } as BrokerNumbers;
   return new SysTopics({ numbers, clock, engine, logger: nullLogger, version: '1', intervalMs: 10_000 });
@@ -27,7 +27,7 @@ it('a cluster publishes totals and per-broker topics, and removes the topics of 
     publish: async ({ topicName, payload }) => {
       shown.set(topicName, payload.toString());
     },
-    readings: { node: 4, tell: (readings) => told.push(readings), ofOthers: () => others },
+    peerStats: { node: 4, tell: (readings) => told.push(readings), ofPeers: () => others },
   });
   sys.start();
   const clients = () => ['broker', 'brokers/4', 'brokers/7'].map((one) => shown.get(`$SYS/${one}/clients/total`));
@@ -47,7 +47,7 @@ it('an unchanged value is republished only if its last publish failed', async ()
       published.push(topicName.slice('$SYS/broker/'.length));
       if (topicName.endsWith(refused)) throw new Error('not yet');
     },
-    readings: undefined,
+    peerStats: undefined,
   });
   const next = async () => {
     published = [];

@@ -11,11 +11,11 @@ import type { BrokerNumbers } from './broker-stats.js';
 import { addUp } from './cluster-stats.js';
 import { LoadAverages } from './load-averages.js';
 
-type ClusterReadings = Pick<PeerSysStats, 'node' | 'tell' | 'ofOthers'>;
+type ClusterReadings = Pick<PeerSysStats, 'node' | 'tell' | 'ofPeers'>;
 
 export interface SysTopicsDeps {
   readonly numbers: BrokerNumbers;
-  readonly engine: Pick<SessionEngine, 'publish' | 'readings'>;
+  readonly engine: Pick<SessionEngine, 'publish' | 'peerStats'>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly version: string;
@@ -56,7 +56,7 @@ export class SysTopics {
   #round(): void {
     if (this.#state === 'closed') return;
     const own = this.#readings();
-    const told = this.#deps.engine.readings;
+    const told = this.#deps.engine.peerStats;
     const below = new Map(told === undefined ? [['$SYS/broker', own]] : ofCluster(own, told));
     const topics = new Map<string, string>();
     for (const [prefix, readings] of below)
@@ -69,12 +69,12 @@ export class SysTopics {
 
   #readings(): Readings {
     const { numbers, clock, version } = this.#deps;
-    const { counters, turn } = numbers;
+    const { counters, flushScheduler } = numbers;
     const engine = numbers.engine();
     const connected = engine.sessionsOnline;
     const offline = engine.sessions - connected;
     const dropped = Object.values(engine.messagesDropped).reduce((sum, count) => sum + count, 0);
-    const packetsSent = engine.messagesDelivered + turn.packetsWritten;
+    const packetsSent = engine.messagesDelivered + flushScheduler.packetsWritten;
     const stored = engine.retainedMessages + engine.delayedMessages + engine.messagesKept;
     const nowMs = clock.now();
     const { heapUsed, external } = process.memoryUsage();
@@ -87,7 +87,7 @@ export class SysTopics {
       'publish/sent': engine.messagesDelivered,
       'publish/dropped': dropped,
       'bytes/received': counters.bytesReceived,
-      'bytes/sent': turn.bytesWritten,
+      'bytes/sent': flushScheduler.bytesWritten,
       sockets: counters.connectionsOpened,
       connections: counters.connectReceived,
     };
@@ -110,7 +110,7 @@ export class SysTopics {
       'publish/bytes/received': engine.payloadBytesReceived,
       'publish/bytes/sent': engine.payloadBytesDelivered,
       'bytes/received': counters.bytesReceived,
-      'bytes/sent': turn.bytesWritten,
+      'bytes/sent': flushScheduler.bytesWritten,
       'store/messages/count': stored,
       'store/messages/bytes': engine.retainedBytes + engine.delayedBytes + engine.messageBytesKept,
       'subscriptions/count': engine.subscriptions,
@@ -141,10 +141,10 @@ export class SysTopics {
  */
 function ofCluster(own: Readings, told: ClusterReadings): readonly (readonly [string, Readings])[] {
   told.tell(own);
-  const others = told.ofOthers();
-  const nodes = [...others, [told.node, own] as const];
+  const peers = told.ofPeers();
+  const nodes = [...peers, [told.node, own] as const];
   return [
-    ['$SYS/broker', addUp(own, others.values())],
+    ['$SYS/broker', addUp(own, peers.values())],
     ...nodes.map(([node, readings]) => [`$SYS/brokers/${node}`, readings] as const),
   ];
 }

@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import type { MemoryLink } from './memory-transport.js';
 
 /** Wraps the client end of a MemoryLink in a Node.js stream. */
-export class LinkStream extends Duplex {
+export class MemoryLinkDuplex extends Duplex {
   readonly #link: MemoryLink;
   #reading: 'flowing' | 'full' = 'flowing';
 

@@ -14,7 +14,7 @@ import type { ProtocolVersion } from '../protocol/packets.js';
 import { type StartBrokerDeps, startBroker } from '../start-broker.js';
 import type { PeerAddress } from '../transport/transport.js';
 import { KillableMeta, KillableStorage } from './crash-simulating-stores.js';
-import { LinkStream } from './memory-link-duplex.js';
+import { MemoryLinkDuplex } from './memory-link-duplex.js';
 import { type MemoryLink, memoryLink } from './memory-transport.js';
 import { type ConnectFields, type Received, TestClient } from './test-client.js';
 
@@ -107,7 +107,7 @@ export class TestBroker implements AsyncDisposable {
    * connects MQTT.js to this broker without a port.
    */
   openStream(peer?: PeerAddress): Duplex {
-    return new LinkStream(this.openLink(peer));
+    return new MemoryLinkDuplex(this.openLink(peer));
   }
 
   /**
@@ -204,7 +204,7 @@ async function open(
   const { hooks, logger } = options;
   const { clock } = parts;
   const storage = new KillableStorage(parts.storage);
-  const others = Object.entries(options.storages ?? {}).map(
+  const namedStorages = Object.entries(options.storages ?? {}).map(
     ([name, other]) => [name, new KillableStorage(other)] as const,
   );
   const meta = new KillableMeta(options.meta);
@@ -213,7 +213,7 @@ async function open(
     { sysIntervalMs: 0, ...options },
     {
       storage,
-      storages: Object.fromEntries(others),
+      storages: Object.fromEntries(namedStorages),
       meta,
       clock,
       newClientId: () => `assigned-${++assigned}`,
@@ -221,5 +221,5 @@ async function open(
       ...(logger === undefined ? {} : { logger }),
     },
   );
-  return { broker, storages: [storage, ...others.map(([, other]) => other)], meta };
+  return { broker, storages: [storage, ...namedStorages.map(([, other]) => other)], meta };
 }

@@ -1,6 +1,6 @@
 // A packet-level MQTT client for tests. It sends whatever the test specifies, including invalid packets.
 
-import { ClientFrameDecoder } from '../protocol/client-side-decoder.js';
+import { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
 import {
   encodeAck,
   encodeAuth,

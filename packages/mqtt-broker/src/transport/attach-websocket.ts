@@ -28,7 +28,7 @@ export interface AttachOptions {
   readonly trustedProxies?: readonly string[];
 }
 
-type Deps = Pick<OpenListenerDeps, 'refusals' | 'packetBytes' | 'reached' | 'clock'>;
+type Deps = Pick<OpenListenerDeps, 'refusals' | 'packetBytes' | 'limitReporter' | 'clock'>;
 
 const taken = new WeakMap<WebServer, Set<string>>();
 

@@ -42,7 +42,7 @@ export interface OpenListenerDeps {
   readonly connectTimeoutMs: number;
   /** The open sockets of all listeners of the broker. */
   readonly sockets: OpenSocketLimiter;
-  readonly reached: Pick<LimitViolationReporter, 'reached'>;
+  readonly limitReporter: Pick<LimitViolationReporter, 'report'>;
   /** Whether other processes share the port, with the kernel distributing connections. Default false. */
   readonly reusePort?: boolean | undefined;
   /** TLS session ticket keys shared by those processes. */

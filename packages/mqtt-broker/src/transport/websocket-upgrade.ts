@@ -49,8 +49,8 @@ const READ_BYTES = 64 * 1024;
 /** Derives the WebSocket size limits from the packet size limits. */
 export function messageLimits({
   packetBytes: { ofClients, ofStrangers },
-  reached,
-}: Pick<OpenListenerDeps, 'packetBytes' | 'reached'>): Pick<
+  limitReporter,
+}: Pick<OpenListenerDeps, 'packetBytes' | 'limitReporter'>): Pick<
   UpgradeOptions,
   'messageBytesMax' | 'unauthenticatedBytesMax' | 'onTooLarge'
 > {
@@ -59,7 +59,7 @@ export function messageLimits({
     messageBytesMax,
     unauthenticatedBytesMax: ofStrangers + READ_BYTES,
     onTooLarge: ({ address }) =>
-      reached.reached('packet_bytes', {
+      limitReporter.report('packet_bytes', {
         address,
         why: `more than ${ofStrangers} bytes before CONNACK, or a WebSocket message of more than ${messageBytesMax}`,
       }),

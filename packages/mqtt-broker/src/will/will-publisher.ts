@@ -24,7 +24,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
 import { type AttemptDeps, findEarlierAttempt } from '../log/find-earlier-attempt.js';
@@ -40,7 +40,7 @@ export interface WillPublisherDeps extends AttemptDeps {
   readonly tenant: string;
   readonly publishPath: PublishPath;
   readonly retained: RetainedStore;
-  readonly rights: CurrentPermissions;
+  readonly permissions: CurrentPermissions;
   readonly stats: DeliveryStats;
   /** Called when a will's append starts. `stored` settles when the append completes. */
   readonly onSent?: (clientId: string, stored: Promise<void>) => void;
@@ -208,7 +208,7 @@ export class WillPublisher {
 
   /** Rechecks the publish permission, which may have been revoked since CONNECT. */
   #mayPublish({ session: { clientId }, record: { will, username } }: DueWill): boolean {
-    if (this.#deps.rights.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
+    if (this.#deps.permissions.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
     const fields = { clientId, username, topic: will.topicName };
     this.#refusals.say(fields, 'a will is not published: its client no longer has permission');

@@ -67,22 +67,22 @@ export async function startBesidePeers<T extends Closable>(
 
 export function engineBesidePeers(options: EngineOptions, shared: Shared): Promise<SessionEngine> {
   const { storage, meta, clock } = shared;
-  return startBesidePeers({ engine: options }, shared, (cluster) => {
-    const reached = new LimitViolationReporter(clock, nullLogger);
-    const others = new ClusterFacade(cluster, {
+  return startBesidePeers({ engine: options }, shared, (place) => {
+    const limitReporter = new LimitViolationReporter(clock, nullLogger);
+    const cluster = new ClusterFacade(place, {
       meta,
-      sessions: meta,
+      sessionMeta: meta,
       storages: [storage],
       clock,
       logger: nullLogger,
-      reached,
+      limitReporter,
     });
     const ownership = new ReplacedBrokerCheck(
       clock,
-      () => others.certainUntilMs,
-      () => others.certainUntilWallMs,
+      () => cluster.certainUntilMs,
+      () => cluster.certainUntilWallMs,
     );
-    return createEngine(resolveEngineOptions(options), { ...shared, others, ownership });
+    return createEngine(resolveEngineOptions(options), { ...shared, cluster, ownership });
   });
 }
 

@@ -8,7 +8,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { encodeStoredMessage } from '../../../../packages/mqtt-broker/src/log/stored-message-codec.js';
+import { encodeStoredMessage } from '../../../../packages/mqtt-broker/src/log/stored-message.js';
 import { RetainedTrie } from '../../../../packages/mqtt-broker/src/retained/retained-trie.js';
 import { AlarmStore } from '../../../../packages/mqtt-broker/src/silence/alarm-store.js';
 import { SilenceMonitor } from '../../../../packages/mqtt-broker/src/silence/silence-monitor.js';

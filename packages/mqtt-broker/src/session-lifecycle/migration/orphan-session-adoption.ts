@@ -15,7 +15,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
-import type { LowWatermarks } from '../../cluster/log-trim-watermarks.js';
+import type { LowWatermarks } from '../../cluster/low-watermarks.js';
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
 import type { Session } from '../../session/session.js';
 import { type SessionHolder, STANDALONE_EPOCH } from '../../session/session-record.js';

@@ -11,7 +11,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import type { LowWatermarks } from '../../cluster/log-trim-watermarks.js';
+import type { LowWatermarks } from '../../cluster/low-watermarks.js';
 import { REPLY_MS_MAX, type TakeoverResult } from '../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../cluster/session-transfer-format.js';
 import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
@@ -24,7 +24,7 @@ import { type RecoveredSession, recoveredFrom } from '../../session/session-log-
 import { isFenced, isTransient } from '../../session/session-record-writer.js';
 import type { StoredSession } from '../../session/session-store.js';
 import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
-import type { Subscriptions } from '../../subscribe/subscribe-handler.js';
+import type { SubscribeHandler } from '../../subscribe/subscribe-handler.js';
 import type { IndexCheckpoints, LoadedCheckpoint } from '../index-checkpoints.js';
 import type { MetadataWriteTimeout } from '../metadata-write-timeout.js';
 import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
@@ -39,7 +39,7 @@ export interface SessionReceiverDeps {
   readonly registry: Pick<SessionRegistry, 'withLock'>;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
-  readonly subscriptions: Subscriptions;
+  readonly subscriptions: SubscribeHandler;
   readonly dispatched: Pick<DispatchedOffsets, 'ends'>;
   readonly replays: Pick<ReplaySubscriptions, 'pinned'>;
   readonly pendingRetained: Pick<UndeliveredRetainedTracker, 'restored'>;

@@ -7,7 +7,7 @@ import { decodePublish, type PublishContext } from './decode-publish.js';
 import type { DecodeContext } from './decode-subscribe.js';
 import { MqttError } from './errors.js';
 import { FrameReader, type FrameReaderState } from './frame-reader.js';
-import type { PacketReader } from './packet-field-reader.js';
+import type { PacketReader } from './packet-reader.js';
 import {
   type ClientPacketHandler,
   type ConnackPacket,

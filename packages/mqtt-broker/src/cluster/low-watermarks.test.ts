@@ -2,13 +2,13 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { KillableMeta } from '../testing/crash-simulating-stores.js';
-import { LowWatermarks } from './log-trim-watermarks.js';
+import { LowWatermarks } from './low-watermarks.js';
 
 it('a low watermark that was raised without a response is lowered for an incoming session', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
   const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
-  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', others });
+  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', cluster: others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
   await lowWatermarks.publish([10, 10]);
   own.answers = 'lost';
@@ -23,7 +23,7 @@ it('a low watermark that was raised without a response is lowered for an incomin
 it('a session that is being adopted when a trim starts keeps its position in the log', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
-  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', cluster: others });
   const stands = async () => (await meta.get('mqtt/default/floors/7'))?.value.toString();
   const isLowered = lowWatermarks.lowerTo([20]);
   lowWatermarks.beginTrim(); // scans the local sessions
@@ -38,7 +38,7 @@ it('a session that is being adopted when a trim starts keeps its position in the
 it('a trim that starts while a session awaits adoption leaves the low watermark at its cursor', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
-  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', cluster: others });
   await lowWatermarks.publish([50]);
   const isLowered = lowWatermarks.lowerTo([20]);
   lowWatermarks.beginTrim();
@@ -50,7 +50,7 @@ it('adopting a fleet lowers the low watermark with two writes, regardless of the
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const own = new KillableMeta(meta);
   const others = { fencedMeta: () => own, epoch: 7, listed: [], isSettled: true };
-  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', others });
+  const lowWatermarks = new LowWatermarks({ meta: own, tenant: 'default', cluster: others });
   await lowWatermarks.publish([5_000]);
   const { transact } = own;
   let writes = 0;
@@ -66,7 +66,7 @@ it('adopting a fleet lowers the low watermark with two writes, regardless of the
 it('an arriving session sets no low watermark in a shard that was added since the last trim', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() });
   const others = { fencedMeta: () => meta, epoch: 7, listed: [], isSettled: true };
-  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', others });
+  const lowWatermarks = new LowWatermarks({ meta, tenant: 'default', cluster: others });
   await lowWatermarks.publish([50]);
   await lowWatermarks.lowerTo([20, 9]); // local sessions may still need the new shard from its start
   expect(await lowWatermarks.of(7)).toEqual([20]);

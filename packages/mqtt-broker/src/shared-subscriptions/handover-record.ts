@@ -56,9 +56,9 @@ export class HandoverRecord {
     const groups: string[] = [];
     let bytes = 0;
     for (const backlog of backlogs) {
-      const ahead = backlog.deliveredAhead();
-      if (ahead === undefined) continue;
-      const group = `${JSON.stringify(keyOf(backlog.name))}:${JSON.stringify(ahead)}`;
+      const delivered = backlog.deliveredAhead();
+      if (delivered === undefined) continue;
+      const group = `${JSON.stringify(keyOf(backlog.name))}:${JSON.stringify(delivered)}`;
       bytes += Buffer.byteLength(group) + 1;
       if (bytes > BYTES_MAX) break;
       groups.push(group);

@@ -11,14 +11,14 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { inPortions, PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
-import type { CurrentPermissions } from '../access/permission-recheck.js';
+import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { Dispatcher } from '../publish/dispatcher.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 import type { Session } from '../session/session.js';
-import type { Subscriptions } from './subscribe-handler.js';
+import type { SubscribeHandler } from './subscribe-handler.js';
 
 const WITHDRAWN = 'its subscription has ended because its permission was revoked';
 /** Subscriptions of one session that are checked between two clock reads. */
@@ -36,8 +36,8 @@ interface SubscriptionRecheckDeps {
   readonly events: Pick<EventLog, 'add'>;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly rights: CurrentPermissions;
-  readonly subscriptions: Pick<Subscriptions, 'withdrawWhere'>;
+  readonly permissions: CurrentPermissions;
+  readonly subscriptions: Pick<SubscribeHandler, 'withdrawWhere'>;
   readonly dispatcher: Pick<Dispatcher, 'receiversChanged'>;
   readonly sessions: () => Iterable<Session>;
   readonly onCapacity: (session: Session) => void;
@@ -94,19 +94,19 @@ export class SubscriptionRecheck {
 
   /** Must be called before new subscriptions take effect. */
   granting(port: SessionPort): void {
-    if (this.#deps.rights.readsPart(port)) this.#checkPerMessage(port);
+    if (this.#deps.permissions.readsPart(port)) this.#checkPerMessage(port);
   }
 
   #checkPerMessage(port: SessionPort): void {
-    const { rights, dispatcher } = this.#deps;
+    const { permissions, dispatcher } = this.#deps;
     if (port.mayRead !== undefined) return;
-    port.mayRead = (topicName) => rights.mayRead(port, topicName) === 'allow';
+    port.mayRead = (topicName) => permissions.mayRead(port, topicName) === 'allow';
     dispatcher.receiversChanged();
   }
 
   #stopCheckingPerMessage(port: SessionPort): void {
-    const { rights, dispatcher } = this.#deps;
-    if (port.mayRead === undefined || rights.readsPart(port)) return;
+    const { permissions, dispatcher } = this.#deps;
+    if (port.mayRead === undefined || permissions.readsPart(port)) return;
     port.mayRead = undefined;
     dispatcher.receiversChanged();
   }
@@ -136,10 +136,10 @@ export class SubscriptionRecheck {
   }
 
   #withdraw(session: Session, port: SessionPort, topicFilters: readonly string[]): readonly string[] {
-    const { rights, subscriptions, logger, events } = this.#deps;
+    const { permissions, subscriptions, logger, events } = this.#deps;
     let isUndecided = false;
     const ended = subscriptions.withdrawWhere(session, topicFilters, ({ record, target }) => {
-      const decision = rights.maySubscribe(port, target.filter, record);
+      const decision = permissions.maySubscribe(port, target.filter, record);
       isUndecided ||= decision === 'undecided';
       return decision === 'deny';
     });
@@ -154,12 +154,14 @@ export class SubscriptionRecheck {
   }
 
   #finish(session: Session, port: SessionPort, ended: readonly string[]): void {
-    const { rights } = this.#deps;
+    const { permissions } = this.#deps;
     if (session.link?.port !== port) return;
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.
     const wasOnlyInEnded = matcherOfEnded(ended, session);
-    session.delivery.revoke((topicName) => rights.mayRead(port, topicName) === 'allow' && !wasOnlyInEnded(topicName));
+    session.delivery.revoke(
+      (topicName) => permissions.mayRead(port, topicName) === 'allow' && !wasOnlyInEnded(topicName),
+    );
   }
 }
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
-import { encodeStoredMessage, StoredMessage } from './stored-message-codec.js';
+import { encodeStoredMessage, StoredMessage } from './stored-message.js';
 
 const text = fc.string({ unit: 'binary', maxLength: 60 });
 const bytes = fc.uint8Array({ maxLength: 100 }).map((value) => Buffer.from(value));

@@ -23,7 +23,7 @@ import { decodeProperties } from '../protocol/decode-properties.js';
 import { utf8Bytes, writeUtf8 } from '../protocol/encode-utf8.js';
 import { MqttError } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
-import { PacketReader } from '../protocol/packet-field-reader.js';
+import { PacketReader } from '../protocol/packet-reader.js';
 import { PacketWriter, TEXT_BYTES_MAX, writeMessageProperties } from '../protocol/packet-writer.js';
 import type { MessageProperties, PacketId, QoS } from '../protocol/packets.js';
 import { PropertyScope } from '../protocol/property-rules.js';

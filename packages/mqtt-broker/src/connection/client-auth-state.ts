@@ -94,7 +94,7 @@ export class ClientAuthState implements AuthExchangeOwner {
 
   sendAuth(packet: AuthPacket): void {
     const bytes = encodeAuth(packet, this.#owner.profile);
-    if (bytes !== undefined) this.#owner.outbox.write(bytes);
+    if (bytes !== undefined) this.#owner.writeBuffer.write(bytes);
     else this.#owner.refuse(new MqttError('PACKET_TOO_LARGE', 'AUTH is larger than the client’s maximum packet size'));
   }
 

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { ListenerProcesses } from './listener-process-pool.js';
+import { ListenerProcesses } from './listener-processes.js';
 
 /** Creates processes that send no heartbeats, as if hung. */
 function silentProcesses() {

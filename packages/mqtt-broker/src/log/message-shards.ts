@@ -7,7 +7,7 @@ import type { Offset, ShardConfig, ShardId, ShardStorage } from '@robustmq/stora
 import { MqttError } from '../protocol/errors.js';
 import type { OpenShards } from './opened-shard-types.js';
 import { countSpread, removeRetired, type SpreadAgreement } from './remove-legacy-shards.js';
-import { DEFAULT_STORAGE, type StorageRule, StorageRules } from './storage-routing-rules.js';
+import { DEFAULT_STORAGE, type StorageRule, StorageRules } from './storage-rules.js';
 import type { ResolvedStreamPolicy } from './stream-config-parser.js';
 import {
   labelOf,

@@ -6,10 +6,10 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
 import type { BrokerEvent, EventQuery } from '../diagnostics/event-log.js';
-import type { Counting, LiveTopics } from '../diagnostics/live-topic-counters.js';
-import type { Traces } from '../diagnostics/packet-traces.js';
+import type { Counting, LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
+import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { NewMessages } from '../diagnostics/recent-messages.js';
-import type { LastMessage, TopicNode } from '../diagnostics/topic-tree-node.js';
+import type { LastMessage, TopicTreeNode } from '../diagnostics/topic-tree-node.js';
 import {
   FirstRows,
   type FlowQuery,
@@ -20,7 +20,7 @@ import {
   topicsBelow,
 } from '../diagnostics/topic-tree-queries.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import {
@@ -34,17 +34,17 @@ import type { RetainedStore } from '../retained/retained-store.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
-import { type ClientDetails, ClientReports, type ClientsQuery } from './client-status-queries.js';
-import { RetainedReports } from './retained-list-and-delete.js';
+import { type ClientDetails, ClientStatusQueries, type ClientsQuery } from './client-status-queries.js';
+import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly clock: Clock;
-  readonly live: LiveTopics;
+  readonly liveTopics: LiveTopicCounters;
   readonly silence: SilenceWatch;
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
-  readonly reached: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
   readonly rewindClient: (clientId: string, options: RewindOptions) => Promise<RewindResult>;
 }
@@ -122,23 +122,23 @@ const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
 /** Serves admin queries about one broker. */
 export class EngineQueries {
   readonly #deps: EngineQueriesDeps;
-  readonly #clients: ClientReports;
+  readonly #clients: ClientStatusQueries;
   /** The time budget that queries share, so that they do not delay clients. */
   readonly portions: SharedPortions;
-  readonly retained: RetainedReports;
+  readonly retained: RetainedQueries;
   readonly bridges: BridgeSessionQueries;
 
   constructor(deps: EngineQueriesDeps) {
-    const { clock, reached, replays, retained, sessions } = deps;
+    const { clock, limitReporter, replays, retained, sessions } = deps;
     this.#deps = deps;
     this.portions = new SharedPortions(clock);
-    this.retained = new RetainedReports({ clock, retained, portions: this.portions });
+    this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
     this.bridges = new BridgeSessionQueries(deps, this.portions);
-    const { events } = reached;
-    this.#clients = new ClientReports({ clock, events, replays, sessions: () => sessions.values() });
+    const { events } = limitReporter;
+    this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
   }
 
-  clients(query: ClientsQuery): ReturnType<ClientReports['list']> {
+  clients(query: ClientsQuery): ReturnType<ClientStatusQueries['list']> {
     return this.#clients.list(query);
   }
 
@@ -173,23 +173,23 @@ export class EngineQueries {
 
   /** Reports which clients of this broker would gain or lose a permission. */
   compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
-    const { clock, reached, sessions } = this.#deps;
-    return comparePermissions({ clock, events: reached.events, sessions: () => sessions.values() }, compared);
+    const { clock, limitReporter, sessions } = this.#deps;
+    return comparePermissions({ clock, events: limitReporter.events, sessions: () => sessions.values() }, compared);
   }
 
   /** Returns client and message events, newest first. */
   events(query: EventQuery): readonly BrokerEvent[] {
-    return this.#deps.reached.events.find(query);
+    return this.#deps.limitReporter.events.find(query);
   }
 
   /** Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
   eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
-    return this.#deps.reached.events.completeSinceMs(kind);
+    return this.#deps.limitReporter.events.completeSinceMs(kind);
   }
 
   /** Stops the live view and all traces. */
   close(): void {
-    this.#deps.live.close();
+    this.#deps.liveTopics.close();
     this.traces.close();
   }
 
@@ -199,8 +199,8 @@ export class EngineQueries {
   }
 
   /** Packet traces of this broker's clients. */
-  get traces(): Traces {
-    return this.#deps.reached.events.traces;
+  get traces(): PacketTraces {
+    return this.#deps.limitReporter.events.traces;
   }
 
   /** Scans the topics in batches, so that the event loop is not blocked. */
@@ -248,7 +248,7 @@ export class EngineQueries {
   }
 
   /** Samples the topics in a subtree, unless its sample is up to date. */
-  async #sample(node: TopicNode): Promise<void> {
+  async #sample(node: TopicTreeNode): Promise<void> {
     const { topics } = node;
     if (node.sample?.of === topics) return;
     const sample = new DistinctTopicSketch();
@@ -260,8 +260,8 @@ export class EngineQueries {
 
   topic(topicName: string): TopicReport {
     const { root, sinceMs } = this.#viewTopics();
-    const { clock, live, retained } = this.#deps;
-    live.open(topicName);
+    const { clock, liveTopics, retained } = this.#deps;
+    liveTopics.open(topicName);
     const own = nodeAt(root, topicName)?.own;
     return {
       rate: own?.perSecond(clock.now(), sinceMs) ?? 0,
@@ -274,7 +274,7 @@ export class EngineQueries {
   /** Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
   messages(topicName: string, number: number | undefined): NewMessages {
     this.#viewTopics();
-    return this.#deps.live.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
+    return this.#deps.liveTopics.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
   }
 
   /**
@@ -282,7 +282,7 @@ export class EngineQueries {
    * Replaces the previous registration.
    */
   follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
-    this.#deps.live.follow(topicNames, onMessage);
+    this.#deps.liveTopics.follow(topicNames, onMessage);
   }
 
   /** Scans the topics in batches, so that the event loop is not blocked. */
@@ -335,14 +335,14 @@ export class EngineQueries {
   }
 
   #viewTopics(): Counting {
-    const { counting, state } = this.#deps.live.view();
+    const { counting, state } = this.#deps.liveTopics.view();
     if (state === 'begun') void this.#addRetained();
     return counting;
   }
 
   /** Adds the retained messages to the live topic tree: the first batch immediately, the rest asynchronously. */
   async #addRetained(): Promise<void> {
-    const { live, retained } = this.#deps;
+    const { liveTopics, retained } = this.#deps;
     const match = retained.match('#');
     let left = RETAINED_MAX;
     const pages = function* () {
@@ -350,11 +350,11 @@ export class EngineQueries {
         const { values, state } = match.next(PAGE);
         yield values;
         left -= values.length;
-        if (state === 'done' || left <= 0 || !live.isOn) return;
+        if (state === 'done' || left <= 0 || !liveTopics.isOn) return;
       }
     };
     await this.portions.visit(pages(), (values) => {
-      for (const bytes of values) live.addRetained(new StoredMessage(bytes));
+      for (const bytes of values) liveTopics.addRetained(new StoredMessage(bytes));
     });
     assert(left <= RETAINED_MAX, 'each page must make progress');
   }

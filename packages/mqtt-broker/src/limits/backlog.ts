@@ -11,7 +11,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { WaitAllowances } from './backpressure-budget.js';
+import { BackpressureBudget } from './backpressure-budget.js';
 
 /** The longest wait for a slow subscriber. It outlasts a burst, but is shorter than any keep-alive timeout. */
 const SLOW_MS_MAX = 1000;
@@ -38,7 +38,7 @@ export interface BacklogKind {
   /** How long a backlog may stay full before it is considered stuck. */
   readonly waitMsMax: number;
   /** If set, a publisher waits for only one backlog of this kind at a time, within a time budget. */
-  readonly allowances?: WaitAllowances;
+  readonly allowances?: BackpressureBudget;
   /** The number of times that a publisher was paused. */
   held: number;
 }
@@ -47,7 +47,7 @@ export interface BacklogKind {
 export type BacklogKinds = ReturnType<typeof backlogKinds>;
 
 export function backlogKinds(clock: Clock) {
-  const kind = (fullShare: number, waitMsMax: number, allowances?: WaitAllowances): BacklogKind => {
+  const kind = (fullShare: number, waitMsMax: number, allowances?: BackpressureBudget): BacklogKind => {
     return { clock, fullShare, waitMsMax, ...(allowances && { allowances }), held: 0 };
   };
   return {
@@ -56,7 +56,7 @@ export function backlogKinds(clock: Clock) {
     /** Messages queued in memory for all of this broker's subscribers. */
     queues: kind(FULL_SHARE, SLOW_MS_MAX),
     /** Messages queued in memory for one subscriber. */
-    subscriber: kind(FULL_SHARE, SLOW_MS_MAX, new WaitAllowances(clock)),
+    subscriber: kind(FULL_SHARE, SLOW_MS_MAX, new BackpressureBudget(clock)),
     /** Messages queued on a peer, which reports the publishers to pause. */
     elsewhere: kind(FULL_SHARE, Number.POSITIVE_INFINITY),
     /** Messages that a peer has not yet acknowledged. */

@@ -18,11 +18,11 @@ import type { ClusterFacade } from './cluster-facade.js';
 export interface LowWatermarksDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
-  readonly others: Pick<ClusterFacade, 'fencedMeta' | 'epoch' | 'listed' | 'isSettled'>;
+  readonly cluster: Pick<ClusterFacade, 'fencedMeta' | 'epoch' | 'listed' | 'isSettled'>;
 }
 
 export class LowWatermarks implements CommonLog {
-  readonly #others: LowWatermarksDeps['others'];
+  readonly #cluster: LowWatermarksDeps['cluster'];
   readonly #meta: MetaClient;
   readonly #prefix: string;
   /** Upper bound of the watermark stored in this broker's key. */
@@ -39,9 +39,9 @@ export class LowWatermarks implements CommonLog {
   /** The write in flight that lowers the watermark. */
   #lowering: Promise<void> | undefined;
 
-  constructor({ meta, tenant, others }: LowWatermarksDeps) {
-    this.#others = others;
-    this.#meta = others.fencedMeta(meta);
+  constructor({ meta, tenant, cluster }: LowWatermarksDeps) {
+    this.#cluster = cluster;
+    this.#meta = cluster.fencedMeta(meta);
     this.#prefix = `mqtt/${tenant}/floors/`;
   }
 
@@ -58,7 +58,7 @@ export class LowWatermarks implements CommonLog {
    */
   async #write(lowWatermark: readonly number[]): Promise<void> {
     this.#published = highest(this.#published, lowWatermark);
-    const key = this.#prefix + this.#others.epoch;
+    const key = this.#prefix + this.#cluster.epoch;
     const last = this.#revision ?? (await this.#meta.get(key))?.modRevision ?? 0;
     this.#revision = undefined;
     const { succeeded, revision } = await this.#meta.transact({
@@ -108,7 +108,7 @@ export class LowWatermarks implements CommonLog {
    */
   async agree(needed: readonly number[], knowsAll: () => boolean): Promise<readonly number[]> {
     await this.publish(lowest(needed, lowest(this.#loweredBefore, this.#lowered)));
-    const { epoch, listed, isSettled } = this.#others;
+    const { epoch, listed, isSettled } = this.#cluster;
     const epochs = listed.map((broker) => broker.epoch);
     const isComplete = isSettled && knowsAll() && listed.every(({ state }) => state !== 'joining');
     if (!isComplete || epoch !== Math.min(...epochs)) return [];

@@ -24,7 +24,7 @@ export interface RatedReader {
 /** The minimum pause in milliseconds, which avoids setting a timer for every message. */
 const PAUSE_MS_MIN = 20;
 
-export class ClientRates {
+export class ClientRateLimiter {
   readonly #clock: Clock;
   readonly #limits: ClientRateLimits;
   readonly #reader: RatedReader;
@@ -47,8 +47,10 @@ export class ClientRates {
   static of(
     limits: ClientRateLimits,
     deps: { readonly clock: Clock; readonly reader: RatedReader },
-  ): ClientRates | undefined {
-    return limits.messagesPerSecond === 0 && limits.bytesPerSecond === 0 ? undefined : new ClientRates(limits, deps);
+  ): ClientRateLimiter | undefined {
+    return limits.messagesPerSecond === 0 && limits.bytesPerSecond === 0
+      ? undefined
+      : new ClientRateLimiter(limits, deps);
   }
 
   /** Errors: RATE_EXCEEDED if the client must be disconnected. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import { resolveEngineOptions } from '../engine-api/engine-options.js';
-import { openMessageShards } from './open-message-shards.js';
+import { openMessageShards } from './message-shards.js';
 
 describe('The size limit of each message shard', () => {
   it.each([

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { BrokerFrameReader, encodeFrame, FRAME_BYTES_MAX, FrameType } from './inter-broker-wire-format.js';
-import { ArrivingPayloads, PayloadTransfers } from './payload-chunking.js';
+import { ArrivingPayloads, PayloadTransfers } from './payload-transfers.js';
 
 const MIB = 1024 * 1024;
 

@@ -2,8 +2,8 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { AccessStore, watchRules } from './access-store.js';
 import type { AclRule } from './acl-rule.js';
-import { AccessStore, watchRules } from './user-and-acl-store.js';
 
 /** A clock that advances 0.1 ms per read. */
 class SlowClock extends ManualClock {

@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
 import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
-import { StoredMessage } from '../log/stored-message-codec.js';
+import { StoredMessage } from '../log/stored-message.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 
 export interface RetainedQuery {
@@ -24,16 +24,16 @@ export interface RetainedReport {
 const REMOVE_BATCH_SIZE = 1_000;
 const VISIT_BATCH_SIZE = 2_048;
 
-export interface RetainedReportsDeps {
+export interface RetainedQueriesDeps {
   readonly clock: Clock;
   readonly retained: RetainedStore;
   readonly portions: SharedPortions;
 }
 
-export class RetainedReports {
-  readonly #deps: RetainedReportsDeps;
+export class RetainedQueries {
+  readonly #deps: RetainedQueriesDeps;
 
-  constructor(deps: RetainedReportsDeps) {
+  constructor(deps: RetainedQueriesDeps) {
     this.#deps = deps;
   }
 
