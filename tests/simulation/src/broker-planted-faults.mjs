@@ -63,8 +63,8 @@ export const BROKER_PLANTED_FAULTS = [
     file: `${BROKER}/session-lifecycle/session-lifecycle.ts`,
     changes: [
       [
-        'session.offlineSinceMs;\n    session.offlineSinceMs ??= this.#deps.clock.wallTime();',
-        'session.offlineSinceMs; session.offlineSinceMs ??= 0;',
+        'const wasConnected = session.offlineSinceMs === undefined;',
+        'const wasConnected = session.offlineSinceMs === undefined; session.offlineSinceMs ??= 0;',
       ],
     ],
   },

@@ -21,11 +21,6 @@ export async function endClient(
     await ended;
     return 'connected';
   }
-  if (what === 'session')
-    await registry.withLock(clientId, async () => {
-      if (session.link !== undefined || session.phase !== 'open') return; // reconnected or ended
-      session.expirySeconds = 0;
-      await lifecycle.resumeTimers(session);
-    });
+  if (what === 'session') await lifecycle.expireNow(session);
   return 'away';
 }

@@ -154,8 +154,7 @@ async function rewindSession(session: Session, from: UnreadRange[], deps: Rewind
 }
 
 async function storeIntent(session: Session, from: readonly UnreadRange[], lifecycle: SessionLifecycle) {
-  const isOwned = session.phase === 'open' && !lifecycle.isArriving(session) && !lifecycle.isClosed;
-  if (!isOwned || session.link !== undefined || isOver(session)) return 'busy';
+  if (session.phase !== 'offline' || lifecycle.isClosed || isOver(session)) return 'busy';
   const before = session.rewind;
   const pending = new Map(before?.pending);
   for (const { shard, offset } of from) pending.set(shard, Math.min(offset, pending.get(shard) ?? offset));

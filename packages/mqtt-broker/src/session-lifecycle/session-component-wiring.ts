@@ -262,7 +262,6 @@ export function createSessionComponents(deps: SessionComponentDeps) {
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store });
   const receiver = new SessionReceiver({
     clock,
-    registry,
     lifecycle,
     factory,
     subscriptions,
@@ -281,7 +280,6 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     logger,
     registry,
     lifecycle,
-    receiver,
     pendingWrites,
     dispatched,
     cursors,
@@ -308,7 +306,16 @@ export function createSessionComponents(deps: SessionComponentDeps) {
     },
     onProgress,
   });
-  const fetcher = new SessionFetcher({ clock, cluster, receiver, adoption, store, dispatched });
+  const fetcher = new SessionFetcher({
+    clock,
+    cluster,
+    lifecycle,
+    subscriptions,
+    receiver,
+    adoption,
+    store,
+    dispatched,
+  });
   const connectCoordinator = new ConnectCoordinator({
     sessionsMax: options.sessionsMax,
     cluster,

@@ -1,14 +1,20 @@
-// The lifecycle of a session: claim, resume, go offline, end.
+// The state machine of a session. `Session.phase` changes only here, through the transitions in TRANSITIONS. This class
+// also owns what goes with a phase: the timers, the ownership of the session, and the record writes.
 //
-// All steps for a client id are serialized by the client lock, so that a client id has one live connection. The old
-// connection is sent 0x8E before the new one is attached. [MQTT-3.1.4-3]
+//   new          Created by the factory, and not in the registry yet.
+//   connecting   A CONNECT has the session and waits until its ownership is confirmed, which must precede CONNACK.
+//   connected    The session has a connection. `Session.link` is set in this phase only.
+//   offline      This broker owns the session. The will delay and the expiry interval are timed in this phase only.
+//   migrating    The session is being handed over to a peer.
+//   unconfirmed  This broker has the session in memory, but a peer may own it. The owner is whichever broker can write
+//                the record.
+//   ending       The session has expired, but its will is not stored or its record is not deleted yet. This broker does
+//                not resume it. A peer may still find the record and adopt the session, with all queued messages.
+//   ended        The session is deleted, or a peer owns it.
 //
-// Ending a session publishes its will and then removes its subscriptions, record, cursors and timers. If the will
-// cannot be stored or the record cannot be deleted yet, this broker does not resume the session. Another broker may
-// still find the record and adopt the session. In that case, all queued messages are still there.
-//
-// If the connection of a new session closes before CONNACK is sent, the session ends. Session Present is valid only for
-// a client that knows about the session. [MQTT-3.2.2-4] resume-or-discard.ts handles the same case after a crash.
+// Every transition runs under the client lock, so that a client id has one live connection. [MQTT-3.1.4-3] A method
+// expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and `migrating` never
+// outlast the lock.
 //
 // After close() no timer runs or is set, because a peer may own the sessions by then.
 
@@ -16,6 +22,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { pause } from '@robustmq/stdx/pause';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
@@ -28,7 +35,7 @@ import { DeferredOfflineWrites, writeDelayFor } from '../session/deferred-offlin
 import { ExpiryTimers, remainingMs, setOfflineExpiries, warnIfClockIsBehind } from '../session/expiry-timers.js';
 import { isOutcomeUnknown } from '../session/meta-write-batcher.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
-import type { LinkToClient, Session } from '../session/session.js';
+import type { LinkToClient, Session, SessionPhase } from '../session/session.js';
 import { holderFor, type SessionRecord } from '../session/session-record.js';
 import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
 import type { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
@@ -40,11 +47,35 @@ import type { SessionRegistry } from './session-registry.js';
 import type { SessionRewinder } from './session-rewinder.js';
 import type { SessionRouting } from './session-routing.js';
 
+/** All legal changes of phase. Each also stops the session's timers. */
+const TRANSITIONS = {
+  /** The session was loaded at startup. */
+  restore: { from: ['new'], to: 'offline' },
+  /** The session comes from a peer, or from a stopped broker. */
+  receive: { from: ['new'], to: 'unconfirmed' },
+  /** A CONNECT creates or resumes the session. */
+  connect: { from: ['new', 'offline', 'unconfirmed'], to: 'connecting' },
+  /** The CONNECT succeeds. */
+  admit: { from: ['connecting'], to: 'connected' },
+  /** The connection closes or is taken over. */
+  disconnect: { from: ['connected'], to: 'offline' },
+  /** The client has connected to a peer. */
+  handOver: { from: ['offline', 'unconfirmed'], to: 'migrating' },
+  /** The record names this broker: after a claim, a failed CONNECT or a failed handover. */
+  own: { from: ['unconfirmed', 'connecting', 'migrating'], to: 'offline' },
+  /** A CONNECT or a handover has failed, and the record may name a peer. */
+  doubt: { from: ['connecting', 'migrating'], to: 'unconfirmed' },
+  /** The expiry interval has passed, or is 0. Repeated until the session can be removed. */
+  expire: { from: ['offline', 'ending'], to: 'ending' },
+  /** The session has expired, is replaced by a new one, belongs to a peer, or its first CONNECT has failed. */
+  remove: { from: ['ending', 'offline', 'unconfirmed', 'migrating', 'connecting'], to: 'ended' },
+} satisfies Record<string, { readonly from: readonly SessionPhase[]; readonly to: SessionPhase }>;
+
 /** Sessions taken offline concurrently at startup. After a crash, each connected client needs a metadata write. */
 const STARTUP_CONCURRENCY = 256;
 /** Retry delay for ending a session whose record could not be deleted. */
 const END_RETRY_MS = 5000;
-
+const CLAIM_RETRY_MS = 500;
 /**
  * How far to advance the session epoch after a failed handover, so that it exceeds the epochs that the requester may
  * have used. A requester that runs an older version uses up to two: one when the session arrives, and one for the
@@ -70,17 +101,24 @@ interface SessionLifecycleDeps {
 /** The peer's response to a transfer. `unsent` and `fenced` mean that the session could not be sent. */
 export type TransferOutcome = HandoverOutcome | { readonly is: 'unsent' | 'fenced' };
 
+/** What a failed CONNECT must restore. */
+interface Rollback {
+  readonly from: SessionPhase;
+  /** Undefined for a new session. */
+  readonly before: SessionRecord | undefined;
+  /** Whether the CONNECT wrote no record, and only withdrew the deferred write. */
+  readonly keepsRecord: boolean;
+}
+
 export class SessionLifecycle {
   readonly #deps: SessionLifecycleDeps;
   readonly #registry: SessionRegistry;
   readonly #wills: WillPublisher;
   readonly #refusals: LimitedLog;
   readonly #failures: LimitedLog;
-  /** Sessions that a peer may still own. This broker must not run their timers. */
-  readonly #arriving = new Set<Session>();
   readonly #offlineWrites: DeferredOfflineWrites<Session>;
   readonly #expiries: ExpiryTimers<Session>;
-  #state: 'open' | 'closed' = 'open';
+  #isClosed = false;
   online = 0;
   onlineMost = 0;
   expired = 0;
@@ -96,174 +134,66 @@ export class SessionLifecycle {
       sessions: () => registry.values(),
       onDue: (session) => this.#onExpired(session),
     });
-    this.#offlineWrites = new DeferredOfflineWrites(clock, (session) => this.writeRecord(session));
+    this.#offlineWrites = new DeferredOfflineWrites(clock, (session) => this.#writeRecord(session));
   }
 
   get isClosed(): boolean {
-    return this.#state === 'closed';
+    return this.#isClosed;
   }
 
-  detach(link: LinkToClient, reason: DetachReason): Promise<void> {
-    this.#deps.takeover.onEnded(link, reason);
-    return this.#registry.withLock(link.session.clientId, () => this.disconnect(link, reason));
+  #move(session: Session, transition: keyof typeof TRANSITIONS): void {
+    const { from, to }: { from: readonly SessionPhase[]; to: SessionPhase } = TRANSITIONS[transition];
+    assert(from.includes(session.phase), 'a transition must start in one of its source phases');
+    this.#stopTimers(session);
+    if (session.phase === 'new') this.#registry.add(session);
+    session.phase = to;
+    if (to !== 'ended') return;
+    this.#registry.remove(session);
+    const { tickets } = this.#deps.cluster;
+    tickets.highest = Math.max(tickets.highest, session.epoch); // the last epoch may be ahead of the clock
   }
 
-  async disconnect(link: LinkToClient, reason: DetachReason): Promise<void> {
-    const { session } = link;
-    if (session.link !== link) return; // already taken over
-    const { will, expirySeconds } = session;
-    await this.#leave(link, reason);
-    const isOnlyOffline = session.phase === 'open' && will === undefined && session.expirySeconds === expirySeconds;
-    if (isOnlyOffline && this.#state === 'open') this.deferOfflineWrite(session);
-    else await this.writeRecord(session);
-  }
+  // Startup and shutdown.
 
-  /** Schedules a deferred write that marks the client as offline. Until then the record shows it as connected. */
-  deferOfflineWrite(session: Session): void {
-    if (this.#state === 'open') this.#offlineWrites.add(session, writeDelayFor(session.expirySeconds));
-  }
-
-  /** Writes the record of an offline session now, in place of a deferred write. Errors: SESSION_FENCED, MetaError. */
-  saveOffline(session: Session): Promise<void> {
-    this.#offlineWrites.withdraw(session);
-    return session.writer.save();
-  }
-
-  /** Registers a session loaded at startup. Its subscriptions are active, but its timers are not set yet. */
+  /** Registers a session loaded at startup, which needs no lock. Its timers wait for startTimers(). */
   restored(session: Session, record: SessionRecord): void {
     session.restoreFrom(record);
-    this.#add(session);
+    this.#move(session, 'restore');
   }
 
-  /** Registers a session from another broker. Requires the client lock, and that the client has no local session. */
-  receive(session: Session, record: SessionRecord): void {
-    // Choose an epoch above all that the session has used. The record's epoch may be too low, because not every
-    // reconnect is written (see isSame()). This broker's session log may also contain higher epochs from an earlier
-    // attempt to adopt the session.
-    const epoch = Math.max(record.epoch + 1, this.#nextEpoch());
-    session.restoreFrom({ ...record, epoch, holder: { broker: this.#deps.cluster.epoch, since: epoch } });
-    this.#add(session);
-    this.#arriving.add(session);
-    this.#wills.resumeLate(session, () => this.#onWillDone(session));
-  }
-
-  isArriving(session: Session): boolean {
-    return this.#arriving.has(session);
-  }
-
-  /** Called once the record of a received session names this broker. */
-  arrived(session: Session): void {
-    this.#arriving.delete(session);
-    // The handover did not complete, so this broker commits the cursors again.
-    if (session.durable?.cursorState === 'lent') this.#deps.cursors.resume(session.durable);
-  }
-
-  /** Hands a session to the broker `requester`. Returns `unresolved` if the owner is unknown afterwards. */
-  async handOver(
-    session: Session,
-    requester: number,
-    transfer: () => Promise<TransferOutcome>,
-  ): Promise<'resolved' | 'unresolved'> {
-    this.#wills.cancelDelay(session); // the client has reconnected [MQTT-3.1.3-9]
-    await this.#deps.pendingWrites.settled(session.clientId); // preserves the client's publish order
-    session.expiryTimer?.cancel();
-    session.expiresAtMs = undefined;
-    this.#wills.persistDue(session);
-    this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
-    const outcome = await transfer();
-    if (outcome.is === 'taken' || outcome.is === 'fenced') {
-      this.release(session, outcome.is === 'taken' ? 'know' : 'may not know');
-      return 'resolved';
-    }
-    if (outcome.is !== 'unsent') {
-      session.epoch = Math.max(session.epoch + RECEIVER_EPOCHS, this.#nextEpoch());
-      // The requester may have written the record first.
-      if (outcome.is === 'returned')
-        session.writer.doubt({ broker: requester, epoch: outcome.epoch ?? Number.MAX_VALUE });
-      try {
-        await session.writer.save(); // a late claim by the requester now fails
-      } catch (error) {
-        if (isFenced(error)) {
-          this.release(session);
-          return 'resolved';
-        }
-        const fields = { clientId: session.clientId, error: errorMessage(error) };
-        this.#deps.logger.warn(fields, 'the owner of a session that a peer requested is not known yet');
-        this.#arriving.add(session);
-        return 'unresolved';
-      }
-      this.arrived(session);
-    }
-    await this.resumeTimers(session);
-    await this.writeRecord(session); // the record may still show it connected, with a will
-    return 'resolved';
-  }
-
-  /** Called when a record write was rejected because a peer owns the session or a new session replaced it. */
-  fenced(writing: SessionToWrite): void {
-    const session = this.#registry.get(writing.clientId);
-    if (session !== writing) return; // already removed
-    void this.#registry.withLock(session.clientId, async () => {
-      if (session.phase === 'open' && session.link === undefined) this.release(session);
-    });
-  }
-
-  /** Releases a session that a peer owns. */
-  release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
-    assert(session.link === undefined, 'a migrating session must be disconnected');
-    this.#offlineWrites.withdraw(session);
-    session.expiryTimer?.cancel();
-    session.expiresAtMs = undefined;
-    this.#wills.cancelDelay(session);
-    session.phase = 'ended';
-    this.#remove(session);
-    session.delivery.end();
-    this.#deps.routing.onReleased(session, peers);
-  }
-
-  /** Sets the timers of a session that a peer owned or may have owned. Requires the client lock. */
-  async resumeTimers(session: Session): Promise<void> {
-    session.offlineSinceMs ??= this.#deps.clock.wallTime();
-    // The wall clock may have moved backwards.
-    await this.#goOffline(session, Math.max(-SERVE_GRACE_MS, ageOf(this.#deps.clock, session.offlineSinceMs)));
-  }
-
-  /** Sets the timers of all sessions at startup. Clients recorded as connected count as disconnected from now. */
+  /** Sets the timers of all restored sessions. Takes the client locks. */
   async startTimers(onProgress?: (text: string) => void): Promise<void> {
     const { clock, logger } = this.#deps;
     warnIfClockIsBehind(this.#registry.values(), { nowMs: clock.wallTime(), logger });
     const remaining = setOfflineExpiries(this.#expiries, this.#registry.values(), clock);
     for (let i = 0; i < remaining.length; i += STARTUP_CONCURRENCY) {
       onProgress?.(`scheduling wills and session expiry, ${i} of ${remaining.length} sessions so far`);
-      await Promise.all(remaining.slice(i, i + STARTUP_CONCURRENCY).map((session) => this.#startTimer(session)));
+      await Promise.all(remaining.slice(i, i + STARTUP_CONCURRENCY).map((session) => this.#startRestored(session)));
     }
   }
 
-  async #startTimer(session: Session): Promise<void> {
-    const since = session.offlineSinceMs;
-    session.offlineSinceMs ??= this.#deps.clock.wallTime();
-    const offlineMs = Math.max(0, ageOf(this.#deps.clock, session.offlineSinceMs)); // the clock may have moved back
+  /** A client that is recorded as connected counts as disconnected from now. */
+  async #startRestored(session: Session): Promise<void> {
+    const wasConnected = session.offlineSinceMs === undefined;
+    const offlineMs = this.#markOffline(session, 0);
     const hadWill = session.will !== undefined;
-    await this.#registry.withLock(session.clientId, () => this.#goOffline(session, offlineMs));
-    const wasConnected = since === undefined;
+    await this.#registry.withLock(session.clientId, () => this.#setTimers(session, offlineMs));
     if (wasConnected && !hadWill)
       this.#offlineWrites.add(session, 'soon'); // deferred, because after a crash this may be every client
-    else if (wasConnected || hadWill !== (session.will !== undefined)) await this.writeRecord(session);
+    else if (wasConnected || hadWill !== (session.will !== undefined)) await this.#writeRecord(session);
   }
 
-  /** Closes all connections and stops the session timers. Sessions and timers resume after the next start. */
+  /** Closes all connections and stops all timers, which resume after the next start. Takes the client locks. */
   async close(): Promise<void> {
-    this.#state = 'closed';
+    this.#isClosed = true;
     this.#wills.close();
     this.#expiries.close();
     for (const session of this.#registry.values()) {
       session.delivery.detach(); // first, so that wills published below are queued in the log
-      session.expiryTimer?.cancel();
-      this.#wills.cancelDelay(session);
+      this.#stopTimers(session);
     }
     const left: Promise<void>[] = []; // concurrent, or many clients would exceed the shutdown timeout
-    for (const session of this.#registry.values()) {
-      const { link } = session;
+    for (const { link } of this.#registry.values()) {
       if (link === undefined) continue;
       link.port.disconnect(ReasonCode.serverShuttingDown);
       left.push(this.detach(link, { kind: 'lost', cause: 'the broker is closing' }));
@@ -274,82 +204,7 @@ export class SessionLifecycle {
     for (const session of this.#registry.values()) if (session.hasRecord) session.writer.close();
   }
 
-  /** Returns whether the session record still shows the offline client as connected. */
-  isStoredAsConnected(clientId: string): boolean {
-    return this.#offlineWrites.has(this.#registry.get(clientId));
-  }
-
-  /**
-   * Assigns the session to a CONNECT and confirms ownership, which must precede CONNACK. Returns undefined if there is
-   * nothing to wait for. Errors: those of SessionRecordWriter.save().
-   */
-  connect(session: Session, request: AttachRequest, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
-    const before = this.#registry.get(session.clientId) === session ? session.record() : undefined;
-    const isStoredAsConnected = this.#offlineWrites.withdraw(session);
-    this.#beginConnection(session, request);
-    const record = isStoredAsConnected && isSame(before, session) ? 'stays' : 'changes';
-    const claimed = record === 'stays' ? this.#checkNotEvicted(session) : saveIfStored(session, isWanted);
-    return claimed && this.#claim(claimed, session, { before, record });
-  }
-
-  /**
-   * Confirms ownership before a session is resumed without a record write. Returns undefined if no peer can have
-   * adopted the session. Otherwise appends to the session log. That append fails if this broker is fenced.
-   */
-  #checkNotEvicted({ clientId, epoch }: Session): Promise<void> | undefined {
-    const { cluster, sessionLog } = this.#deps;
-    return cluster.mayBeEvicted ? sessionLog.appendState({ kind: 'state', clientId, epoch, kept: [] }) : undefined;
-  }
-
-  /** Assigns the session to the new connection, in memory only. */
-  #beginConnection(session: Session, { port, connect: { will }, sessionExpirySeconds }: AttachRequest): void {
-    session.expiryTimer?.cancel();
-    session.expiresAtMs = undefined; // the connection may outlast the old expiry
-    this.#wills.cancelDelay(session);
-    session.username = port.username;
-    session.expirySeconds = sessionExpirySeconds;
-    session.offlineSinceMs = undefined;
-    if (session.born === 0) session.born = this.#nextEpoch();
-    session.epoch = Math.max(session.epoch + 1, session.born);
-    session.holder ??= holderFor(this.#deps.cluster.epoch, session.epoch);
-    assert(Number.isSafeInteger(session.epoch), 'the epoch must be a safe integer');
-    this.#wills.replace(session, will && { will, username: port.username, epoch: session.epoch });
-    this.#add(session);
-  }
-
-  admit(link: LinkToClient, ticket: ConnectTicket): void {
-    const { session } = link;
-    assert(this.#registry.get(session.clientId) === session, 'a connected session must be registered');
-    assert(session.link === undefined, 'a client id must have only one connection');
-    session.link = link;
-    session.ticket = ticket.number;
-    session.connectMs = Math.floor(ticket.sinceMs);
-    this.online++;
-    this.onlineMost = Math.max(this.onlineMost, this.online);
-    assert(this.online <= this.#registry.size, 'online sessions must not exceed the total');
-  }
-
-  #add(session: Session): void {
-    if (this.#registry.get(session.clientId) !== session) this.#registry.add(session);
-  }
-
-  #remove(session: Session): void {
-    const { tickets } = this.#deps.cluster;
-    this.#registry.remove(session);
-    this.#arriving.delete(session);
-    tickets.highest = Math.max(tickets.highest, session.epoch); // the last epoch may be ahead of the clock
-  }
-
-  /**
-   * Returns an epoch above all that this broker knows. Epochs increase across the sessions of a client id, although
-   * nothing is stored for an ended session, so that their wills, QoS 2 handshakes and records can be told apart. The
-   * counter is shared with the peers, because a client's next session may start on another broker.
-   */
-  #nextEpoch(): number {
-    const { clock, cluster } = this.#deps;
-    cluster.tickets.highest = Math.max(cluster.tickets.highest + 1, Math.floor(clock.wallTime()));
-    return cluster.tickets.highest;
-  }
+  // Connecting.
 
   /**
    * Frees a client id for a new connection, on this broker or on a peer: closes the old connection, and discards the
@@ -363,7 +218,7 @@ export class SessionLifecycle {
     if (link !== undefined) {
       const drained = takeover.lastPackets(link);
       const reason = (drained && (await drained)) ?? takeover.report(link, owner);
-      const left = this.#leave(link, reason); // first, so that the connection's own detach is a no-op
+      const left = this.#unlink(link, reason); // first, so that the connection's own detach is a no-op
       link.port.disconnect(ReasonCode.sessionTakenOver);
       await left; // no write: the new connection or the session's end writes next
     }
@@ -374,100 +229,302 @@ export class SessionLifecycle {
   }
 
   /**
-   * Waits until ownership is confirmed, which must precede CONNACK. On failure, rolls a resumed session back to
-   * `before`.
+   * Assigns the session to a CONNECT, and confirms ownership. The record is written with a new epoch, which fences any
+   * previous owner, unless the stored record still suffices. Returns undefined if there is nothing to wait for. The
+   * caller must then call admit(). `isWanted` and the errors are those of SessionRecordWriter.save().
    */
-  async #claim(
-    claimed: Promise<void>,
-    session: Session,
-    { before, record }: { readonly before: SessionRecord | undefined; readonly record: 'stays' | 'changes' },
-  ): Promise<void> {
+  connect(session: Session, request: AttachRequest, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
+    const { username } = request.port;
+    const { will } = request.connect;
+    const from = session.phase;
+    const before = from === 'new' ? undefined : session.record();
+    this.#move(session, 'connect');
+    session.username = username;
+    session.expirySeconds = request.sessionExpirySeconds;
+    session.offlineSinceMs = undefined;
+    if (session.born === 0) session.born = this.#nextEpoch();
+    session.epoch = Math.max(session.epoch + 1, session.born);
+    session.holder ??= holderFor(this.#deps.cluster.epoch, session.epoch);
+    assert(Number.isSafeInteger(session.epoch), 'the epoch must be a safe integer');
+    this.#wills.replace(session, will && { will, username, epoch: session.epoch });
+    const keepsRecord = this.#offlineWrites.withdraw(session) && before !== undefined && isSufficient(before, session);
+    const needsRecord = session.lifetime === 'durable' || will !== undefined || session.hasRecord;
+    if (!needsRecord) return undefined;
+    const claimed = keepsRecord ? this.#checkNotEvicted(session) : session.writer.save(isWanted);
+    return claimed && this.#awaitClaim(session, claimed, { from, before, keepsRecord });
+  }
+
+  /**
+   * Confirms ownership before a session is resumed without a record write. Returns undefined if no peer can have
+   * adopted the session. Otherwise appends to the session log. That append fails if this broker is fenced.
+   */
+  #checkNotEvicted({ clientId, epoch }: Session): Promise<void> | undefined {
+    const { cluster, sessionLog } = this.#deps;
+    return cluster.mayBeEvicted ? sessionLog.appendState({ kind: 'state', clientId, epoch, kept: [] }) : undefined;
+  }
+
+  /** On failure, rolls the session back. The client is refused and retries. */
+  async #awaitClaim(session: Session, claimed: Promise<void>, { from, before, keepsRecord }: Rollback): Promise<void> {
+    let isOwned = from !== 'unconfirmed';
     try {
       await claimed;
-      this.arrived(session);
+      isOwned = true;
+      this.#resumeCursors(session);
       if (session.rewind?.pending !== undefined) await this.#deps.rewinder.complete(session);
     } catch (error) {
-      // Roll the session back. The client is refused and retries.
       if (before === undefined) {
-        this.#remove(session);
-        session.phase = 'ended';
-        // StaleRecordCleanup retries the deletion. The client gets the original error.
+        this.#move(session, 'remove');
+        // The cleanup retries the deletion. The client gets the original error.
         if (isOutcomeUnknown(error)) this.#deps.recordCleanup.remove(session.writer).catch(() => {});
       } else {
-        const { epoch, holder } = session; // may have been written already
-        const offlineSinceMs = before.offlineSinceMs ?? this.#deps.clock.wallTime();
-        session.restoreFrom({ ...before, epoch, holder, offlineSinceMs });
-        await this.#goOffline(session, Math.max(0, ageOf(this.#deps.clock, offlineSinceMs)));
-        // If the claim tried to change the record, the record writer repairs it. Otherwise schedule the offline write.
-        if (record === 'stays' && session.phase === 'open') this.deferOfflineWrite(session);
+        session.restoreFrom({ ...before, epoch: session.epoch, holder: session.holder }); // both may be stored already
+        this.#move(session, isOwned ? 'own' : 'doubt');
+        await this.#setTimers(session, this.#markOffline(session, 0));
+        if (keepsRecord) this.#deferOfflineWrite(session); // otherwise the record writer repairs the record
       }
       throw error;
     }
   }
 
-  /** Detaches a connection from its session. If the session continues, the caller must write its record. */
-  async #leave(link: LinkToClient, reason: DetachReason): Promise<void> {
+  /** Completes connect() by giving the session its connection. */
+  admit(link: LinkToClient, ticket: ConnectTicket): void {
     const { session } = link;
-    assert(session.link === link, 'a connection must be retired only once');
-    // A new session ends if its client never received CONNACK. Otherwise the client's next CONNACK would have Session
-    // Present set, and the client would assume that its previous session still exists.
+    this.#move(session, 'admit');
+    session.link = link;
+    session.ticket = ticket.number;
+    session.connectMs = Math.floor(ticket.sinceMs);
+    this.online++;
+    this.onlineMost = Math.max(this.onlineMost, this.online);
+  }
+
+  // Disconnecting.
+
+  /** Called when a connection has closed. Takes the client lock. */
+  detach(link: LinkToClient, reason: DetachReason): Promise<void> {
+    this.#deps.takeover.onEnded(link, reason);
+    return this.#registry.withLock(link.session.clientId, () => this.disconnect(link, reason));
+  }
+
+  /** Detaches a connection from its session, and writes the record. */
+  async disconnect(link: LinkToClient, reason: DetachReason): Promise<void> {
+    const { session } = link;
+    if (session.link !== link) return; // already taken over
+    const { will, expirySeconds } = session;
+    await this.#unlink(link, reason);
+    const isOnlyOffline = session.phase !== 'ended' && will === undefined && session.expirySeconds === expirySeconds;
+    if (isOnlyOffline && !this.#isClosed) this.#deferOfflineWrite(session);
+    else await this.#writeRecord(session);
+  }
+
+  /** Detaches a connection from its session. If the session continues, the caller must write its record. */
+  async #unlink(link: LinkToClient, reason: DetachReason): Promise<void> {
+    const { session } = link;
+    this.#move(session, 'disconnect');
+    // A new session ends if its client never received CONNACK. Otherwise the next CONNACK would have Session Present
+    // set, and the client would assume that its previous session still exists. [MQTT-3.2.2-4] resume-or-discard.ts
+    // handles the same case after a crash.
     const isUntold = !link.isStarted && session.epoch === session.born;
     if (isUntold || (!link.isStarted && link.port.version !== 5)) this.#wills.discard(session); // MQTT3 §3.1.2.5
     link.retire();
     session.link = undefined;
     this.online--;
-    assert(this.online >= 0, 'the online count must not be negative');
     session.delivery.detach();
     if (reason.kind === 'disconnect') {
       session.expirySeconds = reason.sessionExpirySeconds ?? session.expirySeconds;
       if (reason.keepsWill === 'no') this.#wills.discard(session); // [MQTT-3.14.4-3]
     }
-    if (session.lifetime === 'transient' || session.expirySeconds === 0 || isUntold) {
-      await this.#end(session, link);
+    if (isOver(session) || isUntold) {
+      await this.#expire(session, link);
       return;
     }
     await this.#deps.routing.onDetached(session, link);
     session.offlineSinceMs = this.#deps.clock.wallTime();
-    await this.#goOffline(session, 0);
+    await this.#setTimers(session, 0);
   }
 
-  /** Schedules the will and the session expiry. `offlineMs` have already elapsed. */
-  async #goOffline(session: Session, offlineMs: number): Promise<void> {
-    assert(session.link === undefined, 'an offline session must have no connection');
-    assert(session.phase === 'open', 'an offline session must be open');
-    if (this.#arriving.has(session)) return; // a peer may own it: see resolveUnadmitted()
-    const leftMs = remainingMs(session, offlineMs);
-    if (session.lifetime === 'transient' || leftMs <= 0) {
-      await this.#end(session, undefined);
-      return;
-    }
+  // Moving between brokers.
+
+  /** Registers a session from another broker. connect(), adopt() or resolveOwner() must follow, or release(). */
+  receive(session: Session, record: SessionRecord): void {
+    // Choose an epoch above all that the session has used. The record's epoch may be too low, because not every
+    // reconnect is written (see isSufficient()). This broker's session log may also contain higher epochs from an
+    // earlier attempt to adopt the session.
+    const epoch = Math.max(record.epoch + 1, this.#nextEpoch());
+    session.restoreFrom({ ...record, epoch, holder: { broker: this.#deps.cluster.epoch, since: epoch } });
+    this.#move(session, 'receive');
     this.#wills.resumeLate(session, () => this.#onWillDone(session));
-    await this.#wills.connectionLost(session, offlineMs, () => this.#onWillDone(session));
-    this.#expiries.set(session, leftMs);
+  }
+
+  /**
+   * Claims a received session of a broker that stopped at `lostAtMs`. `onClaimed` is called once the record names this
+   * broker. Errors: SESSION_FENCED, MetaError. The caller must then release the session.
+   */
+  async adopt(session: Session, lostAtMs: number, onClaimed: () => void): Promise<void> {
+    const { will, offlineSinceMs = lostAtMs } = session;
+    // If there is no will, the record keeps showing the client as connected. Marking it as offline is deferred, because
+    // most clients reconnect soon and then need no such write.
+    if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
+    await this.#saveWithRetries(session);
+    this.#own(session);
+    onClaimed();
+    const isStoredAsConnected = session.offlineSinceMs === undefined;
+    session.offlineSinceMs = offlineSinceMs;
+    await this.#resumeTimers(session);
+    if (session.will !== will) await this.#writeRecord(session);
+    else if (isStoredAsConnected) this.#deferOfflineWrite(session);
+  }
+
+  /** A write whose response was lost may have made this broker the owner, and then no peer would adopt the session. */
+  async #saveWithRetries({ writer }: Session): Promise<void> {
+    for (;;) {
+      try {
+        await writer.save();
+        return;
+      } catch (error) {
+        if (!isTransient(error) || this.#isClosed) throw error;
+        await pause(this.#deps.clock, CLAIM_RETRY_MS);
+      }
+    }
+  }
+
+  /** Hands a session to the broker with the epoch `requester`. `transfer` sends it, and must not reject. */
+  async handOver(session: Session, requester: number, transfer: () => Promise<TransferOutcome>): Promise<void> {
+    const from = session.phase;
+    this.#move(session, 'handOver'); // cancels a delayed will, because the client has reconnected [MQTT-3.1.3-9]
+    await this.#deps.pendingWrites.settled(session.clientId); // preserves the client's publish order
+    this.#wills.persistDue(session);
+    this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
+    const outcome = await transfer();
+    switch (outcome.is) {
+      case 'taken':
+        return this.release(session, 'know');
+      case 'fenced':
+        return this.release(session);
+      case 'unsent':
+        if (from === 'unconfirmed') this.#move(session, 'doubt');
+        else this.#own(session);
+        break;
+      default:
+        if ((await this.#takeBack(session, requester, outcome)) !== 'owned') return;
+    }
+    await this.#resumeTimers(session);
+    await this.#writeRecord(session); // the record may still show it connected, with a will
+  }
+
+  /** Rewrites the record of a session that was sent but not taken, so that a late claim by the requester fails. */
+  async #takeBack(session: Session, requester: number, { is, epoch }: HandoverOutcome): Promise<'owned' | 'not owned'> {
+    session.epoch = Math.max(session.epoch + RECEIVER_EPOCHS, this.#nextEpoch());
+    // The requester may have written the record first.
+    if (is === 'returned') session.writer.doubt({ broker: requester, epoch: epoch ?? Number.MAX_VALUE });
+    try {
+      await session.writer.save();
+    } catch (error) {
+      if (isFenced(error)) this.release(session);
+      else {
+        const fields = { clientId: session.clientId, error: errorMessage(error) };
+        this.#deps.logger.warn(fields, 'the owner of a session that a peer requested is not known yet');
+        this.#move(session, 'doubt');
+        void this.resolveOwner(session);
+      }
+      return 'not owned';
+    }
+    this.#own(session);
+    return 'owned';
+  }
+
+  /**
+   * Finds the owner of an unconfirmed session by writing its record until the outcome is known. Returns `taken` if it
+   * is this broker. Takes the client lock for each attempt, so that the client can connect in between. Never rejects.
+   */
+  async resolveOwner(session: Session): Promise<'taken' | 'returned'> {
+    for (;;) {
+      const outcome = await this.#registry.withLock(session.clientId, () => this.#tryToClaim(session));
+      if (outcome !== 'unknown') return outcome;
+      await pause(this.#deps.clock, CLAIM_RETRY_MS);
+    }
+  }
+
+  async #tryToClaim(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
+    // A peer, possibly the sender, wrote the record first. Without a record, the session has simply ended.
+    if (session.phase === 'ended') return session.hasRecord ? 'returned' : 'taken';
+    if (session.phase !== 'unconfirmed') return 'taken'; // its client has connected meanwhile
+    const { will } = session;
+    try {
+      await session.writer.save();
+    } catch (error) {
+      if (!isTransient(error)) this.release(session);
+      else if (!this.#isClosed) return 'unknown';
+      // At shutdown the record may name this broker, so the messages are kept until a peer adopts the session.
+      return 'returned';
+    }
+    this.#own(session);
+    await this.#resumeTimers(session);
+    if (session.will !== will) await this.#writeRecord(session);
+    return 'taken';
+  }
+
+  #own(session: Session): void {
+    this.#move(session, 'own');
+    this.#resumeCursors(session);
+  }
+
+  /** After a handover that did not complete, this broker commits the cursors again. */
+  #resumeCursors({ durable }: Session): void {
+    if (durable?.cursorState === 'lent') this.#deps.cursors.resume(durable);
+  }
+
+  /** Called when a record write was rejected, because a peer or a newer session has the record. Takes the lock. */
+  fenced(writing: SessionToWrite): void {
+    const session = this.#registry.get(writing.clientId);
+    if (session !== writing) return; // already removed
+    void this.#registry.withLock(session.clientId, async () => {
+      if (session.phase !== 'ended' && session.phase !== 'connected') this.release(session);
+    });
+  }
+
+  /** Removes a session that a peer owns. Its stored state remains. */
+  release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
+    this.#move(session, 'remove');
+    this.#offlineWrites.withdraw(session);
+    session.delivery.end();
+    this.#deps.routing.onReleased(session, peers);
+  }
+
+  // Ending.
+
+  /** Ends the session of an offline client on an operator's request. Takes the client lock. */
+  expireNow(session: Session): Promise<void> {
+    return this.#registry.withLock(session.clientId, async () => {
+      if (session.phase === 'connected' || session.phase === 'ended') return;
+      session.expirySeconds = 0;
+      await this.#resumeTimers(session);
+    });
   }
 
   #onExpired(session: Session): void {
     void this.#registry.withLock(session.clientId, async () => {
-      if (session.link !== undefined || session.phase !== 'open') return;
+      if (!canExpire(session)) return;
       if (session.expirySeconds > 0) this.expired++; // else it had already ended
-      await this.#end(session, undefined);
+      await this.#expire(session, undefined);
     });
   }
 
-  /** Writes the session record. A failure is logged, and the next change retries the write. */
-  async writeRecord(session: Session): Promise<void> {
-    await session.writeChanges({ error: (fields, message) => this.#failures.say(fields, message) });
+  /** Called when a pending will has been published or dropped. */
+  #onWillDone(session: Session): void {
+    if (this.#isClosed) return; // left to the next start; the producer id deduplicates the will
+    void this.#registry.withLock(session.clientId, () =>
+      canExpire(session) && isOver(session) && session.will === undefined && session.lateWills === undefined
+        ? this.#expire(session, undefined)
+        : this.#writeRecord(session),
+    );
   }
 
-  /** Ends an expired session. It is erased after its will is published and its record is deleted. */
-  async #end(session: Session, link: LinkToClient | undefined): Promise<void> {
-    if (session.phase === 'ended') return;
-    assert(session.link === undefined, 'an expired session must have no connection');
-    session.expiryTimer?.cancel();
+  /** Publishes the will, deletes the record and then removes the session. `link` is the connection that just closed. */
+  async #expire(session: Session, link: LinkToClient | undefined): Promise<void> {
+    this.#move(session, 'expire');
     // [MQTT-3.1.2-8]
     const will = session.will && (await this.#wills.publish(session, () => this.#onWillDone(session)));
-    const awaits =
-      will === 'waits' || session.lateWills !== undefined ? 'will' : await deleteRecord(session, this.#refusals);
+    const awaits = will === 'waits' || session.lateWills !== undefined ? 'will' : await this.#deleteRecord(session);
     if (awaits === 'nothing') {
       await this.#erase(session, link);
       return;
@@ -475,19 +532,23 @@ export class SessionLifecycle {
     if (session.lifetime === 'transient') session.delivery.end();
     if (link !== undefined) await this.#deps.routing.onDetached(session, link);
     session.expirySeconds = 0; // so that it is also expired after a restart
-    session.offlineSinceMs ??= this.#deps.clock.wallTime();
-    if (awaits === 'will') await this.writeRecord(session);
+    this.#markOffline(session, 0);
+    if (awaits === 'will') await this.#writeRecord(session);
     else this.#expiries.set(session, END_RETRY_MS);
   }
 
-  /** Called when a pending will has been published or dropped. */
-  #onWillDone(session: Session): void {
-    if (this.#state === 'closed') return; // left to the next start; the producer id deduplicates the will
-    void this.#registry.withLock(session.clientId, () =>
-      isOver(session) && session.will === undefined && session.lateWills === undefined
-        ? this.#end(session, undefined)
-        : this.writeRecord(session),
-    );
+  /** Must precede all other cleanup, because a peer that finds the record would resume the session. */
+  async #deleteRecord(session: Session): Promise<'nothing' | 'metadata'> {
+    if (session.lifetime === 'transient' || !session.hasRecord) return 'nothing';
+    try {
+      await session.writer.remove();
+    } catch (error) {
+      const fields = { clientId: session.clientId, error: errorMessage(error) };
+      this.#refusals.say(fields, 'the end of a session could not be recorded; retrying');
+      // If fenced, a peer owns the session and fenced() releases it.
+      if (isTransient(error) || isFenced(error)) return 'metadata';
+    }
+    return 'nothing';
   }
 
   /**
@@ -500,18 +561,15 @@ export class SessionLifecycle {
       await session.writer.remove().catch((error: unknown) => {
         if (isFenced(error)) this.release(session); // its cursors belong to a peer
         if (!isTransient(error)) return; // a peer owns the record, or it is unreadable
-        void this.writeRecord(session); // its will, and perhaps its connection, is gone
+        void this.#writeRecord(session); // its will, and perhaps its connection, is gone
         throw error;
       });
-    await this.#erase(session, undefined);
+    if (session.phase !== 'ended') await this.#erase(session, undefined);
   }
 
+  /** Removes a session and deletes its remaining stored state. */
   async #erase(session: Session, link: LinkToClient | undefined): Promise<void> {
-    if (session.phase === 'ended') return;
-    assert(session.link === undefined, 'a session must end after its connection');
-    session.expiryTimer?.cancel();
-    session.phase = 'ended';
-    this.#remove(session);
+    this.#move(session, 'remove');
     session.delivery.end();
     try {
       const removed = this.#deps.routing.onEnded(session, link);
@@ -521,15 +579,80 @@ export class SessionLifecycle {
       this.#deps.logger.error({ clientId, error: errorMessage(error) }, 'an ended session could not be removed');
     }
   }
+
+  // Timers.
+
+  /** Schedules the will and the expiry, or expires the session. `offlineMs` have already elapsed. */
+  async #setTimers(session: Session, offlineMs: number): Promise<void> {
+    if (session.phase === 'unconfirmed') return; // resolveOwner() sets them
+    assert(canExpire(session), 'only an offline session can have timers');
+    const leftMs = remainingMs(session, offlineMs);
+    if (session.lifetime === 'transient' || leftMs <= 0) {
+      await this.#expire(session, undefined);
+      return;
+    }
+    this.#wills.resumeLate(session, () => this.#onWillDone(session));
+    await this.#wills.connectionLost(session, offlineMs, () => this.#onWillDone(session));
+    this.#expiries.set(session, leftMs);
+  }
+
+  /** A disconnect time that comes from an adoption may be up to SERVE_GRACE_MS in the future. */
+  #resumeTimers(session: Session): Promise<void> {
+    return this.#setTimers(session, this.#markOffline(session, -SERVE_GRACE_MS));
+  }
+
+  /**
+   * Records the disconnect time unless it is known. Returns the time since then, but at least `minMs`, because the wall
+   * clock may have moved back.
+   */
+  #markOffline(session: Session, minMs: number): number {
+    session.offlineSinceMs ??= this.#deps.clock.wallTime();
+    return Math.max(minMs, ageOf(this.#deps.clock, session.offlineSinceMs));
+  }
+
+  #stopTimers(session: Session): void {
+    this.#expiries.cancel(session);
+    this.#wills.cancelDelay(session);
+  }
+
+  // The session record.
+
+  /** Returns whether the record still shows an offline client as connected. */
+  isStoredAsConnected(clientId: string): boolean {
+    return this.#offlineWrites.has(this.#registry.get(clientId));
+  }
+
+  /** Writes the record of an offline session now, in place of a deferred write. Errors: SESSION_FENCED, MetaError. */
+  saveOffline(session: Session): Promise<void> {
+    this.#offlineWrites.withdraw(session);
+    return session.writer.save();
+  }
+
+  /** Schedules the write that marks the client as offline. */
+  #deferOfflineWrite(session: Session): void {
+    if (session.phase !== 'ended' && !this.#isClosed)
+      this.#offlineWrites.add(session, writeDelayFor(session.expirySeconds));
+  }
+
+  /** A failure is logged, and the next change retries the write. */
+  async #writeRecord(session: Session): Promise<void> {
+    await session.writeChanges({ error: (fields, message) => this.#failures.say(fields, message) });
+  }
+
+  /**
+   * Returns an epoch above all that this broker knows. Epochs increase across the sessions of a client id, although
+   * nothing is stored for an ended session, so that their wills, QoS 2 handshakes and records can be told apart. The
+   * counter is shared with the peers, because a client's next session may start on another broker.
+   */
+  #nextEpoch(): number {
+    const { clock, cluster } = this.#deps;
+    cluster.tickets.highest = Math.max(cluster.tickets.highest + 1, Math.floor(clock.wallTime()));
+    return cluster.tickets.highest;
+  }
 }
 
-/**
- * Writes the session record with its new epoch, which fences any previous owner. Returns undefined if the session needs
- * no record. Errors: those of SessionRecordWriter.save().
- */
-function saveIfStored(session: Session, isWanted: (() => boolean) | undefined): Promise<void> | undefined {
-  const isWorthKeeping = session.lifetime === 'durable' || session.will !== undefined || session.hasRecord;
-  return isWorthKeeping ? session.writer.save(isWanted) : undefined;
+function canExpire({ phase }: Session): boolean {
+  return phase === 'offline' || phase === 'ending';
 }
 
 /**
@@ -544,28 +667,8 @@ export function isOver({ link, lifetime, expirySeconds }: Session): boolean {
  * Returns whether the stored record is still sufficient for recovery after a reconnect, so that no write is needed.
  * Each connection has a new session epoch, but that epoch must be stored only if there is a will.
  */
-function isSame(
-  before: SessionRecord | undefined,
-  { username, expirySeconds, will, lateWills, rewind }: Session,
-): boolean {
+function isSufficient(before: SessionRecord, { username, expirySeconds, will, lateWills, rewind }: Session): boolean {
   if (rewind?.pending !== undefined) return false;
-  const hasNoWill = will === undefined && lateWills === before?.lateWills;
-  return hasNoWill && before?.username === username && before?.expirySeconds === expirySeconds;
-}
-
-/**
- * Deletes the session record. This must precede all other cleanup, because a peer that finds the record would resume
- * the session.
- */
-async function deleteRecord(session: Session, refusals: LimitedLog): Promise<'nothing' | 'metadata'> {
-  if (session.lifetime === 'transient' || !session.hasRecord) return 'nothing';
-  try {
-    await session.writer.remove();
-  } catch (error) {
-    const fields = { clientId: session.clientId, error: errorMessage(error) };
-    refusals.say(fields, 'the end of a session could not be recorded; retrying');
-    // If fenced, a peer owns the session and fenced() releases it.
-    if (isTransient(error) || isFenced(error)) return 'metadata';
-  }
-  return 'nothing';
+  const hasNoWill = will === undefined && lateWills === before.lateWills;
+  return hasNoWill && before.username === username && before.expirySeconds === expirySeconds;
 }

@@ -16,7 +16,6 @@ const LAST_MS = 3_600_000;
 const CLOCK_BACK_MS_MAX = 10_000;
 
 export interface ExpiringSession {
-  readonly link: object | undefined;
   /** The expiry time on the monotonic clock. Set only while the session has no timer. */
   expiresAtMs: number | undefined;
   expiryTimer: Timer | undefined;
@@ -41,13 +40,17 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
 
   /** Sets or replaces a session's expiry. `leftMs` is Infinity for a session that never expires. */
   set(session: Expiring, leftMs: number): void {
-    session.expiryTimer?.cancel();
-    session.expiresAtMs = undefined;
+    this.cancel(session);
     if (leftMs === Number.POSITIVE_INFINITY || this.#state === 'closed') return;
     // Round up, because V8 stores a small integer without a heap allocation. In milliseconds, that covers 24 days.
     session.expiresAtMs = Math.ceil(this.#clock.now() + leftMs);
     this.#arm(session);
     this.#nextReview ??= this.#clock.setTimer(LAST_MS, () => this.#scanAll());
+  }
+
+  cancel(session: Expiring): void {
+    session.expiryTimer?.cancel();
+    session.expiresAtMs = undefined;
   }
 
   /** Stops setting timers. The caller must cancel the existing session timers. */
@@ -62,7 +65,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   }
 
   #arm(session: Expiring): void {
-    if (session.expiresAtMs === undefined || session.link !== undefined) return;
+    if (session.expiresAtMs === undefined) return;
     const dueMs = session.expiresAtMs;
     const leftMs = dueMs - this.#clock.now();
     if (leftMs > LAST_MS) return;

@@ -87,6 +87,17 @@ export type SessionFields = DeliveryFields & {
   readonly record: 'kept' | 'none';
 };
 
+/** session-lifecycle/session-lifecycle.ts describes the phases, and is the only file that changes them. */
+export type SessionPhase =
+  | 'new'
+  | 'connecting'
+  | 'connected'
+  | 'offline'
+  | 'migrating'
+  | 'unconfirmed'
+  | 'ending'
+  | 'ended';
+
 interface FailureLog {
   error(fields: object, message: string): void;
 }
@@ -122,7 +133,7 @@ export class Session implements GroupMember {
   /** Whether an earlier connection was sent more than its network link could carry (inflight-byte-limiter.ts). */
   hasSlowLink = false;
   slot = NO_SLOT;
-  phase: 'open' | 'ended' = 'open';
+  phase: SessionPhase = 'new';
   /** The user who owns the session, or undefined if it is anonymous. */
   username: string | undefined;
   /** The session's first epoch. `epoch` is the latest, and increases with every connection. */

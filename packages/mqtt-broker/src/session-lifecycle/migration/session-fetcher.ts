@@ -11,12 +11,16 @@ import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { MqttError } from '../../protocol/errors.js';
 import { STANDALONE_EPOCH } from '../../session/session-record.js';
 import { NO_REVISION, type SessionStore } from '../../session/session-store.js';
+import type { SubscribeHandler } from '../../subscribe/subscribe-handler.js';
+import type { SessionLifecycle } from '../session-lifecycle.js';
 import type { OrphanSessionAdoption } from './orphan-session-adoption.js';
 import type { SessionReceiver } from './session-receiver.js';
 
 export interface SessionFetcherDeps {
   readonly clock: Clock;
   readonly cluster: ClusterFacade;
+  readonly lifecycle: Pick<SessionLifecycle, 'resolveOwner'>;
+  readonly subscriptions: Pick<SubscribeHandler, 'reacquireExclusive'>;
   readonly receiver: SessionReceiver;
   readonly adoption: OrphanSessionAdoption;
   readonly store: Pick<SessionStore, 'read'>;
@@ -62,7 +66,7 @@ export class SessionFetcher {
    * MetaError.
    */
   async fetch(request: SessionRequest, ticket: ConnectTicket): Promise<Fetched> {
-    const { clock, cluster, receiver, adoption, dispatched } = this.#deps;
+    const { clock, cluster, lifecycle, subscriptions, receiver, adoption, dispatched } = this.#deps;
     const { clientId } = request;
     const endMs = clock.now() + FETCH_MS_MAX;
     const seen: SeenRecord = { revision: NO_REVISION, readMs: 0 };
@@ -82,12 +86,14 @@ export class SessionFetcher {
             asked.settle(outcome, epoch);
             return;
           }
-          receiver.taken(session);
+          subscriptions.reacquireExclusive(session);
           void announced.then(taken, taken); // the old broker retains the filters until then
         };
         return {
           settle: (outcome) => {
-            if (outcome === 'returned') void receiver.resolveUnadmitted(session, { settle });
+            // A write whose response was lost may have made this broker the owner, although the client was refused.
+            if (outcome === 'returned')
+              void lifecycle.resolveOwner(session).then((owner) => settle(owner, session.epoch));
             else settle(outcome);
           },
         };

@@ -10,9 +10,8 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import type { LowWatermarks } from '../../cluster/low-watermarks.js';
-import { REPLY_MS_MAX, type TakeoverResult } from '../../cluster/session-takeover.js';
+import { REPLY_MS_MAX } from '../../cluster/session-takeover.js';
 import type { TransferredSession } from '../../cluster/session-transfer-format.js';
 import type { DispatchedOffsets } from '../../log/dispatched-offsets.js';
 import { pending, type UndeliveredRetainedTracker } from '../../retained/undelivered-retained-tracker.js';
@@ -21,7 +20,7 @@ import { refersToLostMessages, withOffsetsCapped } from '../../session/load-sess
 import type { Qos2SessionLog } from '../../session/qos2-session-log.js';
 import type { Session } from '../../session/session.js';
 import { type RecoveredSession, recoveredFrom } from '../../session/session-log-recovery.js';
-import { isFenced, isTransient } from '../../session/session-record-writer.js';
+import { isFenced } from '../../session/session-record-writer.js';
 import type { StoredSession } from '../../session/session-store.js';
 import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
 import type { SubscribeHandler } from '../../subscribe/subscribe-handler.js';
@@ -29,14 +28,12 @@ import type { IndexCheckpoints, LoadedCheckpoint } from '../index-checkpoints.js
 import type { MetadataWriteTimeout } from '../metadata-write-timeout.js';
 import type { PersistedSession, RestoredPositions, SessionFactory } from '../session-factory.js';
 import type { SessionLifecycle } from '../session-lifecycle.js';
-import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-packets.js';
 import { type LogEndCatchUp, SETTLED_MS_MAX } from './log-end-catch-up.js';
 import { PENDING_WRITES_MS_MAX } from './pending-writes.js';
 
 export interface SessionReceiverDeps {
   readonly clock: Clock;
-  readonly registry: Pick<SessionRegistry, 'withLock'>;
   readonly lifecycle: SessionLifecycle;
   readonly factory: SessionFactory;
   readonly subscriptions: SubscribeHandler;
@@ -60,7 +57,6 @@ export interface StoppedBrokerState {
   readonly checkpoint: LoadedCheckpoint | undefined;
 }
 
-const CLAIM_RETRY_MS = 500;
 assert(PENDING_WRITES_MS_MAX + SETTLED_MS_MAX < REPLY_MS_MAX, 'the reply timeout must cover pending writes');
 
 export class SessionReceiver {
@@ -134,77 +130,24 @@ export class SessionReceiver {
     const { session, announced } = this.#activate(pinned, { ...resume, recovered: recovered.get(clientId) });
     checkpoints.restoreSession(session, resume);
     if (session.durable !== undefined) cursors.restored(session.durable, positions);
-    const { will, offlineSinceMs = lostAtMs ?? this.#deps.clock.wallTime() } = session;
-    // If there is no will, the record keeps showing the client as connected. Marking it as offline is deferred, because
-    // most clients reconnect soon and then need no such write.
-    if (will !== undefined) session.offlineSinceMs = offlineSinceMs;
+    const stoppedAtMs = lostAtMs ?? this.#deps.clock.wallTime();
     try {
       // The stopped broker's low watermark no longer protects the session once the record names this broker.
       if (session.durable !== undefined) await writeTimeout.waitFor(lowWatermarks.lowerTo(session.durable.needed()));
       await announced;
       await this.#logState(session);
-      await this.#claim(session);
+      await lifecycle.adopt(session, stoppedAtMs, () => this.#deps.subscriptions.reacquireExclusive(session));
     } catch (error) {
       lifecycle.release(session);
       if (isFenced(error)) return undefined;
       throw error;
     }
-    this.taken(session);
-    const isStoredAsConnected = session.offlineSinceMs === undefined;
-    session.offlineSinceMs = offlineSinceMs;
-    await lifecycle.resumeTimers(session);
-    if (session.will !== will) await lifecycle.writeRecord(session);
-    else if (isStoredAsConnected && session.phase === 'open') lifecycle.deferOfflineWrite(session);
-    return session.phase === 'open' ? session : undefined;
+    return session.phase === 'ended' ? undefined : session;
   }
 
   async #positionsOf({ clientId, record }: StoredSession): Promise<readonly number[]> {
     const { factory, cursors } = this.#deps;
     return record.beginnings.length > 0 ? await cursors.read(factory.consumerOf(clientId), record) : [];
-  }
-
-  /** Called once the record of a received session names this broker. */
-  taken(session: Session): void {
-    this.#deps.lifecycle.arrived(session);
-    this.#deps.subscriptions.reacquireExclusive(session);
-  }
-
-  /**
-   * Resolves the ownership of a received session whose client could not be admitted. A write whose response was lost
-   * may have made this broker the owner. The peer, in turn, may never learn that the session was returned. So the owner
-   * is whichever broker can write the record. Never rejects.
-   */
-  async resolveUnadmitted(session: Session, { settle }: Pick<TakeoverResult, 'settle'>): Promise<void> {
-    const { clock, registry } = this.#deps;
-    for (;;) {
-      const outcome = await registry.withLock(session.clientId, () => this.#tryToClaim(session));
-      if (outcome !== 'unknown') {
-        settle(outcome, session.epoch);
-        return;
-      }
-      await pause(clock, CLAIM_RETRY_MS);
-    }
-  }
-
-  async #tryToClaim(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
-    const { lifecycle } = this.#deps;
-    // A peer, possibly the sender, wrote the record first. Without a record, the session has simply ended.
-    if (session.phase === 'ended') return session.hasRecord ? 'returned' : 'taken';
-    if (!lifecycle.isArriving(session)) return 'taken'; // its client has connected meanwhile
-    const { will } = session;
-    try {
-      await session.writer.save();
-      lifecycle.arrived(session);
-      await lifecycle.resumeTimers(session);
-      if (session.will !== will) await lifecycle.writeRecord(session);
-      return 'taken';
-    } catch (error) {
-      if (isTransient(error) && !lifecycle.isClosed) return 'unknown';
-      // A transient error here means that this broker is shutting down. The record may name this broker as the owner,
-      // so keep the messages until a peer adopts the session.
-      if (!isTransient(error)) lifecycle.release(session);
-      return 'returned';
-    }
   }
 
   /**
@@ -225,23 +168,6 @@ export class SessionReceiver {
     pendingRetained.restored(session);
     announced.catch(() => {}); // the caller gets the error
     return { session, announced };
-  }
-
-  /**
-   * Retries the record write until its outcome is known. A write whose response was lost may have made this broker the
-   * owner, and then no peer would adopt the session. Errors: SESSION_FENCED, MetaError.
-   */
-  async #claim({ writer }: Session): Promise<void> {
-    const { clock, lifecycle } = this.#deps;
-    for (;;) {
-      try {
-        await writer.save();
-        return;
-      } catch (error) {
-        if (!isTransient(error) || lifecycle.isClosed) throw error;
-        await pause(clock, CLAIM_RETRY_MS);
-      }
-    }
   }
 
   async #logState(session: Session): Promise<void> {

@@ -18,7 +18,6 @@ import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-packets.js';
 import { waitUntil } from './log-end-catch-up.js';
 import type { PendingWrites } from './pending-writes.js';
-import type { SessionReceiver } from './session-receiver.js';
 
 interface PackDeps {
   readonly clock: Clock;
@@ -34,7 +33,6 @@ interface SessionSenderDeps extends PackDeps {
   readonly logger: Logger;
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
-  readonly receiver: Pick<SessionReceiver, 'resolveUnadmitted'>;
   readonly pendingWrites: PendingWrites;
 }
 
@@ -56,15 +54,14 @@ export class SessionSender {
   }
 
   async #handOver({ clientId, cleanStart, username, asker }: PeerSessionRequest, reply: Reply): Promise<void> {
-    const { registry, lifecycle, receiver, pendingWrites } = this.#deps;
+    const { registry, lifecycle, pendingWrites } = this.#deps;
     if (lifecycle.isClosed) return; // a peer adopts the session after this broker stops
     const known = registry.get(clientId);
     const session = known && (await lifecycle.takeOver(known, { cleanStart, username, address: 'another node' }));
     if (session === undefined) {
       await pendingWrites.settled(clientId); // preserves the client's publish order
       await reply(undefined);
-    } else if ((await lifecycle.handOver(session, asker, () => this.#transfer(session, reply))) === 'unresolved')
-      void receiver.resolveUnadmitted(session, { settle: () => {} });
+    } else await lifecycle.handOver(session, asker, () => this.#transfer(session, reply));
   }
 
   async #transfer(session: Session, reply: Reply): Promise<TransferOutcome> {
@@ -92,7 +89,6 @@ export async function pack(
 ): Promise<TransferredSession> {
   const { durable, incoming, writer } = session;
   assert(durable, 'a migrating session must be persistent');
-  assert(session.link === undefined, 'a migrating session must be disconnected');
   const isStoring = () =>
     Array.from(incoming.entries()).some(([, { kind }]) => kind === 'storing' || kind === 'releasing');
   await waitUntil(clock, () => !isStoring(), 'messages of the client are still being stored');
