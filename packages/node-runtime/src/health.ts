@@ -51,13 +51,19 @@ type Phase =
   | { readonly kind: 'stopping' }
   | { readonly kind: 'failed'; readonly why: string };
 
+interface Exemption {
+  readonly names: readonly string[];
+  readonly isSpared: () => boolean;
+}
+
 export class Health {
   readonly #clock: Clock;
   readonly #starting: () => string | undefined;
   #checks = new Map<string, Check | undefined>();
   #phase: Phase = { kind: 'running' };
   #standbyReason: string | undefined;
-  #exemptions: readonly { readonly names: readonly string[]; readonly isSpared: () => boolean }[] = [];
+  #exemptions: readonly Exemption[] = [];
+  readonly #parts = new Set<{ readonly checks: Map<string, Check>; readonly exemptions: Exemption[] }>();
 
   constructor({ checks, clock = systemClock, starting = () => undefined }: HealthOptions) {
     this.#clock = clock;
@@ -68,6 +74,20 @@ export class Health {
   /** Binds a check. Called when the checked component has started. */
   bind(name: string, check: Check): void {
     this.#checks.set(name, check);
+  }
+
+  /**
+   * Returns the checks and exemptions of a component that may stop before the process. They override checks of the same
+   * name until end() removes them.
+   */
+  part(): Pick<Health, 'bind' | 'spare'> & { end(): void } {
+    const part = { checks: new Map<string, Check>(), exemptions: [] as Exemption[] };
+    this.#parts.add(part);
+    return {
+      bind: (name, check) => void part.checks.set(name, check),
+      spare: (names, isSpared) => void part.exemptions.push({ names, isSpared }),
+      end: () => void this.#parts.delete(part),
+    };
   }
 
   /**
@@ -99,7 +119,8 @@ export class Health {
 
   /** Whether any of these checks fails, even if it is exempt. Unbound checks are ignored. */
   async fails(names: readonly string[]): Promise<boolean> {
-    const results = await Promise.all(names.map((name) => this.#runCheck(this.#checks.get(name))));
+    const all = this.#allChecks();
+    const results = await Promise.all(names.map((name) => this.#runCheck(all.get(name))));
     return results.some((result) => !result.ok && result !== NOT_STARTED);
   }
 
@@ -122,8 +143,9 @@ export class Health {
   }
 
   async report(): Promise<HealthReport> {
-    const names = [...this.#checks.keys()];
-    const results = await Promise.all(names.map((name) => this.#runCheck(this.#checks.get(name))));
+    const all = this.#allChecks();
+    const names = [...all.keys()];
+    const results = await Promise.all(names.map((name) => this.#runCheck(all.get(name))));
     const checks: Record<string, CheckResult> = {};
     for (const [at, name] of names.entries()) checks[name] = this.#applyExemptions(name, results[at] ?? NOT_STARTED);
     if (this.#phase.kind === 'stopping') checks['process'] = { ok: false, reason: 'it is stopping' };
@@ -138,8 +160,13 @@ export class Health {
     return { status: 'not ready', ...(starting === undefined ? {} : { waitsFor: starting }), checks };
   }
 
+  #allChecks(): ReadonlyMap<string, Check | undefined> {
+    return new Map([...this.#checks, ...[...this.#parts].flatMap(({ checks }) => [...checks])]);
+  }
+
   #applyExemptions(name: string, result: CheckResult): CheckResult {
-    if (result.ok || !this.#exemptions.some(({ names, isSpared }) => names.includes(name) && isSpared())) return result;
+    const all = [...this.#exemptions, ...[...this.#parts].flatMap(({ exemptions }) => exemptions)];
+    if (result.ok || !all.some(({ names, isSpared }) => names.includes(name) && isSpared())) return result;
     return { ok: true, degraded: true, detail: result.reason };
   }
 

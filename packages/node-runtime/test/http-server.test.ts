@@ -97,6 +97,21 @@ describe('/health/ready', () => {
     expect((await get('/health/ready')).status).toBe(503);
   });
 
+  it('ending a part removes its checks and exemptions, and keeps what others have bound meanwhile', async () => {
+    const health = new Health({ checks: ['storage'] });
+    const part = health.part();
+    part.bind('storage', () => ({ ok: true }));
+    part.spare(['quorum'], () => true);
+    health.bind('quorum', () => ({ ok: false, reason: 'no leader' }));
+    expect((await health.report()).status).toBe('ready');
+    part.end();
+    part.bind('late', () => ({ ok: true }));
+    expect((await health.report()).checks).toEqual({
+      storage: { ok: false, reason: 'not started yet' },
+      quorum: { ok: false, reason: 'no leader' },
+    });
+  });
+
   it('treats a check that throws or times out as failed', async () => {
     const clock = new ManualClock();
     const health = new Health({ checks: ['throws', 'hangs', 'rejects'], clock });

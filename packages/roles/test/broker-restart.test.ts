@@ -18,6 +18,7 @@ import { MemoryShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { RollbackError } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { CLAIM_KEYS } from '../src/broker-election/claim-record.js';
+import { addressesOf, clientCount, runningBroker } from '../src/node/broker-instance.js';
 import { type Reload, reloadOnSighup } from '../src/node/config-reload.js';
 import { healthProblems } from '../src/node/health-problems.js';
 import type { Node } from '../src/node/node.js';
@@ -85,7 +86,6 @@ class ServingNode {
       facts: {},
       reloadable: [],
       reread: {},
-      exampleCommands: [],
       roles: new Set(loaded.config.roles),
     } as unknown as Node; // no other member is used
     this.reload = reloadOnSighup(this.node, load);
@@ -132,7 +132,7 @@ async function nodeThatServes(set = SETTINGS): Promise<ServingNode> {
  * Connects MQTT 3.1.1 client `a` with a persistent session, and subscribes to `a` at QoS 1. Code 0x80 is a rejection.
  */
 async function subscribe(node: Node): Promise<{ readonly socket: Socket; readonly answer: number | undefined }> {
-  const [host, port] = (node.addresses.get('mqtt') ?? '').split(':');
+  const [host, port] = (addressesOf(node).get('mqtt') ?? '').split(':');
   const socket = connect(Number(port), host);
   opened.push(() => socket.destroy());
   socket.write(Buffer.from('100d00044d5154540400003c000161', 'hex')); // CONNECT
@@ -235,7 +235,7 @@ it('serves even if the metadata becomes unavailable once it listens', async () =
   const serving = new ServingNode(await newDirectory(), SETTINGS);
   const range = serving.meta.range.bind(serving.meta);
   jest.spyOn(serving.meta, 'range').mockImplementation(async (selector, options) => {
-    if (serving.node.addresses.has('mqtt')) throw new MetaError('UNAVAILABLE', 'no leader', { next: 'unknown' });
+    if (addressesOf(serving.node).has('mqtt')) throw new MetaError('UNAVAILABLE', 'no leader', { next: 'unknown' });
     return await range(selector, options);
   });
   await serving.serve();
@@ -295,17 +295,17 @@ it('refuses a reload that removes the last stream of a backend, unless a storage
   const applied = serving.heard('applied: mqtt.topics.streams');
   serving.hangUp();
   await applied;
-  expect(serving.node.facts.broker?.streams.status.active).toEqual([]);
+  expect(runningBroker(serving.node)?.streams.status.active).toEqual([]);
 });
 
 it('counts a connection as a client only after its CONNECT', async () => {
   const { node } = await nodeThatServes();
-  const [host, port] = (node.addresses.get('mqtt') ?? '').split(':');
+  const [host, port] = (addressesOf(node).get('mqtt') ?? '').split(':');
   const bare = connect(Number(port), host);
   opened.push(() => bare.destroy());
   await once(bare, 'connect');
   await subscribe(node);
-  expect([node.facts.broker?.connectionCount, node.facts.connections?.()]).toEqual([2, 1]);
+  expect([runningBroker(node)?.connectionCount, clientCount(node)]).toEqual([2, 1]);
 });
 
 it('in standby, accepts settings', async () => {
@@ -367,8 +367,8 @@ it('publishes its addresses to the cluster, even if the metadata does not respon
   const again = serving.heard('this node serves clients again');
   await serving.replace();
   await again;
-  expect(serving.node.addresses.has('mqtt')).toBe(true);
-  expect(update).toHaveBeenLastCalledWith({ addresses: Object.fromEntries(serving.node.addresses) });
+  expect(addressesOf(serving.node).has('mqtt')).toBe(true);
+  expect(update).toHaveBeenLastCalledWith({ addresses: Object.fromEntries(addressesOf(serving.node)) });
   expect(serving.failures).toEqual([]);
 });
 
@@ -378,7 +378,8 @@ it('closes its bridges before its broker, which must accept their last acknowled
   await once(target, 'listening');
   const url = `http://127.0.0.1:${(target.address() as AddressInfo).port}`;
   const { node } = await nodeThatServes([...SETTINGS, `bridges.erp.url=${url}`, 'bridges.erp.out=["a"]']);
-  const { broker, startedBridges: [bridge] = [] } = node.facts;
+  const broker = runningBroker(node);
+  const [bridge] = node.facts.brokerInstance?.bridges?.all ?? [];
   if (broker === undefined || bridge === undefined) throw new Error('the node has not started both');
   const close = bridge.close.bind(bridge);
   let wasBrokerOpen = false;

@@ -80,8 +80,7 @@ export class DashboardFixture implements AsyncDisposable {
     const close: (() => Promise<unknown>)[] = [];
     for (let id = 1; id <= nodes; id++) {
       const running = await TestBroker.start(broker);
-      const node = nodeOf(running, { id, program, set, meta, signal: ends.signal });
-      node.facts.bridges = async () => bridges[id - 1] ?? [];
+      const node = nodeOf(running, { id, program, set, meta, signal: ends.signal, bridges: bridges[id - 1] ?? [] });
       const summary = async () => {
         const { sessions } = running.broker.stats;
         return { state: 'serves', clients: running.broker.connectionCount, sessions, unheard: [], runs: true };
@@ -224,6 +223,7 @@ interface Answers {
 }
 
 interface NodeParts {
+  readonly bridges: readonly BridgeReport[];
   readonly id: number;
   readonly program: string;
   readonly set: readonly string[];
@@ -231,12 +231,17 @@ interface NodeParts {
   readonly signal: AbortSignal;
 }
 
-function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodeParts): Node {
+function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }: NodeParts): Node {
   const loaded = loadConfig({
     set: [`node_id=${id}`, ...set],
     environment: { settings: {}, noColor: true, debug: false },
   });
   const { clock, broker } = running;
+  const brokerInstance = {
+    addresses: new Map([['mqtt', '0.0.0.0:1883']]),
+    serving: { broker },
+    bridges: { all: [], reports: async () => bridges, orphanedQueues: async () => undefined },
+  };
   const node = {
     app: { name: program, version: '1.2.3', pages: [] },
     loaded,
@@ -248,8 +253,8 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal }: NodePar
     log: { ...nullLogger, child: () => nullLogger },
     health: new Health({ checks: [] }),
     metrics: createMetrics(),
-    addresses: new Map([['mqtt', '0.0.0.0:1883']]),
-    facts: { meta, broker, connections: () => broker.connectionCount },
+    addresses: new Map(),
+    facts: { meta, brokerInstance },
   };
   return node as unknown as Node; // the dashboard uses nothing else
 }

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { createMetrics, Health, loadConfig, type NodeRegistration, StartSteps } from '@robustmq/node-runtime';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
+import type { BrokerInstance } from '../src/node/broker-instance.js';
 import type { Node } from '../src/node/node.js';
 import { reportReady, startHttp } from '../src/start/node-startup.js';
 
@@ -34,7 +35,6 @@ function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; rea
     steps: new StartSteps({ deadlineMs: 1000 }),
     facts: {},
     app: { name: 'robust-server' },
-    exampleCommands: [],
     reloadable: [],
     roles: new Set(config.roles),
     recoveryRequested: new AbortController().signal,
@@ -108,15 +108,20 @@ it('startup does not fail if a busy machine does not respond in time', async () 
   expect(warnings).toEqual(['started but not ready, until this is resolved: storage: no response within 1000 ms']);
 });
 
+function instanceWith(clients: () => number): BrokerInstance {
+  const stats = Object.defineProperty({}, 'sessionsOnline', { get: clients });
+  return { addresses: new Map(), serving: { broker: { stats } } } as unknown as BrokerInstance; // no other member is used
+}
+
 it('counts only the clients of the current broker instance', async () => {
   const clock = new ManualClock();
   const node = { ...nodeOn(new Map()).node, clock, recoveryRequested: new AbortController().signal };
   const [first, next] = [jest.fn(() => 0), jest.fn(() => 0)];
-  node.facts.connections = first;
+  node.facts.brokerInstance = instanceWith(first);
   node.health.standBy('another broker has taken over');
   await reportReady(node, { update: async () => {} } as unknown as NodeRegistration);
   first.mockClear();
-  node.facts.connections = next;
+  node.facts.brokerInstance = instanceWith(next);
   await clock.advanceAndSettle(1_000);
   expect(first).not.toHaveBeenCalled();
   expect(next).toHaveBeenCalled();

@@ -26,7 +26,7 @@ async function nodeWith(set: readonly string[], { mqtt = '[::]:1884', rules = []
   const loaded = load(set);
   const meta = createMemoryMeta();
   if (rules.length > 0) await new AccessStore(meta).setRules('10', rules);
-  const node = { app, loaded, config: loaded.config, addresses: new Map([['mqtt', mqtt]]), facts: {} };
+  const node = { app, loaded, config: loaded.config, addresses: new Map([['mqtt', mqtt]]) };
   const steps = await exampleCommands(node, meta, hasMosquitto);
   await meta.close();
   return { ...node, exampleCommands: steps };

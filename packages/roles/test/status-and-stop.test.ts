@@ -46,7 +46,7 @@ it("the stop command reads the shutdown timeout from the server's directory", as
     );
     const addresses = new Map([['http', '127.0.0.1:1']]);
     const context = { stopSignal: new AbortController().signal };
-    await writeServerFile({ disk, config, log: nullLogger, addresses, context });
+    await writeServerFile({ disk, config, log: nullLogger, context }, addresses);
     expect(await readRunningServer(path)).toEqual({
       pid: process.pid,
       addresses: { http: '127.0.0.1:1' },

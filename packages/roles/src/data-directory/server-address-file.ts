@@ -30,8 +30,6 @@ interface ListeningNode {
   readonly disk: Disk;
   readonly config: Config;
   readonly log: Logger;
-  /** Addresses by service: `mqtt`, `ws`, `http`, `grpc`. */
-  readonly addresses: ReadonlyMap<string, string>;
   readonly context: { readonly stopSignal: AbortSignal };
 }
 
@@ -45,7 +43,10 @@ export async function removeStaleServerFile(disk: Disk, dataPath: string): Promi
 }
 
 /** Writes server.json. If the disk is full, the server runs without the file, and commands need explicit addresses. */
-export async function writeServerFile({ disk, config, log, addresses, context }: ListeningNode): Promise<void> {
+export async function writeServerFile(
+  { disk, config, log, context }: ListeningNode,
+  addresses: ReadonlyMap<string, string>,
+): Promise<void> {
   const server: RunningServer = {
     pid: process.pid,
     addresses: Object.fromEntries(addresses),

@@ -6,6 +6,7 @@ import type { HttpHandler } from '@robustmq/node-runtime';
 import * as z from 'zod';
 import { LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
 import { AuditLog } from '../node/audit-log.js';
+import { addressesOf, runningBroker } from '../node/broker-instance.js';
 import type { ClusterFanOut } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { ApiFailure } from './api-error.js';
@@ -68,7 +69,7 @@ export function openApiDocument(node: Node, fanOut: () => ClusterFanOut): object
 }
 
 function createApi(node: Node, fanOut: () => ClusterFanOut) {
-  const { app, config, clock, facts, context, recoveryRequested, addresses } = node;
+  const { app, config, clock, facts, context, recoveryRequested } = node;
   const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
   const cluster = new ClusterQueries(clock, fanOut, silentNodes);
   let known: LoginSessions | undefined;
@@ -85,7 +86,7 @@ function createApi(node: Node, fanOut: () => ClusterFanOut) {
   const ofCluster = {
     program: app.name,
     config,
-    addresses,
+    addresses: () => addressesOf(node),
     cluster,
     wallTime: () => clock.wallTime(),
     disconnects: new MassDisconnects(cluster),
@@ -95,7 +96,7 @@ function createApi(node: Node, fanOut: () => ClusterFanOut) {
   };
   const stopping = AbortSignal.any([context.stopSignal, recoveryRequested]);
   const streams = new LiveStreams(clock, { parts: streamSources({ clock, cluster, overview: ofCluster }), stopping });
-  const broker = () => brokerOf(facts.broker);
+  const broker = () => brokerOf(runningBroker(node));
   const routes: ApiRoute[] = [
     ...loginRoutes,
     route({

@@ -2,6 +2,7 @@
 
 import type { EngineStats } from '@robustmq/mqtt-broker';
 import { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
+import { clientCount, runningBroker } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 import { SPANS, TimeSeries, wholeSteps } from './time-series.js';
@@ -79,12 +80,11 @@ export class History {
   }
 
   #record(): void {
-    const { facts } = this.#node;
     const [, before] = this.#readings;
     const reading = this.#read();
     this.#readings = [before, reading];
     const atMs = Math.round(this.#time.now() / SAMPLE_INTERVAL_MS) * SAMPLE_INTERVAL_MS;
-    const figures = { clients: facts.connections?.() ?? 0, ...ratesBetween(before, reading) };
+    const figures = { clients: clientCount(this.#node), ...ratesBetween(before, reading) };
     for (const name of SERIES) {
       const value = figures[name];
       if (value !== null) this.#series[name].add(value, atMs);
@@ -92,8 +92,8 @@ export class History {
   }
 
   #read(): Reading | undefined {
-    const { clock, facts } = this.#node;
-    return facts.broker && { counts: facts.broker.stats, atMs: clock.now() };
+    const broker = runningBroker(this.#node);
+    return broker && { counts: broker.stats, atMs: this.#node.clock.now() };
   }
 }
 

@@ -3,6 +3,7 @@
 import { statfs } from 'node:fs/promises';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
+import { runningBroker } from '../node/broker-instance.js';
 import { healthProblems, ownChecks } from '../node/health-problems.js';
 import type { Node } from '../node/node.js';
 import { describePending } from '../node/status-descriptions.js';
@@ -22,7 +23,8 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     health.report().then(ownChecks),
     fullestDisk([config.data_path, ...config.journal.data_dirs]),
   ]);
-  const pending = facts.broker?.streams.status.pending;
+  const broker = runningBroker(node);
+  const pending = broker?.streams.status.pending;
   const isReady = state === 'serves';
   return {
     isReady,
@@ -32,14 +34,14 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     now: history.now(),
     diskUsed,
     state: isReady ? 'ready' : state,
-    isDrained: facts.isDrained?.() ?? false,
-    away: Math.max(0, sessions - (facts.broker?.stats.sessionsOnline ?? 0)),
+    isDrained: facts.brokerInstance?.drain?.isDrained ?? false,
+    away: Math.max(0, sessions - (broker?.stats.sessionsOnline ?? 0)),
     remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
     problems: healthProblems({ checks }),
     isLeader: facts.members?.().leader === config.node_id,
     pendingStreams: pending && describePending(pending),
-    losing: facts.broker === undefined ? [] : clientsWithDrops(facts.broker, clock.wallTime()),
-    silent: facts.broker && describeSilence(facts.broker.insight.silence.report(), 1),
+    losing: broker === undefined ? [] : clientsWithDrops(broker, clock.wallTime()),
+    silent: broker && describeSilence(broker.insight.silence.report(), 1),
   };
 }
 

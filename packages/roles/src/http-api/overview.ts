@@ -20,7 +20,7 @@ export interface OverviewDeps {
   /** The name of the running program, for suggested commands. */
   readonly program: string;
   readonly config: Config;
-  readonly addresses: Map<string, string>;
+  readonly addresses: () => ReadonlyMap<string, string>;
   readonly cluster: ClusterQueries;
   readonly disconnects: MassDisconnects;
   readonly wallTime: () => number;
@@ -59,7 +59,7 @@ export async function overview(deps: OverviewDeps, span: Input<'history'>['span'
     ...(await toOverviewNow(found, deps)),
     answeredBy: config.node_id,
     cluster: config.cluster_name,
-    mqtt: listenersOf({ config, addresses }).map(
+    mqtt: listenersOf({ config, addresses: addresses() }).map(
       ({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`,
     ),
     anonymous: describeClients(config),

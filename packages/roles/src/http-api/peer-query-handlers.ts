@@ -4,6 +4,7 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { EarlierEventKind } from '../api-schemas/index.js';
+import { runningBroker } from '../node/broker-instance.js';
 import { retryBridge } from '../node/retry-bridge.js';
 import { closestMatch } from './closest-match.js';
 import { firstLevel } from './flow-diagram-route.js';
@@ -34,10 +35,10 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
   const handlers: QueryHandlers = {
     node: () => nodeStatus(node),
     bridges: async () => ({
-      bridges: [...((await node.facts.bridges?.()) ?? [])],
-      orphaned: await node.facts.orphanedQueues?.(),
+      bridges: [...((await bridgesOf(node)?.reports()) ?? [])],
+      orphaned: await bridgesOf(node)?.orphanedQueues(),
     }),
-    'retry bridge': (input) => retryBridge(node.facts.startedBridges ?? [], input),
+    'retry bridge': (input) => retryBridge(bridgesOf(node)?.all ?? [], input),
     'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
     'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).insight.silence.resume(filter) }),
     'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
@@ -129,7 +130,7 @@ const eventHandlers = (
     const events = found
       .filter(({ kind }) => !isEarlierCaller || EarlierEventKind.safeParse(kind).success)
       .slice(0, query.limit);
-    return { events, sinceMs: node.facts.brokerStartedMs, completeSinceMs };
+    return { events, sinceMs: node.facts.brokerInstance?.serving?.startedMs, completeSinceMs };
   },
   'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
   'end trace': ({ id }) => {
@@ -215,9 +216,12 @@ function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][numb
   };
 }
 
-function brokerOf({ facts }: NodeWithHistory): RunningBroker {
-  if (facts.broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
-  return facts.broker;
+const bridgesOf = ({ facts }: NodeWithHistory) => facts.brokerInstance?.bridges;
+
+function brokerOf(node: NodeWithHistory): RunningBroker {
+  const broker = runningBroker(node);
+  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
+  return broker;
 }
 
 async function topics(

@@ -5,14 +5,16 @@ import { reloadOnSighup } from './config-reload.js';
 it('a stream change that waits for other nodes is reported as pending, not as applied', async () => {
   const { config } = loadConfig({});
   const pending = { changes: ['add logs'], reason: 'node 2 has other streams configured than this node' };
+  const broker = { streams: { status: { active: [], previousVersion: [], pending } } };
+  const reloadable = [{ settings: ['mqtt.topics.streams'], apply: async () => {} }];
   const node = {
     config,
     log: { ...createLogger({ log: config.log }), info: () => {} },
     context: { onHangUp: () => {} },
     health: { bind: () => {} },
-    reloadable: [{ settings: ['mqtt.topics.streams'], apply: async () => {} }],
+    reloadable: [],
     reread: {},
-    facts: { broker: { streams: { status: { active: [], previousVersion: [], pending } } } },
+    facts: { brokerInstance: { reloadable, serving: { broker } } },
   };
   const reload = reloadOnSighup(node, () => loadConfig({ set: ['mqtt.topics.streams=["logs logs/#"]'] }));
   expect(await reload('test')).toMatchObject({

@@ -39,7 +39,12 @@ interface ReloadingNode {
   readonly context: Pick<Required<RunContext>, 'onHangUp'>;
   readonly reloadable: readonly Reloadable[];
   readonly reread: { config?: Config };
-  readonly facts?: { readonly broker?: { readonly streams: { readonly status: StreamsStatus } } };
+  readonly facts: { readonly brokerInstance?: ReloadingBroker | undefined };
+}
+
+interface ReloadingBroker {
+  readonly reloadable: readonly Reloadable[];
+  readonly serving: { readonly broker: { readonly streams: { readonly status: StreamsStatus } } } | undefined;
 }
 
 /** The result of a reload. Settings are given as dotted keys. */
@@ -73,13 +78,13 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
   });
   const readOnce = async (cause: string): Promise<Reloaded> => {
     const { config } = load(); // throws before anything has changed
-    for (const { apply } of node.reloadable) await apply(config);
+    for (const { apply } of componentsOf(node)) await apply(config);
     const { config: before = node.config } = node.reread;
-    const streamChange = node.facts?.broker?.streams.status.pending;
+    const streamChange = node.facts.brokerInstance?.serving?.broker.streams.status.pending;
     const pending = streamChange === undefined ? [] : [STREAMS];
     const applied = changedSettings(before, config).filter((key) => isReloadable(node, key) && !pending.includes(key));
     const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
-    waiting.push(...node.reloadable.flatMap((one) => one.waiting?.() ?? []));
+    waiting.push(...componentsOf(node).flatMap((one) => one.waiting?.() ?? []));
     node.reread.config = config;
     refusal = undefined;
     const files = [...new Set(filesOf(node).flatMap((one) => one.takeReloaded()))];
@@ -102,14 +107,19 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
   return reload;
 }
 
-function isReloadable({ reloadable }: ReloadingNode, key: string): boolean {
+const componentsOf = ({ reloadable, facts }: ReloadingNode): Reloadable[] => [
+  ...reloadable,
+  ...(facts.brokerInstance?.reloadable ?? []),
+];
+
+function isReloadable(node: ReloadingNode, key: string): boolean {
   return (
     key === 'log.level' ||
-    reloadable.some(({ settings }) => settings.some((one) => key === one || key.startsWith(`${one}.`)))
+    componentsOf(node).some(({ settings }) => settings.some((one) => key === one || key.startsWith(`${one}.`)))
   );
 }
 
-const filesOf = ({ reloadable }: ReloadingNode): FileStatus[] => reloadable.flatMap(({ files }) => files?.() ?? []);
+const filesOf = (node: ReloadingNode): FileStatus[] => componentsOf(node).flatMap(({ files }) => files?.() ?? []);
 
 /** Lists each failure once, because listeners often share their files. */
 function fileFailures(node: ReloadingNode): string[] {

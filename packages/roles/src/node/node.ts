@@ -3,10 +3,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import type { Bridge } from '@robustmq/bridges';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { RunningBroker } from '@robustmq/mqtt-broker';
-import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import {
   type Config,
   createLogger,
@@ -21,7 +18,6 @@ import {
   type RunContext,
   StartSteps,
 } from '@robustmq/node-runtime';
-import type { BrokerOrder, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
 import { loadRpcTls, type RpcTls } from '@robustmq/node-runtime/tls';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { watchExpiry } from '@robustmq/stdx/expiry-report';
@@ -35,15 +31,13 @@ import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
 import { randomSeed } from '../rpc-clients/random-seed.js';
-import type { ReplicaStatus } from './actual-replica-count.js';
 import type { BackupMonitor } from './backup-monitor.js';
-import type { BridgeReport } from './bridge-status.js';
+import { addressesOf, type BrokerInstance } from './broker-instance.js';
 import { watchGrpcCertificates } from './certificate-files.js';
 import type { ClusterFanOut } from './cluster-fan-out.js';
 import type { ClusterHealth } from './cluster-health.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
 import { registerBackupMetric, registerHealthMetric } from './metrics.js';
-import type { OrphanReport } from './orphaned-bridge-queues.js';
 import { preloadPlugins } from './plugin-loader.js';
 import type { MetadataStatus } from './status-descriptions.js';
 
@@ -91,17 +85,15 @@ export interface Node {
   readonly processId: string;
   /** The TLS settings between nodes; undefined for plaintext. */
   readonly tls: RpcTls | undefined;
-  /** The addresses of this node by service (`mqtt`, `ws`, `http`, `grpc`). Listeners add theirs as they open. */
+  /** The `grpc` and `http` addresses, once they are open. addressesOf() adds those of the broker. */
   readonly addresses: Map<string, string>;
   /**
-   * Components that apply new settings on SIGHUP. The roles add them. If a component rejects the settings, the
+   * Components that apply new settings on SIGHUP, before those of the broker. If a component rejects the settings, the
    * components after it are not called.
    */
   readonly reloadable: Reloadable[];
   /** The configuration read at the last SIGHUP. A restarted broker takes its rules and limits from it. */
   readonly reread: { config?: Config };
-  /** Example commands for the startup banner, added by the roles. */
-  readonly exampleCommands: string[];
   /** Runtime state that the roles expose to status requests and the dashboard. */
   readonly facts: NodeFacts;
 }
@@ -109,34 +101,10 @@ export interface Node {
 export interface NodeFacts {
   /** The metadata client, once it is connected. */
   meta?: MetaClient;
-  /** The broker, while it runs on this node. */
-  broker?: RunningBroker;
-  /** The wall-clock time at which the broker started. */
-  brokerStartedMs?: number;
+  /** The broker of this node, whether it serves clients or stands by. A restart replaces it. */
+  brokerInstance?: BrokerInstance | undefined;
   /** Handles dashboard queries from any node. */
   ask?: (query: string, input: unknown) => Promise<object>;
-  /** Reports the bridges that this node currently runs. Undefined if no bridge is configured. */
-  bridges?: () => Promise<readonly BridgeReport[]>;
-  /** All configured bridges, whichever node runs them now. */
-  startedBridges?: readonly Bridge[];
-  /** The queues on this node that no bridge reads. */
-  orphanedQueues?: () => Promise<OrphanReport[]>;
-  /** The active broker while this node is on standby, with its MQTT address. */
-  activeBroker?: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
-  /** The number of connected clients. */
-  connections?: () => number;
-  /** The brokers of the cluster; undefined for a standalone broker. */
-  brokers?: () => RunningBroker['cluster'];
-  /** The listener processes; undefined if the server runs as a single process. */
-  processes?: () => readonly ProcessNumbers[];
-  /** Returns the connected clients whose id, user name or address contains the text. */
-  clients?: (matching: string) => ConnectedClients;
-  /** The number of sessions on this broker. */
-  sessions?: () => number;
-  /** Runs an operator command such as a drain. Rejects with the reason if the broker cannot run it. */
-  order?: (order: BrokerOrder) => Promise<void>;
-  /** Whether an operator has drained this node. */
-  isDrained?: () => boolean;
   /** Reloads the configuration. Rejects with the reason if the reload fails. */
   reload?: Reload;
   /** Sends requests to all nodes. */
@@ -151,8 +119,6 @@ export interface NodeFacts {
   backups?: BackupMonitor;
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
   removedMembers?: () => readonly number[];
-  /** The replica count of messages; undefined for a single-node journal or another storage type. */
-  replicas?: () => Promise<ReplicaStatus | undefined>;
 }
 
 export interface RunNodeOptions {
@@ -254,7 +220,6 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     addresses: new Map(),
     reloadable: [],
     reread: {},
-    exampleCommands: [],
     facts: {},
   };
   registerHealthMetric(node);
@@ -264,7 +229,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   try {
     return await serveUntilStopped(app, node, { quiet, onReady: ownership.transfer });
   } finally {
-    await writeServerFile(node); // before closing anything, so that `stop` waits instead of signaling again
+    await writeServerFile(node, addressesOf(node)); // before closing anything, so that `stop` waits instead of signaling again
   }
 }
 
@@ -277,9 +242,9 @@ async function serveUntilStopped(
   try {
     await preloadPlugins(node);
     await serve(node);
-    await writeServerFile(node);
+    await writeServerFile(node, addressesOf(node));
     onReady();
-    log.info({ ...Object.fromEntries(node.addresses), tookMs: Math.round(steps.elapsedMs) }, 'ready');
+    log.info({ ...Object.fromEntries(addressesOf(node)), tookMs: Math.round(steps.elapsedMs) }, 'ready');
   } catch (error) {
     // stopping a standby is not a failed start
     const wasStandby = health.standsBy !== undefined && context.stopSignal.aborted;

@@ -2,17 +2,23 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
-import { type Address, enabledListeners, isLoopback, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import {
+  type Address,
+  type Config,
+  enabledListeners,
+  isLoopback,
+  isWildcard,
+  parseAddress,
+} from '@robustmq/node-runtime';
 import { programOnPath } from '../cli-parser/format-shell-command.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
-import type { Node } from '../node/node.js';
 
 /**
  * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the
  * examples.
  */
 export async function exampleCommands(
-  node: Pick<Node, 'app' | 'loaded' | 'config' | 'addresses'>,
+  node: { readonly config: Config; readonly addresses: ReadonlyMap<string, string> },
   meta: MetaClient,
   hasMosquitto = programOnPath('mosquitto_sub') !== undefined,
 ): Promise<string[]> {

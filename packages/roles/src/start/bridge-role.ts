@@ -8,6 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
 import { BridgeMetadataStore } from '../node/bridge-metadata-store.js';
 import { bridgeReports, lagMsOf } from '../node/bridge-status.js';
+import type { BrokerInstance, RunningBridges } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
 import { describeOrphan, orphansAmong, sessionNamesAt } from '../node/orphaned-bridge-queues.js';
 import { assertOwnBridges, readRestoreRecord } from '../node/restore-record.js';
@@ -42,7 +43,13 @@ export async function checkBridges(config: Config): Promise<void> {
   }
 }
 
-type BridgeNode = Pick<Node, 'config' | 'clock' | 'prng' | 'log' | 'metrics' | 'facts'>;
+type BridgeNode = Pick<Node, 'config' | 'clock' | 'log'>;
+
+interface BridgeRoleDeps {
+  readonly instance: Pick<BrokerInstance, 'prng' | 'metrics'>;
+  readonly broker: RunningBroker;
+  readonly meta: MetaClient;
+}
 
 /**
  * How long the list of bridge sessions is cached. Building it scans all sessions, and a dashboard polls every two
@@ -54,8 +61,9 @@ const RESCAN_MS = 10_000;
  * Reconciles the bridge queues with the configuration. Must complete before the listeners open; otherwise a new bridge
  * would miss acknowledged messages. Errors: CONFIG_INVALID.
  */
-export async function prepareBridges(node: BridgeNode, broker: RunningBroker, meta: MetaClient): Promise<void> {
-  const { config, clock, prng, log } = node;
+export async function prepareBridges(node: BridgeNode, { instance, broker, meta }: BridgeRoleDeps): Promise<void> {
+  const { config, clock, log } = node;
+  const { prng } = instance;
   const records = new BridgeMetadataStore(meta);
   await checkBridges(config);
   if (hasBridges(config)) assertOwnBridges(config, await readRestoreRecord(meta));
@@ -85,30 +93,36 @@ async function closableQueues(broker: RunningBroker, records: BridgeMetadataStor
   }
 }
 
-/** Logs the orphaned queues, and exposes them to `bridges list`. */
-async function reportOrphans(node: BridgeNode, broker: RunningBroker, records: BridgeMetadataStore): Promise<void> {
-  const { config, clock, log, facts } = node;
+/** Logs the orphaned queues, and returns a function that finds them for `bridges list`. */
+async function reportOrphans(
+  node: BridgeNode,
+  broker: RunningBroker,
+  records: BridgeMetadataStore,
+): Promise<RunningBridges['orphanedQueues']> {
+  const { config, clock, log } = node;
   let search = { atMs: clock.now(), names: sessionNamesAt(broker) };
-  facts.orphanedQueues = async () => {
+  const orphanedQueues = async () => {
     if (clock.now() - search.atMs > RESCAN_MS) search = { atMs: clock.now(), names: sessionNamesAt(broker) };
     const others = (await search.names).filter((name) => !Object.hasOwn(config.bridges, name));
     // must not fail the rest of the response
     return await orphansAmong(others, { broker, records, clock }).catch(() => []);
   };
-  for (const queue of await facts.orphanedQueues())
+  for (const queue of await orphanedQueues())
     log.warn({ bridge: queue.name }, `the bridge ${queue.name} is not configured, and ${describeOrphan(queue)}`);
+  return orphanedQueues;
 }
 
-/** Starts the bridges of this node. Returns undefined if none is configured. Errors: MetaError. */
+/** Starts the bridges of this node. Errors: MetaError. */
 export async function startBridgeRole(
   node: BridgeNode,
-  broker: RunningBroker,
-  meta: MetaClient,
-): Promise<AsyncDisposable | undefined> {
-  const { config, clock, prng, log, metrics, facts } = node;
+  { instance, broker, meta }: BridgeRoleDeps,
+): Promise<RunningBridges> {
+  const { config, clock, log } = node;
+  const { prng, metrics } = instance;
   const records = new BridgeMetadataStore(meta);
-  await reportOrphans(node, broker, records);
-  if (!hasBridges(config)) return undefined;
+  const orphanedQueues = await reportOrphans(node, broker, records);
+  if (!hasBridges(config))
+    return { all: [], reports: async () => [], orphanedQueues, [Symbol.asyncDispose]: async () => {} };
   if (config.journal.retention_bytes === 0 && config.journal.retention_total_bytes === 0)
     log.warn(
       'messages for a bridge whose target is unreachable are queued on disk without a size limit: set journal.retention_total_bytes below the size of the disk',
@@ -128,8 +142,6 @@ export async function startBridgeRole(
     isShared: broker.cluster !== undefined,
   };
   const bridges = startBridges(config.bridges, deps);
-  facts.startedBridges = bridges;
-  facts.bridges = () => bridgeReports(bridges, { broker, clock });
   const behindMs = new Map<string, number>();
   registerBridgeMetrics(metrics, bridges, ({ name }) => {
     // The lag is computed asynchronously, so the next scrape reports it.
@@ -137,6 +149,9 @@ export async function startBridgeRole(
     return (behindMs.get(name) ?? 0) / 1000;
   });
   return {
+    all: bridges,
+    reports: () => bridgeReports(bridges, { broker, clock }),
+    orphanedQueues,
     [Symbol.asyncDispose]: async () => {
       await Promise.all(bridges.map((bridge) => bridge.close()));
     },

@@ -7,13 +7,12 @@ import { type NodeRegistration, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
-import { createPrng } from '@robustmq/stdx/prng';
 import { StorageError } from '@robustmq/storage-adapter';
 import { STANDBY_MS_MAX } from '../broker-election/active-broker-election.js';
 import { describeRollback } from '../broker-election/rollback-restart-message.js';
+import { BrokerInstance } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
 import { STEPS } from '../node/startup-step-names.js';
-import { randomSeed } from '../rpc-clients/random-seed.js';
 import { isRetryable } from '../rpc-clients/retry-until-ready.js';
 import { claimBroker, startBrokerRole } from './broker-role.js';
 import type { JournalRole } from './journal-role.js';
@@ -42,32 +41,30 @@ export interface BrokerLifecycleDeps {
 export async function serveClients(node: Node, deps: BrokerLifecycleDeps): Promise<void> {
   let failingSinceMs: number | undefined;
   for (;;) {
-    const metrics = node.metrics.part();
-    const teardown = prepareTeardown(node, metrics);
-    // A new seed, so that an instance does not reuse the producer ids of the previous one.
-    const instance = { ...node, metrics, prng: createPrng(randomSeed()) };
+    const instance = new BrokerInstance(node);
+    node.facts.brokerInstance = instance;
     const startedMs = node.clock.now();
     const onClaimed = () => {
       // After a long standby, earlier failures no longer count toward the deadline.
       if (node.clock.now() - startedMs > node.config.start.deadline_ms) failingSinceMs = undefined;
     };
-    const started = await startInstance(instance, deps, onClaimed).catch(async (error: unknown) => {
+    const started = await startInstance(node, deps, { instance, onClaimed }).catch(async (error: unknown) => {
       failingSinceMs ??= node.clock.now();
-      await prepareRetry(node, { teardown, error, failingSinceMs });
+      await prepareRetry(node, { instance, error, failingSinceMs });
     });
     if (started === undefined) continue;
     const { lost, epoch } = started;
     if (!lost.aborted) {
-      onAbort(lost, () => void restartBroker(node, deps, { teardown, epoch, cause: lost.reason }));
+      onAbort(lost, () => void restartBroker(node, deps, { instance, epoch, cause: lost.reason }));
       return;
     }
     // An overloaded node may be declared dead while it is still starting.
-    await stepDown(node, deps, { teardown, epoch, cause: lost.reason });
+    await stepDown(node, deps, { instance, epoch, cause: lost.reason });
   }
 }
 
 interface FailedStart {
-  readonly teardown: () => Promise<void>;
+  readonly instance: BrokerInstance;
   readonly error: unknown;
   /** When the current series of failures began. */
   readonly failingSinceMs: number;
@@ -77,12 +74,12 @@ interface FailedStart {
  * Resolves when the start may be retried. A retry is safe, because startup writes are idempotent. Rethrows the error if
  * it is permanent, or has persisted beyond the startup deadline.
  */
-async function prepareRetry(node: Node, { teardown, error, failingSinceMs }: FailedStart): Promise<void> {
+async function prepareRetry(node: Node, { instance, error, failingSinceMs }: FailedStart): Promise<void> {
   const { clock, context, config, log, steps } = node;
   const isStopped = context.stopSignal.aborted || clock.now() - failingSinceMs > config.start.deadline_ms;
   if (isStopped || !isTransient(error)) throw error;
   log.warn(`${errorMessage(error)}; retrying`);
-  if ((await waitAtMost(clock, TEARDOWN_MS_MAX, teardown())) === 'late') throw error;
+  if ((await waitAtMost(clock, TEARDOWN_MS_MAX, dispose(node, instance))) === 'late') throw error;
   steps.note(errorMessage(error));
   await pause(clock, RETRY_MS, context.stopSignal);
 }
@@ -103,14 +100,13 @@ interface StartedInstance {
 
 /** Resolves when clients can connect, or when other brokers have already taken over. */
 async function startInstance(
-  instance: Node,
-  deps: BrokerLifecycleDeps,
-  onClaimed: () => void,
+  node: Node,
+  { meta, journal, registration }: BrokerLifecycleDeps,
+  { instance, onClaimed }: { readonly instance: BrokerInstance; readonly onClaimed: () => void },
 ): Promise<StartedInstance> {
-  const { steps } = instance;
-  const { meta, journal } = deps;
+  const { steps } = node;
   const claim = await steps.step(STEPS.claim, { deadlineMs: STANDBY_MS_MAX }, (signal) =>
-    claimBroker(instance, deps, signal),
+    claimBroker(node, { instance, meta, registration }, signal),
   );
   onClaimed();
   const { lost } = claim;
@@ -122,15 +118,15 @@ async function startInstance(
     // A single node uses its journal directly; in a cluster the shards are reached over gRPC.
     const own = journal?.isStandalone ? journal.storage : undefined;
     const storages = await steps.step(STEPS.storage, { signal: lost }, (signal) =>
-      startStorageRole(instance, { meta, journal: own, claim }, signal),
+      startStorageRole(node, { instance, meta, journal: own, claim }, signal),
     );
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
-      startBrokerRole(instance, { claim, meta, storages }, signal),
+      startBrokerRole(node, { instance, claim, meta, storages }, signal),
     );
     // When the claim is lost, close the storages. Otherwise the broker would wait for appends to an unreachable
     // journal. Register this listener after the broker's own abort listener, so that the broker has stopped sending
     // responses by then.
-    onAbort(lost, () => void storages[Symbol.asyncDispose]().then(undefined, () => {})); // the teardown awaits it
+    onAbort(lost, () => void storages[Symbol.asyncDispose]().then(undefined, () => {})); // dispose() awaits it
   } catch (error) {
     if (!lost.aborted && !wasReplaced(error)) throw error;
     return { lost: lost.aborted ? lost : AbortSignal.abort(error), epoch };
@@ -151,27 +147,14 @@ function fencedBy(error: unknown): 'metadata' | 'storage' | undefined {
   return undefined;
 }
 
-/** Returns a function that closes the components of an instance, and removes what they registered with the node. */
-function prepareTeardown(node: Node, metrics: { end(): void }): () => Promise<void> {
-  const { steps, health, addresses, reloadable, exampleCommands, facts } = node;
-  const closeComponents = steps.mark();
-  const forgetChecks = health.mark();
-  const before = { addresses: new Set(addresses.keys()), facts: { ...facts } };
-  const lengths = { reloadable: reloadable.length, exampleCommands: exampleCommands.length };
-  return async () => {
-    await closeComponents().catch(() => {}); // already logged; acknowledged messages are in storage
-    metrics.end();
-    forgetChecks();
-    for (const name of addresses.keys()) if (!before.addresses.has(name)) addresses.delete(name);
-    reloadable.length = lengths.reloadable;
-    exampleCommands.length = lengths.exampleCommands;
-    for (const name of Object.keys(facts) as (keyof typeof facts)[]) delete facts[name]; // keys() is typed as string[]
-    Object.assign(facts, before.facts);
-  };
+/** The node reports the instance's addresses and state until it has closed. */
+async function dispose(node: Node, instance: BrokerInstance): Promise<void> {
+  await instance[Symbol.asyncDispose]();
+  node.facts.brokerInstance = undefined;
 }
 
 interface LostInstance extends Pick<StartedInstance, 'epoch'> {
-  readonly teardown: () => Promise<void>;
+  readonly instance: BrokerInstance;
   readonly cause: unknown;
 }
 
@@ -182,11 +165,11 @@ interface LostInstance extends Pick<StartedInstance, 'epoch'> {
 async function stepDown(
   node: Node,
   { meta }: BrokerLifecycleDeps,
-  { teardown, epoch, cause }: LostInstance,
+  { instance, epoch, cause }: LostInstance,
 ): Promise<void> {
   const { clock, health, log } = node;
   health.standBy(errorMessage(cause));
-  if ((await waitAtMost(clock, TEARDOWN_MS_MAX, teardown())) === 'late') throw cause;
+  if ((await waitAtMost(clock, TEARDOWN_MS_MAX, dispose(node, instance))) === 'late') throw cause;
   if (
     fencedBy(cause) === 'storage' &&
     describeRollback(cause) === undefined &&

@@ -35,6 +35,7 @@ import { suggestedCommand } from '../cli-parser/format-shell-command.js';
 import { checkClocks } from '../health/clock-health.js';
 import { IMPAIRING_CHECKS, impairmentOf } from '../health/degraded-broker-check.js';
 import { cachedReplicaCounter } from '../node/actual-replica-count.js';
+import type { BrokerInstance } from '../node/broker-instance.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
@@ -44,7 +45,6 @@ import { BrokerDrain } from './broker-drain.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
-import { connectedClients } from './list-connected-clients.js';
 import { listenerOptions } from './listener-options.js';
 import { startListenerProcesses } from './listener-processes.js';
 import type { MetaRole } from './meta-role.js';
@@ -53,7 +53,14 @@ import { startPlugins } from './plugins.js';
 import { withAllTakenPorts } from './port-conflicts.js';
 import { StandbyStatus } from './standby-status.js';
 
+interface ClaimDeps {
+  readonly instance: BrokerInstance;
+  readonly meta: MetaRole;
+  readonly registration: NodeRegistration;
+}
+
 export interface BrokerRoleDeps {
+  readonly instance: BrokerInstance;
   readonly claim: BrokerClaim;
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
   readonly storages: Pick<StorageRole, 'storage' | 'others'>;
@@ -65,14 +72,14 @@ export interface BrokerRoleDeps {
  */
 export async function claimBroker(
   node: Node,
-  { meta, registration }: { readonly meta: MetaRole; readonly registration: NodeRegistration },
+  { instance, meta, registration }: ClaimDeps,
   signal: AbortSignal,
 ): Promise<BrokerClaim> {
   const { config, directory, clock, log, tls, processId } = node;
   const { grpc } = registration.record.addresses;
-  const standby = new StandbyStatus(node, meta.client);
+  const standby = new StandbyStatus(node, instance, meta.client);
   // A standby only validates reloaded settings; the broker applies them when it starts.
-  node.reloadable.push({ settings: RELOADABLE, apply: (next) => validateReloaded(node, next) });
+  instance.reloadable.push({ settings: RELOADABLE, apply: (next) => validateReloaded(node, next) });
   const options = {
     node: config.node_id,
     dataDirectoryId: directory.id,
@@ -113,17 +120,18 @@ async function revokeLeaseOfDeadNode(meta: MetaClient, node: number): Promise<vo
 /** Resolves when sessions are recovered and the listeners are open. */
 export async function startBrokerRole(
   node: Node,
-  { claim, meta, storages }: BrokerRoleDeps,
+  { instance, claim, meta, storages }: BrokerRoleDeps,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
-  const { config, clock, prng, log, metrics, addresses } = node;
+  const { config, clock, log } = node;
+  const { prng, metrics, checks, addresses } = instance;
   const logger = log.child({ part: 'broker' });
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
   const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
   const deps = {
     steps: node.steps,
     onProgress: node.steps.progress,
-    onWarnings: await reportWarnings(node),
+    onWarnings: await reportWarnings(node, checks),
     datedBy: hasPeers ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,
@@ -134,7 +142,7 @@ export async function startBrokerRole(
     logger,
     metrics,
     beforeListening: (opened: RunningBroker) =>
-      prepareBridges(node, opened, meta.client).then(() => startPlugins(node, opened)),
+      prepareBridges(node, { instance, broker: opened, meta: meta.client }).then(() => startPlugins(node, opened)),
     ...(listening && { openListener: listening.open, onClosed: () => listening.close() }),
   } as const;
   const initialConfig = node.reread.config ?? config;
@@ -148,20 +156,24 @@ export async function startBrokerRole(
     throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
   });
   if (signal.aborted) {
-    // The next instance may have started, so this instance must not register its state with the node.
+    // The next instance may have started, so this instance must close what it has opened.
     await broker.close();
     throw signal.reason;
   }
   for (const [index, listener] of enabledListeners(config.mqtt.listeners).entries())
     addresses.set(addressKeyOf(listener), formatAddress(broker.addresses[index] ?? listener.bind));
   // Must not throw: the broker is already listening, and nothing would close it.
-  node.exampleCommands.push(...(await exampleCommands(node, meta.client).catch(() => [])));
-  exposeBroker(node, broker);
-  if (listening !== undefined) node.facts.processes = () => listening.numbers;
-  if (config.storage.type === 'journal') node.facts.replicas = cachedReplicaCounter(meta.client, clock);
-  node.health.bind('listeners', () => healthOf(broker, node, listening?.numbers));
+  const examples = await exampleCommands({ config, addresses }, meta.client).catch(() => []);
+  instance.serving = {
+    broker,
+    startedMs: clock.wallTime(),
+    exampleCommands: examples,
+    processes: listening,
+    replicas: config.storage.type === 'journal' ? cachedReplicaCounter(meta.client, clock) : async () => undefined,
+  };
+  checks.bind('listeners', () => healthOf(broker, node, listening?.numbers));
   const apply = reconfigurer(node, broker, { claim, meta });
-  node.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
+  instance.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
   const { config: last = config } = node.reread;
   if (last !== initialConfig)
     await apply(last).catch((error: unknown) => {
@@ -170,12 +182,20 @@ export async function startBrokerRole(
         `settings that were reloaded while the broker was starting were not applied: ${errorMessage(error)}`,
       );
     });
-  const bridges = await startBridgeRole(node, broker, meta.client);
-  return closingBridgesFirst(bridges, claim.join ? addClusterControls(node, broker) : broker);
+  const bridges = await startBridgeRole(node, { instance, broker, meta: meta.client });
+  instance.bridges = bridges;
+  const closable = claim.join ? addClusterControls(node, instance, broker) : broker;
+  return {
+    // The bridges close first, so that their messages in flight are acknowledged or stay queued for the next owner.
+    [Symbol.asyncDispose]: async () => {
+      if (bridges.all.length > 0) await bridges[Symbol.asyncDispose]();
+      await closable[Symbol.asyncDispose]();
+    },
+  };
 }
 
 /** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
-function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Omit<BrokerRoleDeps, 'storages'>) {
+function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<BrokerRoleDeps, 'claim' | 'meta'>) {
   const { config, clock, context } = node;
   let { topics } = withReloaded(config, node.reread.config ?? config).mqtt;
   let hadQueues: boolean | undefined;
@@ -198,30 +218,19 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Omit<B
 }
 
 /** Adds the health checks and operator commands of a broker that has peers. */
-function addClusterControls(node: Node, broker: RunningBroker): BrokerDrain {
-  const shared = new BrokerDrain(node, broker);
+function addClusterControls(node: Node, instance: BrokerInstance, broker: RunningBroker): BrokerDrain {
+  const { checks } = instance;
   // Stay ready without the metadata as long as any peer is reachable, because the peers have then lost the metadata
   // too. If only this broker were partitioned, it would be removed from the broker list and would reach no peer.
-  node.health.spare(['metadata', 'registration'], () => {
+  checks.spare(['metadata', 'registration'], () => {
     const { nodes = [], silent = [] } = broker.cluster ?? {};
     return silent.length < nodes.length - 1;
   });
-  node.health.spare(IMPAIRING_CHECKS, () => !broker.othersServeWell);
-  node.health.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
-  node.facts.order = (order) => shared.follow(order);
-  node.facts.isDrained = () => shared.isDrained;
-  return shared;
-}
-
-/** Closes the bridges first, so that their messages in flight are acknowledged or stay queued for the next owner. */
-function closingBridgesFirst(bridges: AsyncDisposable | undefined, broker: AsyncDisposable): AsyncDisposable {
-  if (bridges === undefined) return broker;
-  return {
-    [Symbol.asyncDispose]: async () => {
-      await bridges[Symbol.asyncDispose]();
-      await broker[Symbol.asyncDispose]();
-    },
-  };
+  checks.spare(IMPAIRING_CHECKS, () => !broker.othersServeWell);
+  checks.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
+  const drain = new BrokerDrain(node, broker);
+  instance.drain = drain;
+  return drain;
 }
 
 function healthOf(
@@ -238,16 +247,6 @@ function healthOf(
   if (losses === 0)
     return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
   return { ok: true, detail: `DATA_LOSS: ${losses} unconfirmed losses: ${app.name} losses list` };
-}
-
-/** Exposes the broker to status requests until this instance stops. */
-function exposeBroker({ facts, clock }: Node, broker: RunningBroker): void {
-  facts.broker = broker;
-  facts.brokerStartedMs = clock.wallTime();
-  facts.connections = () => broker.stats.sessionsOnline; // a socket is a client only after its CONNECT is accepted
-  facts.sessions = () => broker.stats.sessions;
-  facts.brokers = () => broker.cluster;
-  facts.clients = (matching) => connectedClients(broker, matching);
 }
 
 /** Adds the name of the setting to an error about an address that cannot be bound. */

@@ -1,7 +1,7 @@
 // Warnings for valid settings that probably do not work as intended. Startup and `config check` report the same
 // warnings.
 
-import type { CheckResult, Config } from '@robustmq/node-runtime';
+import type { CheckResult, Config, Health } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { readTlsFiles, type TlsFiles } from '@robustmq/stdx/tls-files';
 import type { Node } from '../node/node.js';
@@ -42,18 +42,15 @@ export function filesInUrl(url = ''): TlsFiles {
 }
 
 /** Logs the bridge warnings and reports them in `status`. Returns a callback that receives the broker's warnings. */
-export async function reportWarnings({
-  app,
-  config,
-  loaded,
-  log,
-  health,
-}: Pick<Node, 'app' | 'config' | 'loaded' | 'log' | 'health'>): Promise<(ofBroker: readonly string[]) => void> {
+export async function reportWarnings(
+  { app, config, loaded, log }: Pick<Node, 'app' | 'config' | 'loaded' | 'log'>,
+  checks: Pick<Health, 'bind'>,
+): Promise<(ofBroker: readonly string[]) => void> {
   const ofBridges = await bridgeWarnings(config);
   for (const warning of ofBridges) log.warn(warning);
   const ofNode = ofBridges.length + (loaded.warnings?.length ?? 0);
   let count = ofNode;
-  health.bind('configuration', () => warningsCheck(count, app.name));
+  checks.bind('configuration', () => warningsCheck(count, app.name));
   return (ofBroker) => {
     count = ofNode + ofBroker.length;
   };

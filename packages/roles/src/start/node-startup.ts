@@ -28,6 +28,7 @@ import { protectedRoutes } from '../http-api/routes/protected-routes.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
+import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
 import { watchHttpCertificate } from '../node/certificate-files.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { ClusterHealth } from '../node/cluster-health.js';
@@ -48,6 +49,7 @@ import {
   dashboardUrl,
   formatStartupTime,
   hasDashboard,
+  type ShownNode,
   showBanner,
   terminalBanner,
 } from './startup-banner.js';
@@ -96,7 +98,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
   const { config, loaded, log, clock, health, metrics } = node;
   const { bind } = config.http;
   if (bind === 'off') {
-    await writeServerFile(node);
+    await writeServerFile(node, addressesOf(node));
     return undefined;
   }
   // before the metadata is available
@@ -114,7 +116,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     status: () => statusOf(node),
     clients: (matching: string) => fanOut().clients(matching),
     brokers: async () => {
-      const isBridging = node.facts.orphanedQueues !== undefined;
+      const isBridging = node.facts.brokerInstance?.bridges !== undefined;
       const [all, silent, asked] = await Promise.all([
         fanOut().brokers(),
         node.facts.silentNodes?.list() ?? [],
@@ -143,7 +145,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     throw error;
   });
   node.addresses.set('http', formatAddress(http.address));
-  await writeServerFile(node);
+  await writeServerFile(node, addressesOf(node));
   return {
     [Symbol.asyncDispose]: () => {
       certificate?.[Symbol.dispose]();
@@ -153,9 +155,9 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
 }
 
 async function statusOf(node: Node): Promise<object> {
-  const { app, config, roles, addresses, steps, directory, health, facts } = node;
-  const isBroker = facts.connections !== undefined;
+  const { app, config, roles, steps, directory, health, facts } = node;
   const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
+  const { activeBroker, serving } = facts.brokerInstance ?? {};
   const metadata = facts.clusterHealth?.metadata;
   const isSingleNode =
     roles.has('meta') && roles.has('broker') && metadata?.voters.length === 1 && metadata.learners.length === 0;
@@ -168,21 +170,21 @@ async function statusOf(node: Node): Promise<object> {
     roles: [...roles],
     storage: config.storage.type,
     dataPath: directory.path,
-    addresses: Object.fromEntries(addresses),
+    addresses: Object.fromEntries(addressesOf(node)),
     activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
     waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
-    activeBroker: facts.activeBroker,
-    connections: facts.connections?.(),
-    brokers: facts.brokers?.(),
-    streams: facts.broker?.streams.status,
-    processes: facts.processes?.(),
+    activeBroker,
+    connections: serving && clientCount(node),
+    brokers: serving?.broker.cluster,
+    streams: serving?.broker.streams.status,
+    processes: serving?.processes?.numbers,
     metadata: isSingleNode ? undefined : metadata,
     silentNodes,
     backup,
     dashboard: hasDashboard(node),
-    ...(isBroker
+    ...(serving
       ? {
-          messages: describeStorage({ ...config, roles: [...roles] }, await facts.replicas?.()),
+          messages: describeStorage({ ...config, roles: [...roles] }, await serving.replicas()),
           clients: describeClients(config),
         }
       : {}),
@@ -190,7 +192,9 @@ async function statusOf(node: Node): Promise<object> {
 }
 
 /** Returns the addresses to register. The gRPC address uses the advertised host. */
-function advertised({ config, addresses }: Node): Record<string, string> {
+function advertised(node: Node): Record<string, string> {
+  const { config } = node;
+  const addresses = addressesOf(node);
   const grpc = addresses.get('grpc')?.split(':').at(-1);
   const reached =
     grpc === undefined ? {} : { grpc: formatAddress({ host: config.advertise_host, port: Number(grpc) }) };
@@ -282,8 +286,8 @@ export async function reportServingAgain(node: Node, registration: NodeRegistrat
   await registerAddresses(node, registration);
   node.steps.note(undefined);
   if (node.health.standsBy !== undefined) return; // the broker was replaced again
-  await writeServerFile(node);
-  node.log.info(Object.fromEntries(node.addresses), 'this node serves clients again');
+  await writeServerFile(node, addressesOf(node));
+  node.log.info(Object.fromEntries(addressesOf(node)), 'this node serves clients again');
 }
 
 interface Missing {
@@ -319,8 +323,7 @@ async function awaitReadiness({ health, clock, steps, context }: Node): Promise<
 export async function reportReady(node: Node, registration: NodeRegistration): Promise<void> {
   releaseIdleMemory(node.clock, node.recoveryRequested);
   promoteLiveObjects();
-  if (node.facts.connections !== undefined)
-    promoteNewClients(node.clock, () => node.facts.connections?.() ?? 0, node.recoveryRequested);
+  if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
   adviseCores(node);
   await registerAddresses(node, registration);
   const missing = await awaitReadiness(node);
@@ -329,25 +332,26 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
     throw new RuntimeError('START_FAILED', `all components have started, but the node is not ready: ${missing.why}`);
   const state = missing?.serves === 'reads' ? 'started read-only' : 'started but not ready';
   if (missing) node.log.warn(`${state}, until this is resolved: ${missing.why}`);
-  const replicas = await node.facts.replicas?.();
+  const replicas = await node.facts.brokerInstance?.serving?.replicas();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size
     const dashboard = await dashboardUrl(node);
     showBanner(
       node,
-      terminalBanner(withEffectiveRoles(node), {
+      terminalBanner(shownNode(node), {
         state: `is ready${formatStartupTime(node)}`,
         replicas,
         dashboard,
         columns,
       }),
     );
-  } else for (const line of bannerLogLines(withEffectiveRoles(node), replicas)) node.log.info(line);
+  } else for (const line of bannerLogLines(shownNode(node), replicas)) node.log.info(line);
 }
 
 function adviseCores({ facts, clock, log, context, recoveryRequested }: Node): void {
   const advice = adviceFor(thisMachine());
-  if (advice === undefined || facts.connections === undefined || facts.processes !== undefined) return;
+  const serving = facts.brokerInstance?.serving;
+  if (advice === undefined || serving === undefined || serving.processes !== undefined) return;
   const cpuMs = () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
@@ -358,5 +362,17 @@ function adviseCores({ facts, clock, log, context, recoveryRequested }: Node): v
   );
 }
 
-/** Returns the node with its effective roles, which may be fewer than the configured roles. */
-const withEffectiveRoles = (node: Node): Node => ({ ...node, config: { ...node.config, roles: [...node.roles] } });
+/** The banner shows the effective roles, which may be fewer than the configured roles. */
+function shownNode(node: Node): ShownNode {
+  const { app, loaded, config, roles, facts } = node;
+  const serving = facts.brokerInstance?.serving;
+  return {
+    app,
+    loaded,
+    config: { ...config, roles: [...roles] },
+    addresses: addressesOf(node),
+    exampleCommands: serving?.exampleCommands ?? [],
+    brokers: serving?.broker.cluster,
+    processes: serving?.processes?.numbers,
+  };
+}

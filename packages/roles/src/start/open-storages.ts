@@ -21,6 +21,7 @@ import { RoutedShardStorage } from '@robustmq/storage-adapter/routed';
 import type { BrokerClaim } from '../broker-election/active-broker-election.js';
 import { cachedProbe } from '../health/cached-probe.js';
 import { StorageHealth } from '../health/storage-health.js';
+import type { BrokerInstance } from '../node/broker-instance.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
@@ -37,6 +38,7 @@ export interface StorageRole extends AsyncDisposable {
 }
 
 export interface StorageRoleDeps {
+  readonly instance: BrokerInstance;
   readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
   /** The local journal, if it is standalone. The caller closes it. */
   readonly journal: ShardStorage | undefined;
@@ -76,7 +78,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     const storage = await retryUntilReady(node, `the storage ${wanted}`, {
       signal,
       open: () =>
-        openStorage(node, wanted, { meta: deps.meta, offsets }).catch((error: unknown) => {
+        openStorage(node, wanted, { instance: deps.instance, meta: deps.meta, offsets }).catch((error: unknown) => {
           throw withSetting(error, `storage.${wanted}`);
         }),
     });
@@ -92,13 +94,13 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     // A node with the journal role already has a health check for its local journal.
     if (!runsRole(node, 'journal') || type !== 'journal') {
       const health = new StorageHealth(type, main, node.clock);
-      node.health.bind(
+      deps.instance.checks.bind(
         'storage',
         cachedProbe(() => health.check(), node.clock),
       );
     } else if (main instanceof RemoteShardStorage) {
       const health = new StorageHealth(type, main, node.clock);
-      node.health.bind('shards', () => health.checkWrites());
+      deps.instance.checks.bind('shards', () => health.checkWrites());
     }
     const others: Partial<Record<StorageType, ShardStorage>> = {};
     for (const name of otherStorages(config)) {
@@ -106,7 +108,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
       const other = rules.includes(`-${name}`) ? volatileStorage(node) : await open(name);
       others[name] = other;
       const health = new StorageHealth(name, other, node.clock);
-      node.health.bind(
+      deps.instance.checks.bind(
         `storage ${name}`,
         cachedProbe(async () => asDegraded(await health.check()), node.clock),
       );
@@ -145,10 +147,14 @@ function withMemoryStreams(node: Node, storage: ShardStorage): ShardStorage {
 async function openStorage(
   node: Node,
   type: StorageType,
-  { meta, offsets }: Pick<StorageRoleDeps, 'meta'> & { readonly offsets: StorageOffsets | undefined },
+  {
+    instance,
+    meta,
+    offsets,
+  }: Pick<StorageRoleDeps, 'instance' | 'meta'> & { readonly offsets: StorageOffsets | undefined },
 ): Promise<ShardStorage> {
   const { clock, log, config } = node;
-  if (type === 'journal') return await openRemoteJournal(node, meta);
+  if (type === 'journal') return await openRemoteJournal(node, instance, meta);
   if (type === 'memory') return volatileStorage(node);
   const { storage } = config;
   const restore = await readRestoreRecord(meta.client);
@@ -193,7 +199,8 @@ async function openStorage(
 }
 
 function openRemoteJournal(
-  { config, clock, prng, metrics, tls, log, steps }: Node,
+  { config, clock, tls, log, steps }: Node,
+  { prng, metrics }: BrokerInstance,
   { client: meta, clientOf }: StorageRoleDeps['meta'],
 ): Promise<RemoteShardStorage> {
   // Use only live nodes. A call to a stalled node would hang, even though its shards have already failed over.

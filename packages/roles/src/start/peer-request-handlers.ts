@@ -2,9 +2,11 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
+import { clientCount, runningBroker } from '../node/broker-instance.js';
 import type { LocalHandlers } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { AWAITING_READINESS } from '../node/startup-step-names.js';
+import { connectedClients } from './list-connected-clients.js';
 
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
@@ -18,12 +20,16 @@ export function localHandlers(
       throw new RuntimeError('USAGE', 'it is still starting');
     },
     broker: () => summaryOf(node),
-    clients: (matching) => facts.clients?.(matching) ?? NO_CLIENTS,
+    clients: (matching) => {
+      const broker = runningBroker(node);
+      return broker === undefined ? NO_CLIENTS : connectedClients(broker, matching);
+    },
     change: async (order) => {
-      if (facts.order) return facts.order(order);
+      const drain = facts.brokerInstance?.drain;
+      if (drain) return drain.follow(order);
       throw new RuntimeError(
         'USAGE',
-        facts.connections === undefined
+        runningBroker(node) === undefined
           ? `it is not serving clients (${(await summaryOf(node)).state})`
           : 'only one broker is active in this cluster: stop the node, and a standby takes over',
       );
@@ -36,11 +42,12 @@ export async function summaryOf({ health, steps, facts }: Parameters<typeof loca
   const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [`${name}: ${check.reason}`]));
   const step = steps.activity === AWAITING_READINESS ? undefined : steps.inWords;
   const why = status === 'standing by' ? waitsFor : (step ?? failing.join('; '));
+  const broker = runningBroker({ facts });
   return {
     state: status === 'ready' ? 'serves' : `${status}: ${why}`,
-    clients: facts.connections?.() ?? 0,
-    sessions: facts.sessions?.() ?? 0,
-    unheard: [...(facts.brokers?.()?.silent ?? [])],
-    runs: facts.connections !== undefined,
+    clients: clientCount({ facts }),
+    sessions: broker?.stats.sessions ?? 0,
+    unheard: [...(broker?.cluster?.silent ?? [])],
+    runs: broker !== undefined,
   };
 }

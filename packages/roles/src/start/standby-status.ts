@@ -3,6 +3,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, listNodes, type NodeRecord, parseAddress } from '@robustmq/node-runtime';
 import type { StandbyReason } from '../broker-election/election-attempt.js';
+import type { BrokerInstance } from '../node/broker-instance.js';
 import { listenerAddresses } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
 import { showBanner, standbyBanner } from './startup-banner.js';
@@ -15,44 +16,47 @@ const POLL_INTERVAL_MS = 1_000;
 
 export class StandbyStatus {
   readonly #node: Node;
+  readonly #instance: BrokerInstance;
   readonly #meta: MetaClient;
   #polls = 0;
   #polledMs = Number.NEGATIVE_INFINITY;
 
-  constructor(node: Node, meta: MetaClient) {
+  constructor(node: Node, instance: BrokerInstance, meta: MetaClient) {
+    this.#instance = instance;
     this.#node = node;
     this.#meta = meta;
   }
 
   /** Called repeatedly while the node is on standby. */
   enter({ why, activeBroker }: StandbyReason): void {
-    const { health, facts, clock } = this.#node;
+    const { health, clock } = this.#node;
+    const instance = this.#instance;
     health.standBy(why);
-    if (activeBroker !== facts.activeBroker?.node) {
-      facts.activeBroker = activeBroker === undefined ? undefined : { node: activeBroker };
+    if (activeBroker !== instance.activeBroker?.node) {
+      instance.activeBroker = activeBroker === undefined ? undefined : { node: activeBroker };
       this.#polls = 0;
     }
-    if (!facts.activeBroker || this.#polls === POLLS_MAX || clock.now() - this.#polledMs < POLL_INTERVAL_MS) return;
+    if (!instance.activeBroker || this.#polls === POLLS_MAX || clock.now() - this.#polledMs < POLL_INTERVAL_MS) return;
     this.#polledMs = clock.now();
     this.#polls++;
-    void this.#poll(facts.activeBroker.node);
+    void this.#poll(instance.activeBroker.node);
   }
 
   /** Called when this node becomes the broker. */
   leave(): void {
     this.#node.health.standBy(undefined);
-    this.#node.facts.activeBroker = undefined;
+    this.#instance.activeBroker = undefined;
   }
 
   /** Shows the standby banner once the active broker's address is known, or after the last lookup. */
   async #poll(activeBroker: number): Promise<void> {
     const nodes = await listNodes(this.#meta).catch(() => []);
-    const { facts } = this.#node;
-    if (facts.activeBroker?.node !== activeBroker) return;
+    const instance = this.#instance;
+    if (instance.activeBroker?.node !== activeBroker) return;
     const mqtt = activeBrokerAddress(nodes.find(({ nodeId }) => nodeId === activeBroker));
     if (mqtt === undefined && this.#polls < POLLS_MAX) return;
     this.#polls = POLLS_MAX;
-    facts.activeBroker = { node: activeBroker, mqtt };
+    instance.activeBroker = { node: activeBroker, mqtt };
     showBanner(this.#node, standbyBanner(this.#node, process.stdout.columns));
   }
 }

@@ -7,15 +7,22 @@ import { loginUrl, newCode } from '../http-api/login-sessions.js';
 import type { ReplicaStatus } from '../node/actual-replica-count.js';
 import { listenersOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
-import { describeBrokers, describeClients, describeStorage } from '../node/status-descriptions.js';
+import { describeBrokers, describeClients, describeStorage, type ServingBrokers } from '../node/status-descriptions.js';
 import { type Row, rows } from '../node/text-table.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
 
-export type ShownNode = Pick<Node, 'app' | 'loaded' | 'config' | 'addresses' | 'exampleCommands' | 'facts'>;
+export interface ShownNode extends Pick<Node, 'app' | 'loaded' | 'config'> {
+  readonly addresses: ReadonlyMap<string, string>;
+  readonly exampleCommands: readonly string[];
+  /** The brokers of the cluster; undefined for a standalone broker. */
+  readonly brokers?: ServingBrokers | undefined;
+  /** The listener processes; undefined if the server runs as a single process. */
+  readonly processes?: readonly unknown[] | undefined;
+}
 
 /** Returns the banner as log lines. */
 export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): string[] {
-  const { config, addresses, exampleCommands } = node;
+  const { config, addresses, exampleCommands, brokers, processes } = node;
   const listeners = listenersOf(node).map(
     ({ what, scheme, address, path }) => `${what} at ${path === '' ? '' : `${scheme}://`}${address}${path}`,
   );
@@ -32,9 +39,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   if (backend === 'etcd')
     lines.push(`metadata: etcd at ${etcd.endpoints.join(', ')}, under ${etcd.namespace}${config.cluster_name}/`);
   if (!config.roles.includes('broker')) return lines;
-  const brokers = node.facts.brokers?.();
   if (brokers !== undefined) lines.push(`brokers: ${describeBrokers(brokers)}`);
-  const processes = node.facts.processes?.();
   if (processes !== undefined) lines.push(`cores: ${processes.length + 1} processes`);
   lines.push(`storage: ${describeStorage(config, replicas)}`);
   const rules = config.storage.rules.filter((rule) => rule.includes(' '));
@@ -60,7 +65,7 @@ export interface BannerOptions {
 
 /** Returns the compact banner for a terminal. */
 export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '', columns }: BannerOptions): string[] {
-  const { app, config, addresses, exampleCommands } = node;
+  const { app, config, addresses, exampleCommands, brokers, processes } = node;
   const title = `${app.name} ${app.version} ${state}`;
   const http = addresses.get('http');
   const listeners = listenersOf(node);
@@ -73,8 +78,6 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
     return [title, '', ...rows(shown, columns)];
   }
   const [subscribe = '', publish = ''] = exampleCommands;
-  const brokers = node.facts.brokers?.();
-  const processes = node.facts.processes?.();
   const shown: Row[] = [
     ['Roles', describeRoles(config)],
     ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`).join('  ')],
@@ -131,7 +134,7 @@ export function standbyBanner(
   { app, facts, roles }: Pick<Node, 'app' | 'facts' | 'roles'>,
   columns?: number,
 ): string[] {
-  const { node, mqtt = '' } = facts.activeBroker ?? {};
+  const { node, mqtt = '' } = facts.brokerInstance?.activeBroker ?? {};
   const shown: Row[] = [
     ['Roles', describeRoles({ roles })],
     ['MQTT', mqtt],

@@ -1,4 +1,4 @@
-// The backup core and broker failover internals, for simulations. Apps use only claimBroker() and startBrokerRole().
+// The backup core and broker failover internals, for simulations.
 export type { BackupStore } from '../backup/backup-store.js';
 export { openBackup } from '../backup/catalog.js';
 export { checkBackup } from '../backup/check-backup.js';

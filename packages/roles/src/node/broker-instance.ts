@@ -1,0 +1,93 @@
+// One run of the broker on a node, from standby until it stops. It holds everything that the broker adds to the node,
+// so a restart disposes of one object and creates the next.
+
+import type { Bridge } from '@robustmq/bridges';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import type { Health, NodeMetrics, StartSteps } from '@robustmq/node-runtime';
+import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
+import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { randomSeed } from '../rpc-clients/random-seed.js';
+import type { ReplicaStatus } from './actual-replica-count.js';
+import type { BridgeReport } from './bridge-status.js';
+import type { Reloadable } from './config-reload.js';
+import type { OrphanReport } from './orphaned-bridge-queues.js';
+
+/** A broker whose listeners are open. */
+export interface ServingBroker {
+  readonly broker: RunningBroker;
+  /** The wall-clock time at which it started. */
+  readonly startedMs: number;
+  /** Example commands for the startup banner. */
+  readonly exampleCommands: readonly string[];
+  /** Undefined if the server runs as a single process. */
+  readonly processes: { readonly numbers: readonly ProcessNumbers[] } | undefined;
+  /** The replica count of messages; undefined for a single-node journal or another storage type. */
+  readonly replicas: () => Promise<ReplicaStatus | undefined>;
+}
+
+export interface RunningBridges extends AsyncDisposable {
+  /** All configured bridges, whichever node runs them now. */
+  readonly all: readonly Bridge[];
+  /** Reports the bridges that this node currently runs. */
+  reports(): Promise<readonly BridgeReport[]>;
+  /** The queues on this node that no bridge reads. */
+  orphanedQueues(): Promise<OrphanReport[]>;
+}
+
+interface HostNode {
+  readonly steps: StartSteps;
+  readonly health: Health;
+  readonly metrics: NodeMetrics;
+}
+
+export class BrokerInstance implements AsyncDisposable {
+  readonly metrics: ReturnType<NodeMetrics['part']>;
+  /** Has its own seed, so that an instance does not reuse the producer ids of the previous one. */
+  readonly prng: Prng = createPrng(randomSeed());
+  readonly checks: ReturnType<Health['part']>;
+  /** The addresses of the listeners, by their key, such as `mqtt` or `ws`. */
+  readonly addresses = new Map<string, string>();
+  /** Called on a reload, after the node's own components. */
+  readonly reloadable: Reloadable[] = [];
+  /** The active broker while this instance is on standby, with its MQTT address. */
+  activeBroker: { readonly node: number; readonly mqtt?: string | undefined } | undefined;
+  serving: ServingBroker | undefined;
+  /** Started after the listeners have opened. */
+  bridges: RunningBridges | undefined;
+  /** Runs operator commands. Undefined for a standalone broker. */
+  drain: { readonly isDrained: boolean; follow(order: BrokerOrder): Promise<void> } | undefined;
+  readonly #closeSteps: () => Promise<void>;
+
+  /** The instance owns the startup steps that run after this call: its claim, its storages and its broker. */
+  constructor({ steps, health, metrics }: HostNode) {
+    this.#closeSteps = steps.mark();
+    this.metrics = metrics.part();
+    this.checks = health.part();
+  }
+
+  /** Closes the bridges, the broker, the storages and the claim, in this order. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#closeSteps().catch(() => {}); // already logged; acknowledged messages are in storage
+    this.metrics.end();
+    this.checks.end();
+  }
+}
+
+interface NodeWithBroker {
+  readonly facts: { readonly brokerInstance?: Pick<BrokerInstance, 'addresses' | 'serving'> | undefined };
+}
+
+/** Returns the broker, if this node serves clients. */
+export const runningBroker = ({ facts }: NodeWithBroker): RunningBroker | undefined =>
+  facts.brokerInstance?.serving?.broker;
+
+/** Returns the number of connected clients. A socket is a client only after its CONNECT is accepted. */
+export const clientCount = (node: NodeWithBroker): number => runningBroker(node)?.stats.sessionsOnline ?? 0;
+
+/** Returns the addresses of a node and of its broker, by service. */
+export function addressesOf(
+  node: NodeWithBroker & { readonly addresses: ReadonlyMap<string, string> },
+): ReadonlyMap<string, string> {
+  return new Map([...node.addresses, ...(node.facts.brokerInstance?.addresses ?? [])]);
+}
