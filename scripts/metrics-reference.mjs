@@ -1,5 +1,7 @@
 // Generates the tables of docs/reference/metrics.md from the help texts with which the metrics are registered.
 
+import { placeholder } from './placeholder.mjs';
+
 /** A metric belongs to the section with the longest matching prefix. */
 const SECTIONS = [
   { prefix: 'health_', head: 'Health', about: 'The health of this node. `robust-server status` shows the details.' },
@@ -133,14 +135,9 @@ const EXPLAINED = {
   journal_remote_repeated_calls_total: 'Calls retried because a node was unreachable or a shard had moved.',
 };
 
-/** Matches a metric name and its help text. Write-ahead log metrics have a variable prefix. */
-const REGISTERED =
-  /['`]((?:health|backup|mqtt|meta|journal|bridge|\$\{prefix\})_[a-z_]+)['`],\s*(?:help:\s*)?'((?:\\.|[^'])*)'/g;
-const HISTOGRAM_OF_A_LOG = /\bhistogram\('([a-z_]+)', '([^']+)'/g;
-
-/** `sources` is the text of the files that register metrics. */
-export function metricsReference(sources) {
-  const metrics = sources.flatMap(metricsIn).sort((a, b) => (a.name < b.name ? -1 : 1));
+/** `modules` is the exports of every *metrics.ts file. */
+export function metricsReference(modules) {
+  const metrics = registeredBy(modules).sort((a, b) => (a.name < b.name ? -1 : 1));
   const unknown = Object.keys(EXPLAINED).filter((name) => !metrics.some((metric) => metric.name === name));
   if (unknown.length > 0) throw new RangeError(`scripts/metrics-reference.mjs describes unknown metrics: ${unknown}`);
   return SECTIONS.map((section) => {
@@ -157,16 +154,21 @@ const sectionOf = (name) =>
     a.prefix.length > b.prefix.length ? a : b,
   );
 
-function metricsIn(source) {
-  const named = [...source.matchAll(REGISTERED)].map((match) => {
-    const name = match[1].replace(/^.*\}/, 'meta_wal');
-    const isHistogram = /\bhistogram\(\s*(\{\s*name: )?$/.test(source.slice(0, match.index));
-    const type = name.endsWith('_total') ? 'counter' : isHistogram ? 'histogram' : 'gauge';
-    return { name, type, help: match[2] };
-  });
-  if (!named.some(({ name }) => name.startsWith('meta_wal_'))) return named;
-  const ofLog = [...source.matchAll(HISTOGRAM_OF_A_LOG)];
-  return [...named, ...ofLog.map(([, name, help]) => ({ name: `meta_wal_${name}`, type: 'histogram', help }))];
+/** Passes a recording registry to each `register…` function and each `…Metrics` class. */
+function registeredBy(modules) {
+  const metrics = new Map();
+  const record =
+    (type) =>
+    ({ name, help }) =>
+      metrics.set(name, { name, type, help });
+  const registry = { counter: record('counter'), gauge: record('gauge'), histogram: record('histogram') };
+  for (const [name, declare] of modules.flatMap(Object.entries)) {
+    if (name === 'WalMetrics') new declare(registry, 'meta', placeholder);
+    else if (/^[A-Z]\w+Metrics$/.test(name)) new declare(registry, placeholder);
+    else if (name.startsWith('register')) declare(registry, placeholder, placeholder);
+  }
+  // The metrics of the process itself are described above the marker.
+  return [...metrics.values()].filter(({ name }) => SECTIONS.some(({ prefix }) => name.startsWith(prefix)));
 }
 
-const sentence = (help) => help.replaceAll("\\'", "'").replace(/\.?$/, '.');
+const sentence = (help) => (help.endsWith('.') ? help : `${help}.`);

@@ -3,6 +3,7 @@
 //   - docs/reference/errors.md and metrics.md, below their markers
 //   - docs/reference/configuration.md, commands.md and http-api.md
 //   - broker-options.ts, which exposes the broker's options as settings
+//   - option-docs.ts, which shows their descriptions in editors
 //
 // With --check, it writes nothing and exits with 1 if a file is out of date.
 import { execFileSync } from 'node:child_process';
@@ -29,13 +30,16 @@ const CATALOGUES = [
   ['bridges', 'BridgeError', 'BRIDGE_ERRORS'],
   ['wal', 'WalError', 'WAL_ERRORS'],
 ];
+const OPTION_TABLES = 'packages/mqtt-broker/src/limits/option-tables.ts';
 const MARKER = '<!-- written by scripts/reference.mjs from here on -->';
 
 const scratch = mkdtempSync(join(tmpdir(), 'robustmq-reference-'));
 try {
   await settle('docs/reference/errors.md', errorsReference);
   await settle('docs/reference/metrics.md', metricsOfPackages);
-  await settle('packages/node-runtime/src/config/broker-options.ts', brokerOptions);
+  const options = Object.values(await load(OPTION_TABLES)).flatMap(Object.entries);
+  await settle('packages/node-runtime/src/config/broker-options.ts', () => brokerOptions(options));
+  await settle('packages/mqtt-broker/src/limits/option-docs.ts', () => optionDocs(options));
   await settle('docs/reference/configuration.md', configurationReference);
   await settle('docs/reference/commands.md', programsReference);
   await settle('docs/reference/http-api.md', routesReference);
@@ -66,14 +70,13 @@ function belowMarker(written, text) {
   return `${written.split(MARKER)[0].trimEnd()}\n\n${MARKER}\n\n${text}\n`;
 }
 
-function metricsOfPackages(written) {
+async function metricsOfPackages(written) {
   const files = readdirSync(join(root, 'packages'))
-    .map((name) => join(root, 'packages', name, 'src'))
-    .filter(existsSync)
-    .flatMap((source) => readdirSync(source, { recursive: true }).map((name) => join(source, name)))
-    .filter((file) => file.endsWith('.ts') && !/\.test\.ts$|\/(gen|testing)\//.test(file));
-  const sources = files.sort().map((file) => readFileSync(file, 'utf8'));
-  return belowMarker(written, metricsReference(sources.filter((source) => /metrics/i.test(source))));
+    .map((name) => `packages/${name}/src`)
+    .filter((source) => existsSync(join(root, source)))
+    .flatMap((source) => readdirSync(join(root, source), { recursive: true }).map((name) => `${source}/${name}`))
+    .filter((file) => file.endsWith('metrics.ts'));
+  return belowMarker(written, metricsReference(await Promise.all(files.map(load))));
 }
 
 async function section([name, className, catalogueName]) {
@@ -85,37 +88,32 @@ async function section([name, className, catalogueName]) {
 }
 
 /** node-runtime cannot import the broker, so the settings for the broker's options are generated into node-runtime. */
-async function brokerOptions() {
-  const source = 'packages/mqtt-broker/src/limits/option-tables.ts';
-  const sentences = firstParagraphs(readFileSync(join(root, source), 'utf8'));
+function brokerOptions(options) {
   const tables = {};
-  for (const options of Object.values(await load(source)))
-    for (const [option, { setting, changes: _, ...facts }] of Object.entries(options)) {
-      if (setting === undefined) continue;
-      const [, table, name] = /^(.*)\.(.*)$/.exec(setting);
-      tables[table] ??= {};
-      tables[table][name] = { ...facts, sentence: sentences.get(option) };
-    }
-  const text = `// Written by scripts/reference.mjs from ${source}. Do not edit.
-
-export const BROKER_OPTIONS = ${JSON.stringify(tables)} as const;`;
-  const biome = join(root, 'node_modules/.bin/biome');
-  return execFileSync(biome, ['format', '--stdin-file-path=broker-options.ts'], {
-    cwd: root,
-    input: text,
-    encoding: 'utf8',
-  });
+  for (const [, { setting, description, changes: _, ...facts }] of options) {
+    if (setting === undefined) continue;
+    const dot = setting.lastIndexOf('.');
+    tables[setting.slice(0, dot)] ??= {};
+    tables[setting.slice(0, dot)][setting.slice(dot + 1)] = { ...facts, sentence: description };
+  }
+  return generatedSource(`export const BROKER_OPTIONS = ${JSON.stringify(tables)} as const;`);
 }
 
-/** Returns the first paragraph of each doc comment, keyed by the name of its declaration. */
-function firstParagraphs(source) {
-  const comments = source.matchAll(/\/\*\*((?:(?!\*\/).)*)\*\/\s*(\w+): \{/gs);
-  return new Map(
-    [...comments].map(([, comment, name]) => {
-      const lines = comment.split('\n').map((line) => line.replace(/^\s*\*?\s?/, '').trimEnd());
-      return [name, lines.join('\n').trim().split('\n\n')[0].replaceAll('\n', ' ')];
-    }),
-  );
+function optionDocs(options) {
+  const members = options.map(([name, { description }]) => {
+    const lines = description.match(/\S.{0,110}(?= |$)/g);
+    const comment = lines.length === 1 ? `/** ${description} */` : `/**\n * ${lines.join('\n * ')}\n */`;
+    return `${comment}\n${name}: unknown;`;
+  });
+  return generatedSource(`export interface OptionDocs {\n${members.join('\n')}\n}`);
+}
+
+function generatedSource(code) {
+  return execFileSync(join(root, 'node_modules/.bin/biome'), ['format', '--stdin-file-path=generated.ts'], {
+    cwd: root,
+    input: `// Written by scripts/reference.mjs from ${OPTION_TABLES}. Do not edit.\n\n${code}`,
+    encoding: 'utf8',
+  });
 }
 
 async function configurationReference() {

@@ -42,6 +42,7 @@ import {
   type WriterClaim,
 } from '@robustmq/storage-adapter';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
+import { registerRemoteMetrics } from '../transport/metrics.js';
 import { decodePage } from '../transport/read-response-codec.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { AppendQueueManager } from './append-queue-manager.js';
@@ -185,7 +186,12 @@ export class RemoteShardStorage extends ShardStorage {
         calls,
         nodeId,
       });
-      storage.#register(metrics);
+      registerRemoteMetrics(metrics, {
+        pendingBytes: () => storage.#queues.pendingBytes,
+        unansweredBytes: () =>
+          [...storage.#nodes.connections].reduce((sum, { append }) => sum + append.unansweredBytes, 0),
+        repeatedCalls: () => storage.#calls.repeated,
+      });
       return storage;
     } catch (error) {
       nodes.close();
@@ -213,24 +219,6 @@ export class RemoteShardStorage extends ShardStorage {
     await Promise.any(connections.map(ask)).catch((error: unknown) => {
       throw error instanceof AggregateError ? error.errors[0] : error;
     });
-  }
-
-  #register(metrics: MetricsRegistry): void {
-    metrics.gauge(
-      {
-        name: 'journal_remote_pending_bytes',
-        help: 'Bytes of appends to remote journal nodes that are accepted but not yet settled.',
-      },
-      () => this.#queues.pendingBytes,
-    );
-    metrics.gauge(
-      { name: 'journal_remote_unanswered_bytes', help: 'Bytes of appends in flight to remote journal nodes.' },
-      () => [...this.#nodes.connections].reduce((sum, connection) => sum + connection.append.unansweredBytes, 0),
-    );
-    metrics.counter(
-      { name: 'journal_remote_repeated_calls_total', help: 'Retried calls to remote journal nodes.' },
-      () => this.#calls.repeated,
-    );
   }
 
   protected override async _claim(epoch: number): Promise<void> {

@@ -14,7 +14,7 @@ import {
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import {
   type Claim,
   parseOffset,
@@ -26,6 +26,7 @@ import {
 import type { ClaimWriterRequest, JournalServiceServer } from '../gen/robustmq/journal/v1/journal.js';
 import { checkCall, claimOf } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
+import { registerServiceMetrics } from '../transport/metrics.js';
 import { encodePage } from '../transport/read-response-codec.js';
 import { toRpcFailure } from '../transport/rpc-error-mapping.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
@@ -123,12 +124,11 @@ class ServedJournal implements JournalService {
         stream.start();
       },
     };
-    const gauge = (name: string, help: string, read: () => number) => metrics?.gauge({ name, help }, read);
-    gauge('journal_rpc_append_streams', 'Clients that append over gRPC.', () => this.#appends.size);
-    gauge('journal_rpc_tail_streams', 'Clients that follow shards over gRPC.', () => this.#tails.size);
-    gauge('journal_rpc_unanswered_bytes', 'Bytes of in-flight appends received over gRPC.', () =>
-      [...this.#appends].reduce((sum, stream) => sum + stream.inFlightBytes, 0),
-    );
+    registerServiceMetrics(metrics ?? nullMetrics, {
+      appendStreams: () => this.#appends.size,
+      tailStreams: () => this.#tails.size,
+      unansweredBytes: () => [...this.#appends].reduce((sum, stream) => sum + stream.inFlightBytes, 0),
+    });
   }
 
   close(): void {

@@ -13,8 +13,9 @@ import { FlapDetector, type ResolvedFlappingOptions } from '../limits/flap-detec
 import { type Changes, type ChangesFrom, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { MqttError } from '../protocol/errors.js';
 import { BanList, type BanSubject, OWN_MAX } from './ban-list.js';
-import { BAN_KINDS, type Ban, bansPrefix } from './ban-record-codec.js';
+import { type Ban, bansPrefix } from './ban-record-codec.js';
 import { BanStore } from './ban-store.js';
+import { registerBanMetrics } from './metrics.js';
 
 export interface BanEnforcerDeps {
   readonly meta: MetaClient;
@@ -62,7 +63,7 @@ export class BanEnforcer {
     };
     bans.#watched = await PrefixWatcher.open(bansPrefix(deps.tenant), { ...deps, onChange });
     bans.#stopShifting = deps.clock.steps?.onStep(({ byMs }) => bans.#list.shift(byMs));
-    bans.#registerMetrics();
+    registerBanMetrics(deps.metrics, bans.#list, () => bans.#flapped);
     return bans;
   }
 
@@ -131,15 +132,5 @@ export class BanEnforcer {
     // An operator may have added a longer ban in the meantime.
     const add = () => (this.#list.isStored(ban) ? Promise.resolve() : this.#store.add(ban));
     await retry(add, { clock, delays, isRetryable, deadlineMs, signal }).catch(() => {}); // already logged
-  }
-
-  #registerMetrics(): void {
-    const { metrics } = this.#deps;
-    metrics.gauge({ name: 'mqtt_bans', help: 'Bans known to this node.' }, () => this.#list.size);
-    metrics.counter(
-      { name: 'mqtt_banned_total', help: 'Clients refused or disconnected because of a ban, by kind.' },
-      () => BAN_KINDS.map((kind) => ({ labels: { kind }, value: this.#list.refused[kind] })),
-    );
-    metrics.counter({ name: 'mqtt_flapping_bans_total', help: 'Client ids banned for flapping.' }, () => this.#flapped);
   }
 }

@@ -24,6 +24,7 @@ import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { AuthHttpClient, fieldOf, isUnavailable } from './auth-http-client.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { registerHttpAuthorizerMetrics } from './metrics.js';
 
 export interface HttpAuthorizerOptions {
   readonly url: string;
@@ -94,10 +95,7 @@ export class HttpAuthorizer implements Authorizer {
     this.#cacheMs = cacheMs;
     this.#concurrencyMax = atOnceMax;
     this.#deps = deps;
-    deps.metrics.counter(
-      { name: 'mqtt_http_authorizer_answers_total', help: 'Requests to the HTTP authorizer, by outcome.' },
-      () => Object.entries(this.#outcomes).map(([outcome, value]) => ({ labels: { outcome }, value })),
-    );
+    registerHttpAuthorizerMetrics(deps.metrics, this.#outcomes);
   }
 
   mayPublish(client: ClientIdentity, topicName: string): Verdict | Promise<Verdict> {

@@ -1,13 +1,13 @@
 // The broker's integer and enum options. These tables are the single source of each option's name, configuration
 // setting, default, valid range and description. The option types, server settings and reference are derived from them.
 //
-// The first paragraph of each comment is the setting's description in the reference. The rest explains the default.
-// After a change, run `node scripts/reference.mjs` in the repository root to regenerate the settings and the reference.
+// A comment explains the default. After a change, run `node scripts/reference.mjs` in the repository root.
 
 import { assert } from '@robustmq/stdx/assert';
 import { GiB, KiB, MiB } from '@robustmq/stdx/byte-size';
 import { inRange, type OptionRange, type Range } from '@robustmq/stdx/option-ranges';
 import { MqttError } from '../protocol/errors.js';
+import type { OptionDocs } from './option-docs.js';
 
 interface Choice {
   readonly choices: readonly (string | number)[];
@@ -21,6 +21,8 @@ interface OpenRange extends Range {
 }
 
 export type OptionFacts = (OptionRange | OpenRange | Choice) & {
+  /** Appears in the reference, and in editors through option-docs.ts. */
+  readonly description: string;
   /** The option's key in the configuration file. Options without a key are available only to embedding applications. */
   readonly setting?: string;
   /** `on reload`: a running broker applies a new value to clients that connect afterwards. */
@@ -35,8 +37,12 @@ type ValueOf<Facts> = Facts extends { readonly choices: readonly (infer Word)[] 
     ? number | undefined
     : number;
 
-/** The options that a table describes. */
-export type OptionsOf<Table extends OptionTable> = { readonly [Name in keyof Table]?: ValueOf<Table[Name]> };
+/** The options that a table describes. Mapping over both types keeps the doc comments of both. */
+export type OptionsOf<Table extends OptionTable> = {
+  readonly [Name in keyof (OptionDocs & Table) as Name extends keyof Table ? Name : never]?: ValueOf<
+    Table[Name & keyof Table]
+  >;
+};
 
 /**
  * Validates the given options and fills in the defaults. `place` prefixes option names in error messages. Errors:
@@ -71,219 +77,234 @@ const ANY = Number.MAX_SAFE_INTEGER;
 
 /** Connection limits: the broker's `limits` option. */
 export const CONNECTION_OPTIONS = {
+  /** Default 64 MiB, which fits gateway device lists, images and firmware. */
+  packetBytesMax: {
+    description:
+      'Maximum size of an MQTT packet, in bytes. A client that sends a larger one is disconnected. A message above ' +
+      '64 MiB is rejected if it must be stored.',
+    setting: 'mqtt.limits.max_packet_bytes',
+    standard: 64 * MiB,
+    low: KiB,
+    high: 256 * MiB,
+  },
+  /** Default 128 MiB, which fits two maximum-size packets. */
+  packetNodeBytesMax: {
+    description:
+      'Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait ' +
+      'for free space. One packet is always admitted.',
+    setting: 'mqtt.limits.max_node_packet_bytes',
+    standard: 128 * MiB,
+    low: 0,
+    high: ANY,
+  },
   /**
-   * Maximum size of an MQTT packet, in bytes. A client that sends a larger one is disconnected. A message above 64 MiB
-   * is rejected if it must be stored.
-   *
-   * Default 64 MiB, which fits gateway device lists, images and firmware.
-   */
-  packetBytesMax: { setting: 'mqtt.limits.max_packet_bytes', standard: 64 * MiB, low: KiB, high: 256 * MiB },
-  /**
-   * Total bytes of inbound packets above 1 MiB that are buffered across all clients. Further large packets wait for
-   * free space. One packet is always admitted.
-   *
-   * Default 128 MiB, which fits two maximum-size packets.
-   */
-  packetNodeBytesMax: { setting: 'mqtt.limits.max_node_packet_bytes', standard: 128 * MiB, low: 0, high: ANY },
-  /**
-   * Maximum size of a CONNECT, in bytes, capped by max_packet_bytes. A client that sends a larger one is disconnected.
-   *
    * Default 64 KiB, which fits a large token and a will, and limits the memory that an unauthenticated client can use.
    */
   connectPacketBytesMax: {
+    description:
+      'Maximum size of a CONNECT, in bytes, capped by max_packet_bytes. A client that sends a larger one is ' +
+      'disconnected.',
     setting: 'mqtt.limits.max_connect_packet_bytes',
     standard: 64 * KiB,
     low: KiB,
     high: 256 * MiB,
   },
+  /** Default 100,000. */
+  connectionsMax: {
+    description:
+      'Maximum concurrent connections. Further clients are refused with 0x97 (3 in MQTT 3). The server lowers the ' +
+      'default to fit the open-file limit.',
+    setting: 'mqtt.limits.max_connections',
+    standard: 100_000,
+    low: 1,
+    high: 10_000_000,
+  },
   /**
-   * Maximum concurrent connections. Further clients are refused with 0x97 (3 in MQTT 3). The server lowers the default
-   * to fit the open-file limit.
-   *
-   * Default 100,000.
-   */
-  connectionsMax: { setting: 'mqtt.limits.max_connections', standard: 100_000, low: 1, high: 10_000_000 },
-  /**
-   * New connections per second on this node; 0 means no limit. Further clients are refused with 0x9F (3 in MQTT 3).
-   *
    * Default 0, because all clients reconnect at once after a restart, and only the operator knows how many there are.
    */
   connectsPerSecond: {
+    description:
+      'New connections per second on this node; 0 means no limit. Further clients are refused with 0x9F (3 in MQTT ' +
+      '3).',
     setting: 'mqtt.limits.connects_per_second',
     changes: 'on reload',
     standard: 0,
     low: 0,
     high: 1_000_000,
   },
-  /**
-   * New connections per second from one address on this node; 0 means no limit. Clients behind one NAT share an
-   * address.
-   *
-   * Default 0, because a whole site may share one address.
-   */
+  /** Default 0, because a whole site may share one address. */
   connectsPerSecondPerAddress: {
+    description:
+      'New connections per second from one address on this node; 0 means no limit. Clients behind one NAT share an ' +
+      'address.',
     setting: 'mqtt.limits.connects_per_second_per_address',
     changes: 'on reload',
     standard: 0,
     low: 0,
     high: 1_000_000,
   },
-  /**
-   * Messages that one client may publish per second, with a burst of one second's worth; 0 means no limit.
-   *
-   * Default 0, because no rate suits all clients, and storage and slow subscribers already apply backpressure.
-   */
+  /** Default 0, because no rate suits all clients, and storage and slow subscribers already apply backpressure. */
   messagesPerSecond: {
+    description:
+      "Messages that one client may publish per second, with a burst of one second's worth; 0 means no limit.",
     setting: 'mqtt.limits.messages_per_second',
     changes: 'on reload',
     standard: 0,
     low: 0,
     high: 10_000_000,
   },
-  /**
-   * Bytes that one client may send per second, at least 1024; 0 means no limit.
-   *
-   * Default 0.
-   */
-  bytesPerSecond: { setting: 'mqtt.limits.bytes_per_second', changes: 'on reload', standard: 0, low: 0, high: ANY },
-  /**
-   * Action when a client exceeds its rate limit. slow: pause reading from it. disconnect: close with 0x96.
-   *
-   * Default slow: it loses no messages and throttles the client through TCP.
-   */
+  /** Default 0. */
+  bytesPerSecond: {
+    description: 'Bytes that one client may send per second, at least 1024; 0 means no limit.',
+    setting: 'mqtt.limits.bytes_per_second',
+    changes: 'on reload',
+    standard: 0,
+    low: 0,
+    high: ANY,
+  },
+  /** Default slow: it loses no messages and throttles the client through TCP. */
   rateExceeded: {
+    description:
+      'Action when a client exceeds its rate limit. slow: pause reading from it. disconnect: close with 0x96.',
     setting: 'mqtt.limits.rate_exceeded',
     changes: 'on reload',
     standard: 'slow',
     choices: ['slow', 'disconnect'],
   },
-  /**
-   * Keep alive imposed on MQTT 5 clients that request a longer one or none, in seconds; 0 means no limit.
-   *
-   * Default 0, because a battery-powered device may need to stay silent for many hours.
-   */
+  /** Default 0, because a battery-powered device may need to stay silent for many hours. */
   keepAliveSecondsMax: {
+    description:
+      'Keep alive imposed on MQTT 5 clients that request a longer one or none, in seconds; 0 means no limit.',
     setting: 'mqtt.limits.max_keep_alive_seconds',
     changes: 'on reload',
     standard: 0,
     low: 0,
     high: 65_535,
   },
-  /**
-   * Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does not
-   * respond; 0 disables probing. Clients with a keep alive are not probed.
-   *
-   * Default 3,600, which lets a radio sleep. The upper bound is the Linux limit for TCP_KEEPIDLE.
-   */
+  /** Default 3,600, which lets a radio sleep. The upper bound is the Linux limit for TCP_KEEPIDLE. */
   idleProbeSeconds: {
+    description:
+      'Idle seconds after which the server probes a client with keep alive 0, and disconnects it if its host does ' +
+      'not respond; 0 disables probing. Clients with a keep alive are not probed.',
     setting: 'mqtt.limits.idle_probe_seconds',
     changes: 'on reload',
     standard: 3600,
     low: 0,
     high: 32_767,
   },
-  /**
-   * Maximum number of topic aliases that an MQTT 5 client may bind.
-   *
-   * Default 32, because each alias keeps a topic name in memory.
-   */
-  topicAliasMaximum: { standard: 32, low: 0, high: 65_535 },
-  /**
-   * Maximum outbound topic aliases per MQTT 5 client that accepts them; 0 disables them.
-   *
-   * Default 32, because each alias keeps a topic name in memory. Further topics are sent by name.
-   */
+  /** Default 32, because each alias keeps a topic name in memory. */
+  topicAliasMaximum: {
+    description: 'Maximum number of topic aliases that an MQTT 5 client may bind.',
+    standard: 32,
+    low: 0,
+    high: 65_535,
+  },
+  /** Default 32, because each alias keeps a topic name in memory. Further topics are sent by name. */
   outboundTopicAliasMaximum: {
+    description: 'Maximum outbound topic aliases per MQTT 5 client that accepts them; 0 disables them.',
     setting: 'mqtt.limits.max_outbound_topic_aliases',
     changes: 'on reload',
     standard: 32,
     low: 0,
     high: 65_535,
   },
-  /**
-   * Timeout for a new connection to complete its CONNECT, in milliseconds.
-   *
-   * Default 10,000. A slow mobile network needs about 3,000.
-   */
-  connectTimeoutMs: { setting: 'mqtt.limits.connect_timeout_ms', standard: 10_000, low: 1, high: HOUR_MS },
-  /**
-   * Timeout from CONNECT to CONNACK, in milliseconds.
-   *
-   * Default 15,000, which allows for a slow user database or a takeover from a failing node.
-   */
-  admissionTimeoutMs: { standard: 15_000, low: 1, high: HOUR_MS },
-  /**
-   * Timeout for one call of an authorizer or hook, in milliseconds. A request that times out is not allowed.
-   *
-   * Default 5,000.
-   */
-  permissionTimeoutMs: { standard: 5_000, low: 1, high: HOUR_MS },
-  /**
-   * Unsent bytes per client above which QoS 0 messages count as a burst, and QoS 1 and 2 messages wait.
-   *
-   * Default 256 KiB, which fits a burst of a thousand small messages.
-   */
-  outboxHighWaterBytes: { standard: 256 * KiB, low: KiB, high: ANY },
-  /**
-   * Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_bytes. Further
-   * messages are dropped and counted until the client has caught up.
-   *
-   * Default 16 MiB, which fits the birth messages of a large Sparkplug plant, or several images.
-   */
+  /** Default 10,000. A slow mobile network needs about 3,000. */
+  connectTimeoutMs: {
+    description: 'Timeout for a new connection to complete its CONNECT, in milliseconds.',
+    setting: 'mqtt.limits.connect_timeout_ms',
+    standard: 10_000,
+    low: 1,
+    high: HOUR_MS,
+  },
+  /** Default 15,000, which allows for a slow user database or a takeover from a failing node. */
+  admissionTimeoutMs: {
+    description: 'Timeout from CONNECT to CONNACK, in milliseconds.',
+    standard: 15_000,
+    low: 1,
+    high: HOUR_MS,
+  },
+  /** Default 5,000. */
+  permissionTimeoutMs: {
+    description:
+      'Timeout for one call of an authorizer or hook, in milliseconds. A request that times out is not allowed.',
+    standard: 5_000,
+    low: 1,
+    high: HOUR_MS,
+  },
+  /** Default 256 KiB, which fits a burst of a thousand small messages. */
+  outboxHighWaterBytes: {
+    description: 'Unsent bytes per client above which QoS 0 messages count as a burst, and QoS 1 and 2 messages wait.',
+    standard: 256 * KiB,
+    low: KiB,
+    high: ANY,
+  },
+  /** Default 16 MiB, which fits the birth messages of a large Sparkplug plant, or several images. */
   burstBytesMax: {
+    description:
+      'Bytes of QoS 0 messages queued for one client whose socket is full, capped by max_node_queued_bytes. Further ' +
+      'messages are dropped and counted until the client has caught up.',
     setting: 'mqtt.limits.max_burst_bytes',
     changes: 'on reload',
     standard: 16 * MiB,
     low: 0,
     high: ANY,
   },
-  /**
-   * How long a client's QoS 0 burst queue may keep growing, in milliseconds. After that, QoS 0 messages are dropped and
-   * counted until the client has caught up.
-   *
-   * Default 10,000. This bounds the age of the messages delivered to a client that is always too slow.
-   */
-  burstMsMax: { setting: 'mqtt.limits.max_burst_ms', changes: 'on reload', standard: 10_000, low: 0, high: DAY_MS },
-  /**
-   * Maximum unsent bytes for one client. A client that exceeds this by more than one message is disconnected.
-   *
-   * Default 72 MiB, which fits one maximum-size packet and a burst.
-   */
+  /** Default 10,000. This bounds the age of the messages delivered to a client that is always too slow. */
+  burstMsMax: {
+    description:
+      "How long a client's QoS 0 burst queue may keep growing, in milliseconds. After that, QoS 0 messages are " +
+      'dropped and counted until the client has caught up.',
+    setting: 'mqtt.limits.max_burst_ms',
+    changes: 'on reload',
+    standard: 10_000,
+    low: 0,
+    high: DAY_MS,
+  },
+  /** Default 72 MiB, which fits one maximum-size packet and a burst. */
   outboxBytesMax: {
+    description:
+      'Maximum unsent bytes for one client. A client that exceeds this by more than one message is disconnected.',
     setting: 'mqtt.limits.max_unread_bytes',
     changes: 'on reload',
     standard: 72 * MiB,
     low: KiB,
     high: ANY,
   },
-  /**
-   * Timeout for flushing the remaining output on close, in milliseconds.
-   *
-   * Default 2,000.
-   */
-  lingerMs: { standard: 2_000, low: 1, high: HOUR_MS },
+  /** Default 2,000. */
+  lingerMs: {
+    description: 'Timeout for flushing the remaining output on close, in milliseconds.',
+    standard: 2_000,
+    low: 1,
+    high: HOUR_MS,
+  },
 } as const satisfies OptionTable;
 
 /** Thresholds for temporarily banning a client that disconnects too often: the broker's `flapping` option. */
 export const FLAPPING_OPTIONS = {
-  /**
-   * Maximum disconnects of one client id within window_ms. One more bans the client id; 0 disables this.
-   *
-   * Default 0, because a script that connects once a second with a fixed client id is legitimate.
-   */
-  disconnectsMax: { setting: 'mqtt.flapping.max_disconnects', standard: 0, low: 0, high: 1_000_000 },
-  /**
-   * The window in which disconnects are counted, in milliseconds.
-   *
-   * Default 60,000.
-   */
-  windowMs: { setting: 'mqtt.flapping.window_ms', standard: 60_000, low: 1000, high: DAY_MS },
-  /**
-   * How long a flapping client id is banned on all nodes, in milliseconds.
-   *
-   * Default 300,000 (five minutes).
-   */
-  banMs: { setting: 'mqtt.flapping.ban_ms', standard: 300_000, low: 1000, high: 30 * DAY_MS },
+  /** Default 0, because a script that connects once a second with a fixed client id is legitimate. */
+  disconnectsMax: {
+    description: 'Maximum disconnects of one client id within window_ms. One more bans the client id; 0 disables this.',
+    setting: 'mqtt.flapping.max_disconnects',
+    standard: 0,
+    low: 0,
+    high: 1_000_000,
+  },
+  /** Default 60,000. */
+  windowMs: {
+    description: 'The window in which disconnects are counted, in milliseconds.',
+    setting: 'mqtt.flapping.window_ms',
+    standard: 60_000,
+    low: 1000,
+    high: DAY_MS,
+  },
+  /** Default 300,000 (five minutes). */
+  banMs: {
+    description: 'How long a flapping client id is banned on all nodes, in milliseconds.',
+    setting: 'mqtt.flapping.ban_ms',
+    standard: 300_000,
+    low: 1000,
+    high: 30 * DAY_MS,
+  },
 } as const satisfies OptionTable;
 
 const ENFORCE_OR_WARN = { standard: 'enforce', choices: ['enforce', 'warn'] } as const;
@@ -293,242 +314,328 @@ const ENFORCE_OR_WARN = { standard: 'enforce', choices: ['enforce', 'warn'] } as
  * tolerated, counted and logged.
  */
 export const CHECK_OPTIONS = {
-  /**
-   * MQTT 5 clients with more unacknowledged packets than CONNACK allows (1,024). enforce: disconnect with 0x93. warn,
-   * here and in the other checks: tolerate, count and log the violation. MQTT 3 has no such limit, so its clients are
-   * always treated as with warn.
-   */
-  receive_maximum: { setting: 'mqtt.checks.receive_maximum', ...ENFORCE_OR_WARN },
-  /** Clients that are silent for more than 1.5 times their keep alive. warn: the timeout is doubled. */
-  keep_alive: { setting: 'mqtt.checks.keep_alive', ...ENFORCE_OR_WARN },
-  /**
-   * Invalid but meaningless flags in the first byte of a packet: DUP at QoS 0, or anything but 0010 in PUBREL and
-   * SUBSCRIBE.
-   */
-  packet_flags: { setting: 'mqtt.checks.packet_flags', ...ENFORCE_OR_WARN },
-  /**
-   * A topic alias above the maximum (32) in a PUBLISH that also has a topic name. warn: the name is used and the alias
-   * is ignored.
-   */
-  topic_alias: { setting: 'mqtt.checks.topic_alias', ...ENFORCE_OR_WARN },
-  /**
-   * Acknowledgements of the wrong type for the QoS, such as PUBREC at QoS 1. warn: the message counts as acknowledged.
-   */
-  ack_kind: { setting: 'mqtt.checks.ack_kind', ...ENFORCE_OR_WARN },
+  receive_maximum: {
+    description:
+      'MQTT 5 clients with more unacknowledged packets than CONNACK allows (1,024). enforce: disconnect with 0x93. ' +
+      'warn, here and in the other checks: tolerate, count and log the violation. MQTT 3 has no such limit, so its ' +
+      'clients are always treated as with warn.',
+    setting: 'mqtt.checks.receive_maximum',
+    ...ENFORCE_OR_WARN,
+  },
+  keep_alive: {
+    description: 'Clients that are silent for more than 1.5 times their keep alive. warn: the timeout is doubled.',
+    setting: 'mqtt.checks.keep_alive',
+    ...ENFORCE_OR_WARN,
+  },
+  packet_flags: {
+    description:
+      'Invalid but meaningless flags in the first byte of a packet: DUP at QoS 0, or anything but 0010 in PUBREL and ' +
+      'SUBSCRIBE.',
+    setting: 'mqtt.checks.packet_flags',
+    ...ENFORCE_OR_WARN,
+  },
+  topic_alias: {
+    description:
+      'A topic alias above the maximum (32) in a PUBLISH that also has a topic name. warn: the name is used and the ' +
+      'alias is ignored.',
+    setting: 'mqtt.checks.topic_alias',
+    ...ENFORCE_OR_WARN,
+  },
+  ack_kind: {
+    description:
+      'Acknowledgements of the wrong type for the QoS, such as PUBREC at QoS 1. warn: the message counts as ' +
+      'acknowledged.',
+    setting: 'mqtt.checks.ack_kind',
+    ...ENFORCE_OR_WARN,
+  },
 } as const satisfies OptionTable;
 
 /** Limits for sessions, messages and storage: the broker's `engine` option. */
 export const SESSION_OPTIONS = {
   /**
-   * The number of message shards to which topics are hashed. If unset, one shard holds all topics, which preserves a
-   * publisher's order across topics. With more shards, order is preserved only per topic.
-   *
    * The number cannot change once data exists, because a topic's messages must stay in one shard. A different number is
    * rejected at startup. If it is unset, messages queued in several shards are delivered first, and new messages go to
    * one shard.
    */
-  messageShards: { standard: undefined, low: 1, high: 1024 },
+  messageShards: {
+    description:
+      'The number of message shards to which topics are hashed. If unset, one shard holds all topics, which ' +
+      "preserves a publisher's order across topics. With more shards, order is preserved only per topic.",
+    standard: undefined,
+    low: 1,
+    high: 1024,
+  },
+  /** Default 2. */
+  maximumQoS: {
+    description: 'The highest QoS that is granted.',
+    standard: 2,
+    choices: [0, 1, 2],
+  },
   /**
-   * The highest QoS that is granted.
-   *
-   * Default 2.
-   */
-  maximumQoS: { standard: 2, choices: [0, 1, 2] },
-  /**
-   * Maximum unacknowledged QoS 1 and 2 messages sent to one client. On a slow connection the window shrinks to match
-   * the client's measured rate.
-   *
    * Default 1,024, which allows a million 64-byte messages per second at a round trip of 1 ms. It also bounds the
    * number of redeliveries after a reconnect.
    */
-  inflightMax: { setting: 'mqtt.limits.max_inflight', standard: 1024, low: 1, high: 65_535 },
+  inflightMax: {
+    description:
+      'Maximum unacknowledged QoS 1 and 2 messages sent to one client. On a slow connection the window shrinks to ' +
+      "match the client's measured rate.",
+    setting: 'mqtt.limits.max_inflight',
+    standard: 1024,
+    low: 1,
+    high: 65_535,
+  },
+  /** Default 1,024. A client that exceeds it is disconnected with 0x93. [MQTT-3.3.4-9] */
+  receiveMaximum: {
+    description:
+      'Maximum QoS 2 packet ids that a client may hold between PUBLISH and PUBREL. Sent in CONNACK as Receive ' +
+      'Maximum.',
+    standard: 1024,
+    low: 1,
+    high: 65_535,
+  },
+  /** Default 10,000, about the number that a few hundred publishers have in flight. */
+  queuedMessagesMax: {
+    description:
+      'Messages queued in memory for one slow client without a persistent session. Above three quarters of the ' +
+      'limit, its publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. ' +
+      'Persistent sessions queue in storage.',
+    setting: 'mqtt.limits.max_queued_messages',
+    standard: 10_000,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 256 MiB. */
+  queuedNodeBytesMax: {
+    description:
+      'Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the ' +
+      'limit, publishers are paused for up to two seconds. Above the limit, messages are dropped and counted.',
+    setting: 'mqtt.limits.max_node_queued_bytes',
+    standard: 256 * MiB,
+    low: 0,
+    high: ANY,
+  },
   /**
-   * Maximum QoS 2 packet ids that a client may hold between PUBLISH and PUBREL. Sent in CONNACK as Receive Maximum.
-   *
-   * Default 1,024. A client that exceeds it is disconnected with 0x93. [MQTT-3.3.4-9]
-   */
-  receiveMaximum: { standard: 1024, low: 1, high: 65_535 },
-  /**
-   * Messages queued in memory for one slow client without a persistent session. Above three quarters of the limit, its
-   * publishers are paused for up to two seconds. Above the limit, messages are dropped and counted. Persistent sessions
-   * queue in storage.
-   *
-   * Default 10,000, about the number that a few hundred publishers have in flight.
-   */
-  queuedMessagesMax: { setting: 'mqtt.limits.max_queued_messages', standard: 10_000, low: 0, high: ANY },
-  /**
-   * Total bytes of messages queued in memory on this node, including unsent output. Above three quarters of the limit,
-   * publishers are paused for up to two seconds. Above the limit, messages are dropped and counted.
-   *
-   * Default 256 MiB.
-   */
-  queuedNodeBytesMax: { setting: 'mqtt.limits.max_node_queued_bytes', standard: 256 * MiB, low: 0, high: ANY },
-  /**
-   * Bytes of messages queued in memory for one client without a persistent session, including topics and properties.
-   * One message of any size is always accepted.
-   *
    * Default 1 MiB. For a shared subscription or a replay, this also limits a client's unacknowledged bytes, plus one
    * message.
    */
-  queuedBytesMax: { setting: 'mqtt.limits.max_queued_bytes', standard: MiB, low: 0, high: ANY },
+  queuedBytesMax: {
+    description:
+      'Bytes of messages queued in memory for one client without a persistent session, including topics and ' +
+      'properties. One message of any size is always accepted.',
+    setting: 'mqtt.limits.max_queued_bytes',
+    standard: MiB,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 1,000,000. Further sessions are refused with 0x97. */
+  sessionsMax: {
+    description: 'Maximum number of persistent sessions. Each uses about ten kilobytes of memory until it expires.',
+    setting: 'mqtt.limits.max_sessions',
+    standard: 1_000_000,
+    low: 1,
+    high: ANY,
+  },
+  /** Default 100,000. Further subscriptions are rejected with 0x97. */
+  subscriptionsMax: {
+    description: 'Maximum subscriptions per session.',
+    setting: 'mqtt.limits.max_subscriptions',
+    standard: 100_000,
+    low: 1,
+    high: ANY,
+  },
   /**
-   * Maximum number of persistent sessions. Each uses about ten kilobytes of memory until it expires.
-   *
-   * Default 1,000,000. Further sessions are refused with 0x97.
-   */
-  sessionsMax: { setting: 'mqtt.limits.max_sessions', standard: 1_000_000, low: 1, high: ANY },
-  /**
-   * Maximum subscriptions per session.
-   *
-   * Default 100,000. Further subscriptions are rejected with 0x97.
-   */
-  subscriptionsMax: { setting: 'mqtt.limits.max_subscriptions', standard: 100_000, low: 1, high: ANY },
-  /**
-   * Maximum subscriptions on this node, not counting the first 1,000 of each session.
-   *
    * Default 1,000,000, at 1 to 2 kB each. Further subscriptions are rejected with 0x97. A session with fewer than 1,000
    * is never affected.
    */
-  subscriptionsNodeMax: { setting: 'mqtt.limits.max_node_subscriptions', standard: 1_000_000, low: 0, high: ANY },
+  subscriptionsNodeMax: {
+    description: 'Maximum subscriptions on this node, not counting the first 1,000 of each session.',
+    setting: 'mqtt.limits.max_node_subscriptions',
+    standard: 1_000_000,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 256. This bounds the depth of every traversal of the subscription tree. */
+  topicLevelsMax: {
+    description: 'Maximum number of levels in a topic name or filter.',
+    setting: 'mqtt.limits.max_topic_levels',
+    standard: 256,
+    low: 1,
+    high: 65_536,
+  },
+  /** Default 65,535. */
+  topicBytesMax: {
+    description: 'Maximum UTF-8 bytes in a topic name or filter. The default is the MQTT limit.',
+    setting: 'mqtt.limits.max_topic_bytes',
+    standard: 65_535,
+    low: 1,
+    high: 65_535,
+  },
+  /** Default 1,000,000. The reason code is 0x97. */
+  retainedMessagesMax: {
+    description: 'Maximum number of retained messages. Further ones are rejected.',
+    setting: 'mqtt.limits.max_retained_messages',
+    standard: 1_000_000,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 1 GiB, because retained messages are also held in memory. */
+  retainedBytesMax: {
+    description:
+      'Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic.',
+    setting: 'mqtt.limits.max_retained_bytes',
+    standard: GiB,
+    low: 0,
+    high: ANY,
+  },
   /**
-   * Maximum number of levels in a topic name or filter.
-   *
-   * Default 256. This bounds the depth of every traversal of the subscription tree.
-   */
-  topicLevelsMax: { setting: 'mqtt.limits.max_topic_levels', standard: 256, low: 1, high: 65_536 },
-  /**
-   * Maximum UTF-8 bytes in a topic name or filter. The default is the MQTT limit.
-   *
-   * Default 65,535.
-   */
-  topicBytesMax: { setting: 'mqtt.limits.max_topic_bytes', standard: 65_535, low: 1, high: 65_535 },
-  /**
-   * Maximum number of retained messages. Further ones are rejected.
-   *
-   * Default 1,000,000. The reason code is 0x97.
-   */
-  retainedMessagesMax: { setting: 'mqtt.limits.max_retained_messages', standard: 1_000_000, low: 0, high: ANY },
-  /**
-   * Total stored bytes of retained messages, including topics and properties, plus 64 for each slash in a topic.
-   *
-   * Default 1 GiB, because retained messages are also held in memory.
-   */
-  retainedBytesMax: { setting: 'mqtt.limits.max_retained_bytes', standard: GiB, low: 0, high: ANY },
-  /**
-   * Age at which a retained message is removed, in seconds since it was published; 0 means never.
-   *
    * Default 0. It also applies to messages that were retained before it was set. A shorter message expiry takes
    * precedence.
    */
-  retainedAgeSecondsMax: { setting: 'mqtt.limits.retained_max_age_seconds', standard: 0, low: 0, high: 0xffff_ffff },
+  retainedAgeSecondsMax: {
+    description: 'Age at which a retained message is removed, in seconds since it was published; 0 means never.',
+    setting: 'mqtt.limits.retained_max_age_seconds',
+    standard: 0,
+    low: 0,
+    high: 0xffff_ffff,
+  },
   /**
-   * Maximum time that an offline session is retained, in seconds.
-   *
    * Default 7 days, which outlasts a weekend and bounds how long messages are stored for a client that never
    * reconnects. An MQTT 3 client with cleanSession 0 gets the full duration.
    */
   sessionExpirySecondsMax: {
+    description: 'Maximum time that an offline session is retained, in seconds.',
     setting: 'mqtt.limits.session_expiry_max_seconds',
     standard: (7 * DAY_MS) / 1000,
     low: 0,
     high: 0xffff_ffff,
   },
-  /**
-   * How a shared subscription chooses the member for a message. hash_client and hash_topic send all messages of one
-   * publisher or topic to the same member, in order.
-   *
-   * Default round_robin. routing/share-strategy.ts describes each strategy.
-   */
+  /** Default round_robin. routing/share-strategy.ts describes each strategy. */
   shareStrategy: {
+    description:
+      'How a shared subscription chooses the member for a message. hash_client and hash_topic send all messages of ' +
+      'one publisher or topic to the same member, in order.',
     setting: 'mqtt.topics.share_strategy',
     standard: 'round_robin',
     choices: ['round_robin', 'random', 'sticky', 'hash_client', 'hash_topic', 'least_inflight', 'local_first'],
   },
+  /** Default 4,294,967. 0 disables delayed messages. A longer delay is rejected with 0x90. */
+  delayMaxSeconds: {
+    description:
+      'Maximum delay of a message published to $delayed/<seconds>/<topic>, in seconds. The default is nearly 50 ' +
+      'days, as in EMQX.',
+    setting: 'mqtt.topics.delay_max_seconds',
+    standard: 4_294_967,
+    low: 0,
+    high: 0xffff_ffff,
+  },
+  /** Default 100,000, which needs a 10 MB table in memory. The reason code is 0x97. */
+  delayedMessagesMax: {
+    description: 'Maximum number of pending delayed messages. Further ones are rejected.',
+    setting: 'mqtt.topics.max_delayed_messages',
+    standard: 100_000,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 256 MiB. Session expiry does not remove delayed messages. */
+  delayedBytesMax: {
+    description: 'Total stored bytes of pending delayed messages.',
+    setting: 'mqtt.topics.max_delayed_bytes',
+    standard: 256 * MiB,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 7 days, to match the maximum session expiry. Without a limit, the log would fill the disk. */
+  messageRetentionMs: {
+    description:
+      'How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every ' +
+      'storage.type. A new value takes effect at the next start, including for existing messages.',
+    setting: 'journal.retention_ms',
+    standard: 7 * DAY_MS,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 0, because the right value depends on the disk. With `messageShards`, each shard gets an equal share. */
+  messageRetentionTotalBytes: {
+    description:
+      'Total bytes of queued messages, per replica. The oldest messages beyond it are removed, in the journal by ' +
+      'whole segments. Streams have their own limit, and the limit applies separately to each additional storage. 0 ' +
+      'means no limit.',
+    setting: 'journal.retention_total_bytes',
+    standard: 0,
+    low: 0,
+    high: ANY,
+  },
+  /** Default 0. With `messageShards`, it is the limit of each shard. */
+  messageRetentionBytes: {
+    description:
+      'One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_bytes. ' +
+      'If both are set, the lower limit applies. 0 means no limit.',
+    setting: 'journal.retention_bytes',
+    standard: 0,
+    low: 0,
+    high: ANY,
+  },
   /**
-   * Maximum delay of a message published to $delayed/<seconds>/<topic>, in seconds. The default is nearly 50 days, as
-   * in EMQX.
-   *
-   * Default 4,294,967. 0 disables delayed messages. A longer delay is rejected with 0x90.
-   */
-  delayMaxSeconds: { setting: 'mqtt.topics.delay_max_seconds', standard: 4_294_967, low: 0, high: 0xffff_ffff },
-  /**
-   * Maximum number of pending delayed messages. Further ones are rejected.
-   *
-   * Default 100,000, which needs a 10 MB table in memory. The reason code is 0x97.
-   */
-  delayedMessagesMax: { setting: 'mqtt.topics.max_delayed_messages', standard: 100_000, low: 0, high: ANY },
-  /**
-   * Total stored bytes of pending delayed messages.
-   *
-   * Default 256 MiB. Session expiry does not remove delayed messages.
-   */
-  delayedBytesMax: { setting: 'mqtt.topics.max_delayed_bytes', standard: 256 * MiB, low: 0, high: ANY },
-  /**
-   * How long an undelivered message is retained, in milliseconds; 0 means no limit. Applies to every storage.type. A
-   * new value takes effect at the next start, including for existing messages.
-   *
-   * Default 7 days, to match the maximum session expiry. Without a limit, the log would fill the disk.
-   */
-  messageRetentionMs: { setting: 'journal.retention_ms', standard: 7 * DAY_MS, low: 0, high: ANY },
-  /**
-   * Total bytes of queued messages, per replica. The oldest messages beyond it are removed, in the journal by whole
-   * segments. Streams have their own limit, and the limit applies separately to each additional storage. 0 means no
-   * limit.
-   *
-   * Default 0, because the right value depends on the disk. With `messageShards`, each shard gets an equal share.
-   */
-  messageRetentionTotalBytes: { setting: 'journal.retention_total_bytes', standard: 0, low: 0, high: ANY },
-  /**
-   * One sixteenth of the limit on queued messages, so 1 GiB retains 16 GiB. Prefer journal.retention_total_bytes. If
-   * both are set, the lower limit applies. 0 means no limit.
-   *
-   * Default 0. With `messageShards`, it is the limit of each shard.
-   */
-  messageRetentionBytes: { setting: 'journal.retention_bytes', standard: 0, low: 0, high: ANY },
-  /**
-   * Bytes of this node's pending appends. Above this limit, publishers are paused until half of them are stored.
-   *
    * Default 32 MiB. Together with large inbound packets, this stays below the 192 MiB at which storage rejects appends.
    */
-  appendingBytesMax: { standard: 32 * MiB, low: 1, high: ANY },
+  appendingBytesMax: {
+    description:
+      "Bytes of this node's pending appends. Above this limit, publishers are paused until half of them are stored.",
+    standard: 32 * MiB,
+    low: 1,
+    high: ANY,
+  },
+  /** Default 65,536, which one core stores in about 0.2 s. */
+  appendingMessagesMax: {
+    description:
+      "Messages in this node's pending appends. Above this limit, publishers are paused until half of them are " +
+      'stored.',
+    standard: 65_536,
+    low: 1,
+    high: ANY,
+  },
   /**
-   * Messages in this node's pending appends. Above this limit, publishers are paused until half of them are stored.
-   *
-   * Default 65,536, which one core stores in about 0.2 s.
-   */
-  appendingMessagesMax: { standard: 65_536, low: 1, high: ANY },
-  /**
-   * Retained messages dispatched to a new subscription per event-loop iteration.
-   *
    * Default 256, which takes well under 1 ms, so that a wildcard over 100,000 retained messages does not block other
    * clients.
    */
-  retainedPageMessages: { standard: 256, low: 1, high: 65_536 },
+  retainedPageMessages: {
+    description: 'Retained messages dispatched to a new subscription per event-loop iteration.',
+    standard: 256,
+    low: 1,
+    high: 65_536,
+  },
   /**
-   * Maximum delay before a session's cursor is committed, in milliseconds.
-   *
    * Default 1,000. Messages acknowledged within this interval may be redelivered after a crash. With few sessions, the
    * delay is at most 250.
    */
-  cursorCommitIntervalMs: { standard: 1000, low: 1, high: HOUR_MS },
-  /**
-   * Interval between deletions of the messages that all sessions have read, in milliseconds.
-   *
-   * Default 60,000.
-   */
-  trimIntervalMs: { standard: 60_000, low: 1, high: DAY_MS },
-  /**
-   * Number of entries after which the session log, which holds the QoS 2 state, is rewritten as a snapshot.
-   *
-   * Default 50,000, or about 2 MB, which is read in well under a second at startup.
-   */
-  sessionLogEntriesMax: { standard: 50_000, low: 100, high: ANY },
-  /**
-   * Growth of the log, in bytes, after which the offline index is checkpointed. 0 disables checkpoints.
-   *
-   * Default 4 MiB. After a restart, sessions wait for a scan of the log after the last checkpoint.
-   */
-  indexCheckpointBytes: { standard: 4 * MiB, low: 0, high: ANY },
+  cursorCommitIntervalMs: {
+    description: "Maximum delay before a session's cursor is committed, in milliseconds.",
+    standard: 1000,
+    low: 1,
+    high: HOUR_MS,
+  },
+  /** Default 60,000. */
+  trimIntervalMs: {
+    description: 'Interval between deletions of the messages that all sessions have read, in milliseconds.',
+    standard: 60_000,
+    low: 1,
+    high: DAY_MS,
+  },
+  /** Default 50,000, or about 2 MB, which is read in well under a second at startup. */
+  sessionLogEntriesMax: {
+    description:
+      'Number of entries after which the session log, which holds the QoS 2 state, is rewritten as a snapshot.',
+    standard: 50_000,
+    low: 100,
+    high: ANY,
+  },
+  /** Default 4 MiB. After a restart, sessions wait for a scan of the log after the last checkpoint. */
+  indexCheckpointBytes: {
+    description: 'Growth of the log, in bytes, after which the offline index is checkpointed. 0 disables checkpoints.',
+    standard: 4 * MiB,
+    low: 0,
+    high: ANY,
+  },
 } as const satisfies OptionTable;
 
 /** The default limit on pending bytes, above which storage rejects appends. */

@@ -111,7 +111,7 @@ it('every node reports the under-replicated segments that the auditor has found'
 
 it('the first scrape after a failure counts it', async () => {
   const [health, metrics] = [new Health({ checks: [] }), createMetrics()];
-  registerHealthMetric({ health, metrics });
+  registerHealthMetric(metrics, health);
   health.bind('cluster', () => ({ ok: true, degraded: true, detail: 'node 3 is unreachable' }));
   expect(await metrics.expose()).toMatch(/^health_problems 1$/m);
 });

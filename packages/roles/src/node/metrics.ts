@@ -3,7 +3,7 @@ import type { BackupMonitor } from './backup-monitor.js';
 import { healthProblems } from './health-problems.js';
 
 /** A scrape waits for the health checks, which take at most a second. */
-export function registerHealthMetric({ health, metrics }: { readonly health: Health; readonly metrics: NodeMetrics }) {
+export function registerHealthMetric(metrics: NodeMetrics, health: Health): void {
   metrics.gauge(
     {
       name: 'health_problems',

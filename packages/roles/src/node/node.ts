@@ -222,7 +222,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     reread: {},
     facts: {},
   };
-  registerHealthMetric(node);
+  registerHealthMetric(node.metrics, node.health);
   registerBackupMetric(node.metrics, node.facts);
   using _certificates = await watchGrpcCertificates(node);
   node.facts.reload = reloadOnSighup(node, load);
