@@ -58,8 +58,8 @@ async function lose(node: number): Promise<void> {
   await rm(pathOf(node), { recursive: true, force: true });
 }
 
-const GUIDE = ['recovery', 'cluster']
-  .map((page) => readFileSync(join(repositoryRoot, `docs/${page}.md`), 'utf8'))
+const GUIDE = ['docs/recovery.md', 'docs/cluster.md']
+  .map((page) => readFileSync(join(repositoryRoot, page), 'utf8'))
   .join('\n');
 
 /**
@@ -219,7 +219,9 @@ describe('when all nodes are lost', () => {
   it('a new node has the contents of the snapshot, and every message that remains in a journal', async () => {
     const first = await startThree();
     await publish(first, numbers(0, 100));
-    expect(await type('etcdctl --endpoints=HOST:1228 snapshot save metadata.snapshot', 1, THREE)).toMatchObject({
+    expect(
+      await type('etcdctl --endpoints=HOST:1228 --user any:SECRET snapshot save metadata.snapshot', 1, THREE),
+    ).toMatchObject({
       code: 0,
     });
     await publish(first, numbers(100, 100));

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { dirname, join, normalize } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { blocksIn, pagesIn } from '../src/manual.js';
+import { blocksIn, commandsIn, pagesIn } from '../src/manual.js';
 import { repositoryRoot, runCommand } from '../src/server-process.js';
 
 const read = (page: string) => readFileSync(join(repositoryRoot, page), 'utf8');
@@ -54,17 +54,71 @@ it('links point to existing pages and headings', () => {
   expect(broken).toEqual([]);
 });
 
-/** Returns the program to which the example files of a page apply. */
-const programOf = (page: string) => (page === 'docs/split-roles.md' ? 'broker-only' : 'robust-server');
+it('messages, alerts and comments cite existing pages and headings', () => {
+  const search = ['grep', '-ohE', 'docs/[a-z/-]+\\.md(#[a-z0-9-]+)?', '--', 'packages/*/src/*', 'packaging', 'config'];
+  const cited = execFileSync('git', search, { cwd: repositoryRoot, encoding: 'utf8' }).trim().split('\n');
+  const broken = cited.filter((link) => {
+    const [page = '', anchor] = link.split('#');
+    return !existsSync(join(repositoryRoot, page)) || (anchor !== undefined && !anchorsOf(page).includes(anchor));
+  });
+  expect(broken).toEqual([]);
+});
+
+const guides = pagesIn(repositoryRoot).filter((page) => /^docs\/[^/]+$/.test(page));
+
+/** Returns the inline code of a page. */
+function spansIn(page: string): string[] {
+  const prose = read(page).replace(/^ *```[\s\S]*?^ *```$/gm, '');
+  return [...prose.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span.replace(/\s+/g, ' '));
+}
+
+it('only the upgrade page names commits', () => {
+  const naming = guides.filter((page) => spansIn(page).some((span) => /^(?=.*[a-f])[0-9a-f]{7,40}$/.test(span)));
+  expect(naming).toEqual(['docs/upgrade.md']);
+});
+
+it('the guides name only existing commands and flags', () => {
+  const [reference = ''] = read('docs/reference/commands.md').split('\n## robust-bench');
+  const flagsIn = (text: string): string[] => text.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? [];
+  const rows = [...reference.matchAll(/^\| `([a-z]+(?: [a-z]+)?).*$/gm)];
+  const flagsOf = new Map(rows.map(([row, name = '']) => [name, flagsIn(row)])).set('completion', []);
+  const commonFlags = ['--help', ...flagsIn(reference.slice(reference.indexOf('### Common flags')))];
+  const firstWords = new Set([...flagsOf.keys()].map((name) => name.split(' ')[0]));
+
+  function isValid(line: string): boolean {
+    const [first = '', second] = line.split(' ');
+    const isGroup = second === undefined || second.startsWith('-');
+    const flags = flagsOf.get(`${first} ${isGroup ? 'list' : second}`) ?? flagsOf.get(first);
+    return flags !== undefined && flagsIn(line).every((flag) => flags.includes(flag) || commonFlags.includes(flag));
+  }
+
+  const lines = ['README.md', ...guides].flatMap((page) =>
+    [...spansIn(page), ...commandsIn(repositoryRoot, page)].flatMap((text) => {
+      const [, afterProgram] = /(?:^|[ /])(?:robust-server|meta-only|broker-only) ([a-z][^#|]*)/.exec(text) ?? [];
+      // Prose often omits the program, as in `journal drain`. Quoted log messages have more words.
+      const [, word] = /^([a-z]+) (?:[a-z]+(?: \S+)?|--.*)$/.exec(text) ?? [];
+      const line = afterProgram ?? (firstWords.has(word) ? text : undefined);
+      return line === undefined ? [] : [{ page, line: line.trim() }];
+    }),
+  );
+  expect(lines.length).toBeGreaterThan(100);
+  expect(lines.filter(({ line }) => !isValid(line))).toEqual([]);
+});
+
+it('the cluster guide shows config/cluster-node.toml', () => {
+  const shown = inLanguage('toml').find(({ page }) => page === 'docs/cluster.md')?.text ?? '';
+  const withoutTitle = (text: string) => text.replace(/^#.*\n/, '');
+  expect(withoutTitle(shown)).toBe(withoutTitle(read('config/cluster-node.toml')));
+});
 
 describe('the server accepts each configuration', () => {
   it.each(inLanguage('toml').map(({ page, text }, index) => [page, index, text] as const))(
     '%s, %i',
     async (...args) => {
-      const [page, index, text] = args;
+      const [, index, text] = args;
       const file = join(scratch, `${index}.toml`);
       writeFileSync(file, text);
-      const { code, stderr } = await runCommand(['config', 'print', '--config', file], { app: programOf(page) });
+      const { code, stderr } = await runCommand(['config', 'print', '--config', file]);
       expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     },
   );

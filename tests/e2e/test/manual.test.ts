@@ -12,40 +12,39 @@ import { pause } from '@robustmq/stdx/pause';
 import { blocksIn, commandsIn, pagesIn, Reader, type Typed } from '../src/manual.js';
 import { freePort, repositoryRoot } from '../src/server-process.js';
 
-/** Commands that are not run here, by prefix or by page. */
+/** Commands that other test files read from the manual and run, by page and prefix. */
+const TYPED_ELSEWHERE = {
+  'docs/split-roles.md: ': ['split-roles'],
+  'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
+  'docs/etcd-postgres.md: ': ['etcd-postgres'],
+  'docs/recovery.md: robust-server': ['cluster-recovery'],
+  'docs/install.md: apt install': ['debian'],
+  'docs/install.md: robust-server status': ['debian'],
+  'docs/install.md: useradd': ['debian'],
+  'docs/install.md: install -D': ['debian'],
+  'docs/install.md: openssl rand': ['debian'],
+  'docs/install.md: sed': ['debian'],
+  'docs/install.md: systemctl': ['debian'],
+  'docs/kubernetes.md: helm': ['kubernetes'],
+  'docs/kubernetes.md: kubectl exec robustmq-0': ['kubernetes'],
+} as const;
+
+/** Commands that no test runs from the manual's text, by prefix. */
 const NOT_TYPED = {
-  'docs/split-roles.md: ': 'split-roles.test.ts',
-  'docs/backup.md: ': 'backup.test.ts, backup-s3.test.ts, etcd-postgres.test.ts, libraries.test.ts',
-  'docs/etcd-postgres.md: ': 'etcd-postgres.test.ts',
-  'npm start': 'node-versions.test.ts starts servers; here its script is run by the artefact, below',
-  'npm run package': 'archive.test.ts runs it',
+  'npm run package': 'archive.test.ts runs its script',
   'npm run example': 'archive.test.ts runs the examples',
   'npm install PATH/TO': 'archive.test.ts installs the package',
-  'npm test': 'this is it',
-  'npm run test:all': 'this is a part of it',
-  'npx pnpm verify': 'it runs this',
+  'npm test': 'it runs the tests',
+  'npm run test:all': 'it runs this file',
+  'npx pnpm verify': 'it runs this file',
   'npx pnpm fix': 'it would change the sources',
   'npx pnpm mutate': 'it would change the sources, and takes minutes',
-  'cd packages/wal': 'it is how every test is run',
-  'node --experimental-vm-modules': 'how this file is run: scripts/jest.mjs',
-  'docker ': 'containers.test.ts: there is no daemon',
-  'kubectl ': 'kubernetes.test.ts: there is no Kubernetes',
+  'cd packages/wal': 'every test is run this way',
+  'node --experimental-vm-modules': 'scripts/jest.mjs runs this file that way',
+  'docker ': 'there is no daemon; containers.test.ts checks the files',
   'echo "ROBUSTMQ_SECRET=': 'it is for Docker',
+  'kubectl ': 'there is no Kubernetes',
   systemctl: 'it would change this machine',
-  'docs/install.md: apt install': 'debian.test.ts',
-  'docs/install.md: robust-server status': 'debian.test.ts',
-  'docs/install.md: useradd': 'debian.test.ts',
-  'docs/install.md: install -D': 'debian.test.ts',
-  'docs/install.md: openssl rand': 'debian.test.ts',
-  'docs/install.md: sed': 'debian.test.ts',
-  'helm ': 'kubernetes.test.ts',
-  'robust-server bridges deliver': 'bridge-changes.test.ts',
-  'robust-server bridges discard': 'bridge-changes.test.ts',
-  'robust-server recover': 'cluster-recovery.test.ts',
-  'robust-server restore': 'cluster-recovery.test.ts',
-  'robust-server meta repair': 'cluster-recovery.test.ts',
-  'robust-server repair': 'damaged-files.test.ts',
-  'etcdctl --endpoints=HOST:1228 snapshot save': 'cluster-recovery.test.ts',
 } as const;
 
 let scratch = '';
@@ -244,12 +243,16 @@ it('Rewind: a preview, a rewind, and the HTTP API', async () => {
   expect(await reader.type(page, 'curl', { own })).toContain('"messages":1');
 }, 60_000);
 
-it('Disks and benchmarks: losses, and a load', async () => {
+it('Disks and benchmarks: losses, a load, and a repair', async () => {
   await arrive('disks');
-  await run('exec robust-server start').until(READY);
+  const server = run('exec robust-server start');
+  await server.until(READY);
   for (const what of ['list', 'confirm']) await reader.type('docs/disks.md', `robust-server losses ${what}`);
   const own = { '--duration 2': `--duration 1 --port ${ports.mqtt}`, '$(pidof mosquitto)': `${process.pid}` };
   expect(await reader.type('docs/contributing/benchmarking.md', 'robust-bench', { own })).toMatch(/lost +0\n/);
+  await server.end();
+  for (const command of commandsIn(root, 'docs/disks.md').filter((line) => line.startsWith('robust-server repair')))
+    await reader.type('docs/disks.md', command, { own: { DATA_PATH: 'data' } });
 }, 60_000);
 
 it('Dashboard: a link, a query, and the HTTP API', async () => {
@@ -308,12 +311,14 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     }
   }, 120_000);
 
-  it('three nodes on one machine, of which one is drained', async () => {
+  it('three nodes on one machine, of which one is drained and stopped for an upgrade', async () => {
     await arrive('three');
-    await startLocalNodes('README.md');
+    const [first] = await startLocalNodes('README.md');
     const own = { '--config robust-server.toml': '--data-path node1' };
     const ofBrokers = commandsIn(root, PAGE).filter((line) => /^robust-server (brokers|clients) /.test(line));
     for (const command of ofBrokers) await reader.type(PAGE, command, { own });
+    await reader.type('docs/upgrade.md', 'robust-server stop --when-safe', { own });
+    expect(await first?.ended).toEqual({ code: 0 });
   }, 120_000);
 
   async function startNode(node: number, change = (settings: string) => settings): Promise<Typed> {
@@ -350,11 +355,13 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await run('robust-server journal serve 2 --config robust-server.toml').ended;
 
     await nodes[2]?.end('SIGKILL');
-    const own = { 'etcdctl --endpoints=HOST': `etcdctl --user any:${SECRET} --endpoints=${addressOf(1)}` };
-    expect(await reader.type(PAGE, 'etcdctl --endpoints=HOST:1228 member list', { own })).toMatch(/^4, started/m);
+    const own = { HOST: addressOf(1), SECRET };
+    const etcdctl = 'etcdctl --endpoints=HOST:1228 --user any:SECRET';
+    expect(await reader.type(PAGE, `${etcdctl} member list`, { own })).toMatch(/^4, started/m);
     const moved = { ...own, 'node3.example.net': addressOf(5) };
-    await reader.type(PAGE, 'etcdctl --endpoints=HOST:1228 member update', { own: moved });
-    await reader.type(PAGE, 'etcdctl --endpoints=HOST:1228 member remove', { own });
+    await reader.type(PAGE, `${etcdctl} member update`, { own: moved });
+    await reader.type(PAGE, `${etcdctl} member remove`, { own });
+    await reader.type('docs/recovery.md', `${etcdctl} snapshot save`, { own });
     await reader.type(PAGE, 'robust-server journal drain 3');
     await untilDrained(3);
     await reader.type(PAGE, 'robust-server journal forget 3');
@@ -372,16 +379,24 @@ it('Etcd: external metadata', async () => {
     await reader.type('docs/etcd.md', command, { own, input: 'PASSWORD\nPASSWORD\n' });
 }, 60_000);
 
-it('Bridges: migrating Mosquitto bridges', async () => {
+it('Bridges: importing, retrying and renaming a bridge', async () => {
   const page = 'docs/bridges.md';
   const directory = await arrive('bridges');
   await writeFile(join(directory, 'mosquitto.conf'), 'connection cloud\naddress 127.0.0.1:1\ntopic sensors/# out 1\n');
   await reader.type(page, 'robust-server bridges import', { own: { '/etc/mosquitto/': '' } });
-  await run('robust-server start --config robust-server.toml').until(READY);
+  const server = run('exec robust-server start --config robust-server.toml');
+  await server.until(READY);
   await run('robust-server bridges list').until(/^cloud +(connecting|retry in)/m);
   const own = { history: 'cloud' };
   expect(await reader.type(page, 'robust-server bridges retry', { own })).toContain('cloud retries now');
   expect(await reader.type(page, 'robust-server bridges resend', { own })).toContain('no dead letters');
+
+  await run('mosquitto_pub -t sensors/1 -q 1 -m queued').ended;
+  await server.end();
+  await run('sed -i.old s/bridges.cloud/bridges.head_office/ robust-server.toml').ended;
+  await run('exec robust-server start --config robust-server.toml').until(READY);
+  expect(await reader.type(page, 'robust-server bridges deliver')).toContain('head_office');
+  await reader.type(page, 'robust-server bridges discard');
 }, 60_000);
 
 it('Mosquitto: users, rules and queued messages survive the import', async () => {
@@ -425,15 +440,26 @@ persistence_location ${location}
   await run('mosquitto_pub -t plant/1 -m anonymous').until(/not authori[sz]ed/);
 }, 90_000);
 
+/** Returns every command of the manual as `page: command`. */
+const allCommands = () =>
+  pagesIn(root).flatMap((page) => commandsIn(root, page).map((command) => `${page}: ${command}`));
+const matches = (command: string, entry: string) => command.startsWith(entry) || command.includes(`.md: ${entry}`);
+const ENTRIES = [...Object.keys(TYPED_ELSEWHERE), ...Object.keys(NOT_TYPED)];
+
+it('every exception matches a command, and names tests that read its page', async () => {
+  const commands = allCommands();
+  expect(ENTRIES.filter((entry) => !commands.some((command) => matches(command, entry)))).toEqual([]);
+  for (const [entry, tests] of Object.entries(TYPED_ELSEWHERE))
+    for (const name of tests) {
+      const source = await readFile(join(repositoryRoot, `tests/e2e/test/${name}.test.ts`), 'utf8');
+      expect([name, source.includes(`'${entry.split(':')[0]}'`)]).toEqual([name, true]);
+    }
+});
+
 it('every command is covered', () => {
   const typed = new Set(readers.flatMap((one) => [...one.typed]));
-  const all = pagesIn(root).flatMap((page) => commandsIn(root, page).map((command) => [page, command] as const));
-  const left = all.filter(
-    ([page, command]) =>
-      !typed.has(`${page}: ${command}`) &&
-      !Object.keys(NOT_TYPED).some(
-        (beginning) => command.startsWith(beginning) || `${page}: ${command}`.startsWith(beginning),
-      ),
+  const left = allCommands().filter(
+    (command) => !typed.has(command) && !ENTRIES.some((entry) => matches(command, entry)),
   );
   expect(left).toEqual([]);
 });

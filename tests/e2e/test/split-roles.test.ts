@@ -89,8 +89,10 @@ const addressOf = (node: number) => `${LOOPBACK}${node + 20}`;
 async function sitAt(node: number): Promise<Reader> {
   const place = join(directory, String(node));
   await mkdir(place);
-  const [ofMetadata, ofBrokers] = blocksIn(repositoryRoot, PAGE).filter(({ language }) => language === 'toml');
-  const text = (BROKERS.includes(node) ? ofBrokers : ofMetadata)?.text ?? '';
+  const [ofCluster = '', ofBrokers = ''] = ['docs/cluster.md', PAGE].map(
+    (page) => blocksIn(repositoryRoot, page).find(({ language }) => language === 'toml')?.text,
+  );
+  const text = BROKERS.includes(node) ? ofCluster.replace('node_id = 1\n', ofBrokers) : ofCluster;
   const own = text
     .replace(/node_id = \d/, `node_id = ${node}`)
     .replace(/advertise_host = .*/, `advertise_host = "${addressOf(node)}"`)
