@@ -246,7 +246,7 @@ module.exports = {
     tsPreCompilationDeps: true,
     combinedDependencies: true,
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '(^|/)(dist|gen)/' },
+    exclude: { path: '(^|/)(dist|gen|\\.run-\\w+)/' },
     enhancedResolveOptions: {
       exportsFields: ['exports'],
       conditionNames: ['@robustmq/source', 'import', 'types', 'default'],

@@ -2,7 +2,9 @@
 // The entry point of `npm start`, `npm test`, `npm run test:all|example|package|release` and the launchers in bin/. It
 // installs the pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { constants, setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -25,8 +27,8 @@ if (task === 'start') {
   runExample(rest[0]);
 } else {
   installAll();
-  if (task === 'test') test(['short'], rest);
-  else if (task === 'test-all') test(['short', 'long'], rest);
+  if (task === 'test') finish('short', [await test('short', rest)]);
+  else if (task === 'test-all') finish('all', await testAll(rest));
   else if (task === 'package' || task === 'release')
     run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
   else fail(64, `usage: bootstrap.mjs start|build|example|test|test-all|package|release, not "${task ?? ''}"`);
@@ -119,24 +121,40 @@ function isOlderThanSources(built) {
   return [...sources, 'pnpm-lock.yaml', 'patches', 'scripts'].some((path) => isNewer(join(root, path)));
 }
 
-/**
- * One package's tests at a time: jest already uses all cores, and tests that share them starve each other. turbo builds
- * what tests need; all of the rest is built and checked with the long tests.
- */
-function test(parts, args) {
-  const built = parts.includes('long') ? turbo(['build', 'typecheck', '--concurrency=2']) : 0;
-  const failed = parts.filter((part) =>
-    turbo(['test', '--concurrency=1', '--continue', ...args], { TESTED_PART: part }),
-  );
-  const summary = spawnSync(process.execPath, [join(root, 'scripts/summary.mjs'), parts.length > 1 ? 'all' : 'short'], {
-    stdio: ['ignore', 'inherit', 'inherit'],
-  });
-  process.exit(built || failed.length || summary.status || 0);
+/** One package's tests at a time: Jest already uses all cores, and tests that share them starve each other. */
+function test(part, args, priority) {
+  return turbo(['test', '--concurrency=1', '--continue', ...args], { env: { TESTED_PART: part }, priority });
 }
 
-function turbo(args, env = {}) {
+/**
+ * Most long tests wait for servers and disks. The simulations and the type check need only CPU time and have no
+ * deadlines, so they run beside those tests at the lowest priority.
+ */
+async function testAll(args) {
+  const before = [await turbo(['build', '--concurrency=2']), await test('short', args)];
+  const priority = constants.priority.PRIORITY_LOW;
+  const typecheck = runTool('pnpm', ['typecheck'], { priority });
+  // A filter among the arguments would select its packages in both runs.
+  const tests =
+    args.length > 0
+      ? [test('long', args)]
+      : [test('long', ['--filter=!@robustmq/simulation']), test('long', ['--filter=@robustmq/simulation'], priority)];
+  return [...before, ...(await Promise.all([typecheck, ...tests]))];
+}
+
+function finish(part, statuses) {
+  run(process.execPath, [join(root, 'scripts/summary.mjs'), part]);
+  process.exit(statuses.some((status) => status !== 0) ? 1 : 0);
+}
+
+function turbo(args, options) {
+  return runTool('turbo', ['run', ...args, '--output-logs=new-only'], options);
+}
+
+/** Runs a development dependency, and resolves with its exit code. */
+async function runTool(name, args, { env, priority } = {}) {
   const bin = join(root, 'node_modules/.bin');
-  const { status } = spawnSync(join(bin, 'turbo'), ['run', ...args, '--output-logs=new-only'], {
+  const child = spawn(join(bin, name), args, {
     cwd: root,
     stdio: ['ignore', 'inherit', 'inherit'],
     env: {
@@ -147,6 +165,9 @@ function turbo(args, env = {}) {
       PATH: `${bin}:${process.env.PATH}`,
     },
   });
+  await once(child, 'spawn');
+  if (priority !== undefined) setPriority(child.pid, priority);
+  const [status] = await once(child, 'exit');
   return status ?? 1;
 }
 

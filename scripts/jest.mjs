@@ -27,12 +27,12 @@ const chosen = {
   long: [...workers, '--runTestsByPath', ...long],
   short: long.map((path) => `--testPathIgnorePatterns=/${path}$`),
 };
-/** The sources are bundled if many short tests import them. Otherwise Jest loads each file separately. */
-const isBundled = part === 'short' && folder.startsWith('packages/') && folder !== 'packages/stdx';
+/** The sources are bundled if many tests import them. Otherwise Jest loads each file separately. */
+const isBundled = part !== undefined && folder.startsWith('packages/') && folder !== 'packages/stdx';
 const bundle = isBundled ? await testedSources() : '';
 const statuses = [run([...reportingTo(results), ...(chosen[part] ?? [])], bundle)];
 if (part === 'long' && existsSync(PEERS))
-  statuses.push(run([...reportingTo('.test-results.peers.json'), '--config', PEERS], await testedSources()));
+  statuses.push(run([...reportingTo('.test-results.peers.json'), '--config', PEERS], bundle));
 process.exit(statuses.find((status) => status !== 0) ?? 0);
 
 function run(args, sources) {

@@ -1,1 +1,4 @@
-export { default } from '../../jest.preset.mjs';
+import preset from '../../jest.preset.mjs';
+
+// `npm run test:all` gives the simulations only the CPU time that other tests leave, so their timeout spans that run.
+export default { ...preset, testTimeout: 30 * 60_000 };

@@ -9,28 +9,19 @@ import { reportsOf } from './run-simulation.js';
  * the cluster code.
  */
 const SEEDS = 8;
-const MINUTES = 60_000;
 
 describe('active-active brokers under chaos', () => {
-  it(
-    `keep their guarantees for ${SEEDS} seeds`,
-    async () => {
-      const { run, reports } = await reportsOf<BrokerSimulationReport>('--many-brokers', '--seeds', String(SEEDS));
-      expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-      expect(run.code).toBe(0);
-      expect(reports.filter(({ calls }) => calls.acknowledged > 50).length).toBeGreaterThan(SEEDS / 2);
-    },
-    5 * MINUTES,
-  );
+  it(`keep their guarantees for ${SEEDS} seeds`, async () => {
+    const { run, reports } = await reportsOf<BrokerSimulationReport>('--many-brokers', '--seeds', String(SEEDS));
+    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
+    expect(run.code).toBe(0);
+    expect(reports.filter(({ calls }) => calls.acknowledged > 50).length).toBeGreaterThan(SEEDS / 2);
+  });
 
-  it(
-    'keep them while their streams change',
-    async () => {
-      const { run } = await reportsOf('--many-brokers', '--from', '442', '--seeds', '4', '--seconds', '15');
-      expect([run.code, run.lines.filter((line) => line.includes('VIOLATION'))]).toEqual([0, []]);
-    },
-    5 * MINUTES,
-  );
+  it('keep them while their streams change', async () => {
+    const { run } = await reportsOf('--many-brokers', '--from', '442', '--seeds', '4', '--seconds', '15');
+    expect([run.code, run.lines.filter((line) => line.includes('VIOLATION'))]).toEqual([0, []]);
+  });
 });
 
 describe('a fault planted in active-active brokers', () => {

@@ -6,21 +6,16 @@ import { reportsOf } from './run-simulation.js';
 
 /** Few, to keep CI short: run `pnpm simulate --backups --seeds 1000` after a change to backups or to recovery. */
 const SEEDS = 24;
-const MINUTES = 60_000;
 
 describe('a backup of brokers under chaos', () => {
-  it(
-    `keeps its guarantees after a restore for ${SEEDS} seeds`,
-    async () => {
-      const { run, reports } = await reportsOf<BackupSimulationReport>('--backups', '--seeds', String(SEEDS));
-      expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-      expect(run.code).toBe(0);
-      for (const count of ['acknowledgedDuringBackup', 'arrivedAfterRestore'] as const)
-        expect(reports.filter(({ calls }) => calls[count] > 0).length).toBeGreaterThan(SEEDS / 2);
-      expect(reports.some(({ calls }) => calls.trimmedDuringCopy > 0)).toBe(true);
-    },
-    5 * MINUTES,
-  );
+  it(`keeps its guarantees after a restore for ${SEEDS} seeds`, async () => {
+    const { run, reports } = await reportsOf<BackupSimulationReport>('--backups', '--seeds', String(SEEDS));
+    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
+    expect(run.code).toBe(0);
+    for (const count of ['acknowledgedDuringBackup', 'arrivedAfterRestore'] as const)
+      expect(reports.filter(({ calls }) => calls[count] > 0).length).toBeGreaterThan(SEEDS / 2);
+    expect(reports.some(({ calls }) => calls.trimmedDuringCopy > 0)).toBe(true);
+  });
 });
 
 describe('a fault planted in the backup', () => {

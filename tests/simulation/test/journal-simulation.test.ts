@@ -3,51 +3,46 @@ import type { JournalSimulationReport } from '@robustmq/journal-engine/testing';
 import { reportsOf, simulate } from './run-simulation.js';
 
 const SEEDS = 100;
-const MINUTES = 60_000;
 
 describe('the replicated journal under chaos', () => {
-  it(
-    `keeps its guarantees for ${SEEDS} seeds of 5 simulated seconds, deterministically`,
-    async () => {
-      const { run, reports } = await reportsOf<JournalSimulationReport>(
-        '--journal',
-        '--seeds',
-        String(SEEDS),
-        '--jobs',
-        '2',
-      );
-      expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-      expect(run.code).toBe(0);
-      expect(reports).toHaveLength(SEEDS);
-      // Each fault must occur often enough, or it is not tested.
-      const share = (happened: (report: JournalSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
-      expect(share(({ calls }) => calls.acknowledged > 30)).toBeGreaterThan(0.8);
-      expect(share(({ calls }) => calls.unknown > 0)).toBeGreaterThan(0.3);
-      expect(share(({ epochs }) => epochs > 3)).toBeGreaterThan(0.5);
-      expect(share(({ repaired }) => repaired > 0)).toBeGreaterThan(0.3);
-      expect(share(({ swaps }) => swaps > 0)).toBeGreaterThan(0.1);
-      expect(share(({ tiered }) => tiered > 0)).toBeGreaterThan(0.3);
-      for (const fault of ['store away', 'store slow', 'rotten object'])
-        expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.05]).toEqual([fault, true]);
-      for (const fault of [
-        'power loss',
-        'power loss of all',
-        'pause',
-        'split',
-        'meta away',
-        'disk error',
-        'disk full',
-        'disk away',
-      ]) {
-        expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.15]).toEqual([fault, true]);
-      }
-      expect(share(({ disks }) => disks > 1)).toBeGreaterThan(0.2);
-      const again = await reportsOf<JournalSimulationReport>('--journal', '--seeds', '4');
-      expect(again.reports).toEqual(reports.filter(({ seed }) => seed <= 4).sort((a, b) => a.seed - b.seed));
-      expect(new Set(again.reports.map(({ trace }) => trace)).size).toBe(4);
-    },
-    15 * MINUTES,
-  );
+  it(`keeps its guarantees for ${SEEDS} seeds of 5 simulated seconds, deterministically`, async () => {
+    const { run, reports } = await reportsOf<JournalSimulationReport>(
+      '--journal',
+      '--seeds',
+      String(SEEDS),
+      '--jobs',
+      '2',
+    );
+    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
+    expect(run.code).toBe(0);
+    expect(reports).toHaveLength(SEEDS);
+    // Each fault must occur often enough, or it is not tested.
+    const share = (happened: (report: JournalSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
+    expect(share(({ calls }) => calls.acknowledged > 30)).toBeGreaterThan(0.8);
+    expect(share(({ calls }) => calls.unknown > 0)).toBeGreaterThan(0.3);
+    expect(share(({ epochs }) => epochs > 3)).toBeGreaterThan(0.5);
+    expect(share(({ repaired }) => repaired > 0)).toBeGreaterThan(0.3);
+    expect(share(({ swaps }) => swaps > 0)).toBeGreaterThan(0.1);
+    expect(share(({ tiered }) => tiered > 0)).toBeGreaterThan(0.3);
+    for (const fault of ['store away', 'store slow', 'rotten object'])
+      expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.05]).toEqual([fault, true]);
+    for (const fault of [
+      'power loss',
+      'power loss of all',
+      'pause',
+      'split',
+      'meta away',
+      'disk error',
+      'disk full',
+      'disk away',
+    ]) {
+      expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.15]).toEqual([fault, true]);
+    }
+    expect(share(({ disks }) => disks > 1)).toBeGreaterThan(0.2);
+    const again = await reportsOf<JournalSimulationReport>('--journal', '--seeds', '4');
+    expect(again.reports).toEqual(reports.filter(({ seed }) => seed <= 4).sort((a, b) => a.seed - b.seed));
+    expect(new Set(again.reports.map(({ trace }) => trace)).size).toBe(4);
+  });
 
   it('keeps its guarantees for seeds that exposed a rare bug', async () => {
     // Regression: files were left behind on a disk that returned.

@@ -6,21 +6,16 @@ import { reportsOf } from './run-simulation.js';
 
 /** Few, to keep CI short: run `pnpm simulate --one-broker --seeds 1000` after a change to startup or shutdown. */
 const SEEDS = 20;
-const MINUTES = 60_000;
 
 describe('a single broker that restarts, under chaos', () => {
-  it(
-    `keeps its guarantees for ${SEEDS} seeds`,
-    async () => {
-      const { run, reports } = await reportsOf<BrokerSimulationReport>('--one-broker', '--seeds', String(SEEDS));
-      expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-      expect(run.code).toBe(0);
-      expect(reports.filter(({ calls }) => calls.acknowledged > 50).length).toBeGreaterThan(SEEDS / 2);
-      for (const restart of ['stop', 'kill'])
-        expect(reports.filter(({ faults }) => (faults[restart] ?? 0) > 0).length).toBeGreaterThan(SEEDS / 2);
-    },
-    5 * MINUTES,
-  );
+  it(`keeps its guarantees for ${SEEDS} seeds`, async () => {
+    const { run, reports } = await reportsOf<BrokerSimulationReport>('--one-broker', '--seeds', String(SEEDS));
+    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
+    expect(run.code).toBe(0);
+    expect(reports.filter(({ calls }) => calls.acknowledged > 50).length).toBeGreaterThan(SEEDS / 2);
+    for (const restart of ['stop', 'kill'])
+      expect(reports.filter(({ faults }) => (faults[restart] ?? 0) > 0).length).toBeGreaterThan(SEEDS / 2);
+  });
 });
 
 describe('a fault planted in a single broker', () => {

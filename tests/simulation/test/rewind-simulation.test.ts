@@ -3,7 +3,6 @@ import type { BrokerSimulationReport } from '../src/brokers/broker-simulation.js
 import { reportsOf } from './run-simulation.js';
 
 const SEEDS = 6;
-const MINUTES = 60_000;
 
 // Half of these seeds write index checkpoints. The planted faults are with those of active-active brokers.
 it.each(['--one-broker', '--many-brokers'])(
@@ -15,5 +14,4 @@ it.each(['--one-broker', '--many-brokers'])(
     expect(run.code).toBe(0);
     expect(reports.filter(({ rewinds }) => rewinds > 0).length).toBeGreaterThan(SEEDS / 2);
   },
-  5 * MINUTES,
 );

@@ -3,43 +3,38 @@ import type { MetaSimulationReport } from '@robustmq/meta-raft/testing';
 import { reportsOf } from './run-simulation.js';
 
 const SEEDS = 40;
-const MINUTES = 60_000;
 
 describe('the metadata service under chaos', () => {
-  it(
-    `keeps its guarantees for ${SEEDS} seeds of 60 simulated seconds, deterministically`,
-    async () => {
-      const { run, reports } = await reportsOf<MetaSimulationReport>('--seeds', String(SEEDS), '--jobs', '2');
-      expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-      expect(run.code).toBe(0);
-      expect(reports).toHaveLength(SEEDS);
-      // Each fault must occur often enough, or it is not tested.
-      const share = (happened: (report: MetaSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
-      expect(share(({ snapshots }) => snapshots > 0)).toBeGreaterThan(0.05);
-      expect(share(({ leasesEnded }) => leasesEnded > 0)).toBeGreaterThan(0.5);
-      expect(share(({ leaders }) => leaders > 2)).toBeGreaterThan(0.5);
-      expect(share(({ restarts }) => restarts > 0)).toBeGreaterThan(0.1);
-      expect(share(({ bitsFlipped }) => bitsFlipped > 0)).toBeGreaterThan(0.05);
-      expect(share(({ damageFound }) => damageFound > 0)).toBeGreaterThan(0.03);
-      expect(share(({ shortMs }) => shortMs > 0)).toBeGreaterThan(0.05);
-      expect(share(({ transactions }) => transactions > 0)).toBeGreaterThan(0.3);
-      expect(share(({ watched }) => watched > 20)).toBeGreaterThan(0.8);
-      expect(share(({ calls }) => calls.returned > 50)).toBeGreaterThan(0.8);
-      expect(share(({ unjudged }) => unjudged > 0)).toBeLessThan(0.05);
-      for (const fault of [
-        'power loss',
-        'pause',
-        'one-way cut',
-        'disk stall',
-        'membership change',
-        'leadership transfer',
-      ]) {
-        expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.2]).toEqual([fault, true]);
-      }
-      const again = await reportsOf<MetaSimulationReport>('--seeds', '4');
-      expect(again.reports).toEqual(reports.filter(({ seed }) => seed <= 4).sort((a, b) => a.seed - b.seed));
-      expect(new Set(again.reports.map(({ trace }) => trace)).size).toBe(4);
-    },
-    10 * MINUTES,
-  );
+  it(`keeps its guarantees for ${SEEDS} seeds of 60 simulated seconds, deterministically`, async () => {
+    const { run, reports } = await reportsOf<MetaSimulationReport>('--seeds', String(SEEDS), '--jobs', '2');
+    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
+    expect(run.code).toBe(0);
+    expect(reports).toHaveLength(SEEDS);
+    // Each fault must occur often enough, or it is not tested.
+    const share = (happened: (report: MetaSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
+    expect(share(({ snapshots }) => snapshots > 0)).toBeGreaterThan(0.05);
+    expect(share(({ leasesEnded }) => leasesEnded > 0)).toBeGreaterThan(0.5);
+    expect(share(({ leaders }) => leaders > 2)).toBeGreaterThan(0.5);
+    expect(share(({ restarts }) => restarts > 0)).toBeGreaterThan(0.1);
+    expect(share(({ bitsFlipped }) => bitsFlipped > 0)).toBeGreaterThan(0.05);
+    expect(share(({ damageFound }) => damageFound > 0)).toBeGreaterThan(0.03);
+    expect(share(({ shortMs }) => shortMs > 0)).toBeGreaterThan(0.05);
+    expect(share(({ transactions }) => transactions > 0)).toBeGreaterThan(0.3);
+    expect(share(({ watched }) => watched > 20)).toBeGreaterThan(0.8);
+    expect(share(({ calls }) => calls.returned > 50)).toBeGreaterThan(0.8);
+    expect(share(({ unjudged }) => unjudged > 0)).toBeLessThan(0.05);
+    for (const fault of [
+      'power loss',
+      'pause',
+      'one-way cut',
+      'disk stall',
+      'membership change',
+      'leadership transfer',
+    ]) {
+      expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.2]).toEqual([fault, true]);
+    }
+    const again = await reportsOf<MetaSimulationReport>('--seeds', '4');
+    expect(again.reports).toEqual(reports.filter(({ seed }) => seed <= 4).sort((a, b) => a.seed - b.seed));
+    expect(new Set(again.reports.map(({ trace }) => trace)).size).toBe(4);
+  });
 });
