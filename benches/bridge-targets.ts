@@ -30,13 +30,12 @@ export async function startDatabase(): Promise<Target | undefined> {
   return {
     name: `PostgreSQL ${version?.['server_version']?.split(' ')[0]}`,
     settings: [
-      ...[
-        'mqtt.topics.streams=b b/#',
-        `bridges.remote.url=${server.url}`,
-        'bridges.remote.out=b/+',
-        'bridges.remote.table=readings',
-      ],
-      ...[`bridges.remote.columns.time=\${time}`, `bridges.remote.columns.device=\${1}`],
+      'mqtt.topics.streams=b b/#',
+      `bridges.remote.url=${server.url}`,
+      'bridges.remote.out=b/+',
+      'bridges.remote.table=readings',
+      `bridges.remote.columns.time=\${time}`,
+      `bridges.remote.columns.device=\${1}`,
       `bridges.remote.columns.celsius=\${json.celsius}`,
     ],
     open: () => server.run(),

@@ -30,7 +30,10 @@ export const BUNDLED = {
   alias: { 'readable-stream': 'node:stream' },
   external: [
     // Optional dependencies for external storage and QUIC. Users install them next to the server (docs/backends.md).
-    ...['@aws-sdk/client-s3', '@matrixai/quic', 'ioredis', 'pg'],
+    '@aws-sdk/client-s3',
+    '@matrixai/quic',
+    'ioredis',
+    'pg',
     // Loaded only by gRPC's channelz and ORCA, which are not used.
     '@grpc/proto-loader',
   ],

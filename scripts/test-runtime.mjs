@@ -18,9 +18,35 @@ const bundle = process.env.TESTED_SOURCES;
  * to the bundle as arguments, which avoids that cost.
  */
 const GLOBALS = [
-  ...['Array', 'ArrayBuffer', 'BigInt', 'Boolean', 'Buffer', 'DataView', 'Error', 'Infinity', 'JSON', 'Map', 'Math'],
-  ...['NaN', 'Number', 'Object', 'Promise', 'Proxy', 'RangeError', 'Reflect', 'RegExp', 'Set', 'String', 'Symbol'],
-  ...['SyntaxError', 'TypeError', 'URL', 'Uint8Array', 'WeakMap', 'WeakRef', 'WeakSet'],
+  'Array',
+  'ArrayBuffer',
+  'BigInt',
+  'Boolean',
+  'Buffer',
+  'DataView',
+  'Error',
+  'Infinity',
+  'JSON',
+  'Map',
+  'Math',
+  'NaN',
+  'Number',
+  'Object',
+  'Promise',
+  'Proxy',
+  'RangeError',
+  'Reflect',
+  'RegExp',
+  'Set',
+  'String',
+  'Symbol',
+  'SyntaxError',
+  'TypeError',
+  'URL',
+  'Uint8Array',
+  'WeakMap',
+  'WeakRef',
+  'WeakSet',
 ];
 
 /** The export names of the bundled modules, known after the bundle's first evaluation. */

@@ -6,10 +6,29 @@ const base = Number(process.argv[process.argv.indexOf('--base') + 1] ?? 0);
 const REVISIONS = new Set(['revision', 'create_revision', 'mod_revision', 'compact_revision']);
 const ASIDE = new Set([
   // in headers, members and statuses
-  ...['cluster_id', 'member_id', 'raft_term', 'raftTerm', 'raftIndex', 'raftAppliedIndex', 'leader', 'dbSize'],
-  ...['dbSizeInUse', 'hash', 'ID', 'id', 'name', 'peerURLs', 'clientURLs', 'lease', 'Endpoint', 'ttl', 'TTL'],
+  'cluster_id',
+  'member_id',
+  'raft_term',
+  'raftTerm',
+  'raftIndex',
+  'raftAppliedIndex',
+  'leader',
+  'dbSize',
+  'dbSizeInUse',
+  'hash',
+  'ID',
+  'id',
+  'name',
+  'peerURLs',
+  'clientURLs',
+  'lease',
+  'Endpoint',
+  'ttl',
+  'TTL',
   // in warnings of the client library
-  ...['ts', 'caller', 'target'],
+  'ts',
+  'caller',
+  'target',
 ]);
 
 function plain(value, name = '') {

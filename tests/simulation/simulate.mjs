@@ -87,7 +87,10 @@ function take(line) {
  * seeds. Errors record no stack trace unless it is needed.
  */
 const RUNTIME = [
-  ...['--min-semi-space-size=64', '--max-semi-space-size=64', '--initial-old-space-size=512', '--single-threaded-gc'],
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=512',
+  '--single-threaded-gc',
   ...(values.story ? [] : ['--stack-trace-limit=0']),
 ];
 

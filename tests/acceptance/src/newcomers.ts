@@ -42,10 +42,23 @@ const manySubscriptions: Scenario = {
 
 /** The topics that dashboards and exporters for other brokers read. */
 const NUMBERS = [
-  ...['clients/connected', 'clients/disconnected', 'clients/maximum', 'clients/total', 'subscriptions/count'],
-  ...['bytes/received', 'bytes/sent', 'messages/received', 'messages/sent', 'retained messages/count'],
-  ...['publish/messages/received', 'publish/messages/sent', 'publish/messages/dropped'],
-  ...['publish/bytes/received', 'publish/bytes/sent', 'store/messages/count', 'store/messages/bytes'],
+  'clients/connected',
+  'clients/disconnected',
+  'clients/maximum',
+  'clients/total',
+  'subscriptions/count',
+  'bytes/received',
+  'bytes/sent',
+  'messages/received',
+  'messages/sent',
+  'retained messages/count',
+  'publish/messages/received',
+  'publish/messages/sent',
+  'publish/messages/dropped',
+  'publish/bytes/received',
+  'publish/bytes/sent',
+  'store/messages/count',
+  'store/messages/bytes',
 ];
 
 const sysNames: Scenario = {

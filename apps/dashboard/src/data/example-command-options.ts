@@ -3,7 +3,10 @@ export function clientOptions(url: string): string {
   const [, scheme, host = '', port, path = ''] = /^(\w+):\/\/(.+):(\d+)(\/.*)?$/.exec(url) ?? [];
   return [
     ...(scheme === 'mqtt' ? [] : ['-l', scheme]),
-    ...['-h', quoted(scheme?.startsWith('ws') ? host : host.replace(/^\[|\]$/g, '')), '-p', port],
+    '-h',
+    quoted(scheme?.startsWith('ws') ? host : host.replace(/^\[|\]$/g, '')),
+    '-p',
+    port,
     ...(path === '' ? [] : ['--path', quoted(path)]),
   ].join(' ');
 }

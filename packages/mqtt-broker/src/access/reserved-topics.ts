@@ -3,8 +3,15 @@
 
 /** Reserved first levels: statistics, prefixes that are stripped from topics and filters, bridge topics and alarms. */
 const RESERVED: ReadonlySet<string> = new Set([
-  ...['$SYS', '$share', '$queue', '$exclusive', '$replay', '$delayed'],
-  ...['$bridge', '$refused', '$silent'],
+  '$SYS',
+  '$share',
+  '$queue',
+  '$exclusive',
+  '$replay',
+  '$delayed',
+  '$bridge',
+  '$refused',
+  '$silent',
 ]);
 
 /** Returns whether this is a dead-letter topic, where bridges publish messages that their target rejected. */

@@ -14,8 +14,16 @@ const IGNORED: Partial<Record<keyof AedesOptions, string>> = {
 
 const LIBRARY_OPTIONS: ReadonlySet<string> = new Set([
   ...Object.keys({ ...IGNORED, ...DEFAULT_HANDLERS }),
-  ...['id', 'heartbeatInterval', 'connectTimeout', 'keepaliveLimit', 'maxInflightInbound', 'maxClientsIdLength'],
-  ...['maxTopicLevels', 'decodeProtocol', 'trustProxy', 'trustedProxies'],
+  'id',
+  'heartbeatInterval',
+  'connectTimeout',
+  'keepaliveLimit',
+  'maxInflightInbound',
+  'maxClientsIdLength',
+  'maxTopicLevels',
+  'decodeProtocol',
+  'trustProxy',
+  'trustedProxies',
 ]);
 
 const HOUR_MS = 3_600_000;

@@ -44,7 +44,10 @@ export function packSession(session: TransferredSession): object {
     unread: unread.map(({ shard, offset, to }) => [shard, offset, to]),
     sentBelow,
     handshakes: handshakes.map(({ kind, packetId, at: { shard, offset, publishedAtMs } }) => [
-      ...[KINDS.indexOf(kind), packetId, shard, offset],
+      KINDS.indexOf(kind),
+      packetId,
+      shard,
+      offset,
       ...(publishedAtMs === undefined ? [] : [publishedAtMs]),
     ]),
     received,

@@ -142,7 +142,11 @@ async function store(
     if (payload.length < LARGE_BYTES) continue;
     const bytes = key === undefined ? null : Buffer.from(key);
     await query('INSERT INTO record VALUES ($1, $2, $3, $4, $5, $6)', [
-      ...[id, offset, lastMs, bytes, JSON.stringify(tags)],
+      id,
+      offset,
+      lastMs,
+      bytes,
+      JSON.stringify(tags),
       payload,
     ]);
   }
