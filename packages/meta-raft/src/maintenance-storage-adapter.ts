@@ -1,6 +1,5 @@
 import type { Disk } from '@robustmq/wal';
 import type { StorageAccess } from './service/maintenance-storage-interface.js';
-import { directoryBytes } from './storage/directory-size.js';
 import type { SpaceGuard } from './storage/disk-space-guard.js';
 import type { MetaStateMachine } from './storage/persistent-state-machine.js';
 
@@ -23,4 +22,31 @@ export function nodeStorage({ disk, directory, machine, guard }: NodeStorageDeps
     compact: () => machine.compactTables(),
     checkSpace: () => guard.check(),
   };
+}
+
+interface DirectoryBytes {
+  readonly all: number;
+  /** The total size of the `.log` files. */
+  readonly logs: number;
+}
+
+/** Resolves with the total size of a directory's files. A concurrently deleted file counts as 0. */
+async function directoryBytes(disk: Disk, directory: string): Promise<DirectoryBytes> {
+  let all = 0;
+  let logs = 0;
+  for (const name of await disk.list(directory)) {
+    const bytes = await fileBytes(disk, `${directory}/${name}`).catch(() => 0);
+    all += bytes;
+    if (name.endsWith('.log')) logs += bytes;
+  }
+  return { all, logs };
+}
+
+async function fileBytes(disk: Disk, path: string): Promise<number> {
+  const file = await disk.open(path, 'read');
+  try {
+    return await file.size();
+  } finally {
+    await file.close();
+  }
 }

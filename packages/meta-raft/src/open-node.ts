@@ -5,7 +5,6 @@ import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupId, type GroupName, groupNameOf } from './driver/group-id.js';
 import { MultiRaft } from './driver/multi-raft.js';
 import type { NodeIdentity } from './driver/node-identity-codec.js';
-import { noPeers } from './driver/noop-transport.js';
 import { PeerIncarnations } from './driver/peer-incarnations.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import { SnapshotSpool } from './driver/snapshot-spool.js';
@@ -192,3 +191,12 @@ function openTransport(
     { clock, prng: prng.fork('peers'), logger },
   );
 }
+
+/** The no-op transport of a standalone node. */
+const noPeers: PeerTransport = {
+  start: () => {},
+  setPeers: () => {},
+  send: () => {},
+  sendSnapshot: (group) => Promise.reject(new MetaError('UNAVAILABLE', `Group ${group} has no other members.`)),
+  close: async () => {},
+};

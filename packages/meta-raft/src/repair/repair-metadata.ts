@@ -13,13 +13,16 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 import { copyFiles, type Disk, replaceLog } from '@robustmq/wal';
 import { allMembers, incarnationOf } from '../core/membership.js';
-import type { Membership, NodeId } from '../core/types.js';
+import type { Entry, Membership, NodeId } from '../core/types.js';
 import { GROUP_IDS, type GroupId, type GroupName, isGroupName } from '../driver/group-id.js';
 import type { RecoveredLog } from '../driver/log-store-interface.js';
 import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
 import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/node-identity-codec.js';
 import type { AppliedState } from '../driver/state-machine-interface.js';
 import { MetaError } from '../errors.js';
+import { everyOperation } from '../state/command.js';
+import { decodeCommand } from '../state/command-codec.js';
+import { keyToText } from '../state/key-range.js';
 import { logDirectoryIn, stateDirectoryIn } from '../storage/directory-layout.js';
 import { openLevelDatabase } from '../storage/level-database.js';
 import { MetaStateMachine } from '../storage/persistent-state-machine.js';
@@ -28,7 +31,6 @@ import { RaftLogStore } from '../storage/raft-log-store.js';
 import { openSnapshotFile } from '../storage/snapshot-file.js';
 import { decodeStateStream } from '../storage/snapshot-stream-codec.js';
 import { stateCopyPath } from '../storage/state-backup.js';
-import { changedKeys } from './keys-changed-by-entry.js';
 import { type DamagedFile, SalvagedRaftLog } from './salvaged-raft-log.js';
 
 export interface RepairMetadataOptions {
@@ -292,5 +294,20 @@ class MetadataRepair {
     } else {
       await copyFiles(disk, { from: path, to: `${to}/${name}` });
     }
+  }
+}
+
+/** Returns the keys that the entry puts or deletes, or none if the entry is unreadable. */
+function changedKeys({ kind, payload }: Entry): string[] {
+  if (kind !== 'command') return [];
+  try {
+    const { body } = decodeCommand(payload);
+    if (body.kind !== 'transact') return [];
+    return [...everyOperation(body)].flatMap((operation) => {
+      if (operation.op === 'put') return [keyToText(operation.key)];
+      return operation.op === 'delete' ? [keyToText(operation.range.key)] : [];
+    });
+  } catch {
+    return [];
   }
 }

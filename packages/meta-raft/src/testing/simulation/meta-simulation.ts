@@ -7,13 +7,14 @@
 
 import { AssertionFailure, assert } from '@robustmq/stdx/assert';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { SimDiskFault } from '@robustmq/wal/testing';
 import type { KeyValue } from '../../client/meta-client-interface.js';
 import { isJoint, isMember, NO_MEMBERSHIP } from '../../core/membership.js';
 import type { Message, NodeId } from '../../core/types.js';
 import { type GroupId, type GroupName, groupNameOf } from '../../driver/group-id.js';
+import { MetaError } from '../../errors.js';
 import { ClusterOracle } from './cluster-oracle.js';
 import { agree, leaderOf } from './convergence.js';
-import { isDamage, isDiskFault, isRejectedNode } from './expected-failures.js';
 import { describe, describeCluster, judge } from './final-checks.js';
 import { Nemesis } from './nemesis.js';
 import { randomGroups, randomSettings } from './random-settings.js';
@@ -336,4 +337,22 @@ function nameOf(group: GroupId): GroupName {
   const found = groupNameOf(group);
   assert(found, `group ${group} has a name`);
   return found;
+}
+
+/** Returns whether a node that lost its disk was rejected. */
+function isRejectedNode(error: unknown): boolean {
+  return error instanceof MetaError && (error.code === 'WRONG_INCARNATION' || error.code === 'ALREADY_FOUNDED');
+}
+
+/** Returns whether a node detected corruption on its disk. */
+function isDamage(error: unknown): boolean {
+  return error instanceof MetaError && error.code === 'DAMAGED';
+}
+
+function isDiskFault(error: unknown): boolean {
+  for (let cause = error; cause instanceof Error; cause = cause.cause) {
+    if (cause instanceof AssertionFailure || (cause instanceof MetaError && cause.code === 'DAMAGED')) return false;
+    if (cause instanceof SimDiskFault) return true;
+  }
+  return false;
 }
