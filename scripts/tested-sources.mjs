@@ -72,7 +72,9 @@ const leftOut = {
     builder.onResolve({ filter: /^@jest\/globals$/ }, ({ path }) => ({ path, external: true }));
     builder.onResolve({ filter: LEFT_OUT }, async ({ path, resolveDir, kind, pluginData }) => {
       if (pluginData === leftOut) return undefined;
-      const found = await builder.resolve(path, { resolveDir, kind, pluginData: leftOut });
+      // The bundle is CommonJS, so a static import becomes a call of require().
+      const loadedAs = kind === 'import-statement' ? 'require-call' : kind;
+      const found = await builder.resolve(path, { resolveDir, kind: loadedAs, pluginData: leftOut });
       return { path: found.path || path, external: true };
     });
   },
