@@ -143,7 +143,7 @@ export class SessionLifecycle {
 
   #move(session: Session, transition: keyof typeof TRANSITIONS): void {
     const { from, to }: { from: readonly SessionPhase[]; to: SessionPhase } = TRANSITIONS[transition];
-    assert(from.includes(session.phase), 'a transition must start in one of its source phases');
+    assert(from.includes(session.phase), 'a transition must start in one of its source phases', session.phase);
     this.#stopTimers(session);
     if (session.phase === 'new') this.#registry.add(session);
     session.phase = to;
