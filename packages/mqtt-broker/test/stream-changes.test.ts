@@ -206,7 +206,7 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
     const reader = await cluster.connect(a, durable('reader'));
     reader.subscribe('$replay/offset-9/logs/#', { qos: 1 });
     await cluster.pass(100);
-    expect(reader.received).toContainEqual(expect.objectContaining({ type: 'suback', reasonCodes: [0x8f] }));
+    expect(reader.log).toContain('suback 1 0x8f');
   });
 
   it('a slow consume() fails rather than skip a stream that came and went', async () => {
