@@ -16,8 +16,8 @@ const layer = (name, allowed, why) => ({
 });
 
 /**
- * Within a package a folder imports only from those before it, and the errors; the files beside the folders put
- * everything together. A folder without a place in the order imports nothing.
+ * Within a package a folder imports only from those before it, and the errors; the files beside the folders and
+ * composition-root/ put everything together. Any other folder without a place in the order imports nothing.
  */
 const order = (name, folders) => [
   {
@@ -26,7 +26,7 @@ const order = (name, folders) => [
     comment: 'a folder needs a place in the order of its package, here and in ARCHITECTURE.md',
     from: {
       path: `${inside(name)}[^/]+/`,
-      pathNot: [production.pathNot, ...folders.map((folder) => `${inside(name)}${folder}/`)],
+      pathNot: [production.pathNot, '/composition-root/', ...folders.map((folder) => `${inside(name)}${folder}/`)],
     },
     to: { path: inside(name) },
   },
@@ -191,11 +191,10 @@ module.exports = {
       'silence',
       'engine-api',
       'subscribe',
-      'pipeline',
+      'shard-lifecycle',
       'session-lifecycle',
       'import',
       'admin',
-      'engine',
       'connection',
       'sys',
       'aedes',

@@ -1,11 +1,10 @@
-// A running broker: listeners, connections, and the engine.
+// A running broker: its listeners and connections, and its public API. composition-root/ creates it.
 
 import { type Duplex, duplexPair } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnSet } from '@robustmq/stdx/churn-map';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nullLogger } from '@robustmq/stdx/logger';
-import { nullMetrics } from '@robustmq/stdx/metrics';
+import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import type { Access } from './access/auth-setup.js';
 import type { ClientIdentity } from './access/authorizer.js';
@@ -13,7 +12,6 @@ import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
-import { type BrokerComponents, type BrokerDeps, connectionDepsOf, hooksOf } from './broker-deps.js';
 import { BROKER_VERSION } from './broker-version.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
@@ -25,9 +23,9 @@ import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge
 import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type { ListenedTo, MessageListener } from './delivery/in-process-message-types.js';
 import { type DrainOptions, drainBroker, type PeersAccept, rebalanceClients, type SendAwayOptions } from './drain.js';
-import type { ObservedEngine } from './engine/engine.js';
+import type { Engine } from './engine.js';
 import type { EngineStats } from './engine-api/engine-contract.js';
-import { InProcessPubSub, type ProgramMessage } from './in-process-pubsub.js';
+import type { InProcessPubSub, ProgramMessage } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName, LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
@@ -44,7 +42,6 @@ import { type AttachOptions, attachTo, type WebServer } from './transport/attach
 import { transportOf } from './transport/duplex-stream-adapter.js';
 import type { Listener, OpenListener, OpenListenerDeps } from './transport/listener-interface.js';
 import type { ResolvedListener } from './transport/listener-options.js';
-import { openListener } from './transport/open-listener.js';
 import type { ClientTransport, PeerAddress } from './transport/transport.js';
 
 export interface Reconfiguration {
@@ -52,6 +49,23 @@ export interface Reconfiguration {
   readonly rules: readonly string[];
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
+}
+
+interface BrokerDeps {
+  readonly engine: Engine;
+  readonly pubSub: InProcessPubSub;
+  readonly access: Access;
+  readonly bans: BanEnforcer;
+  readonly connectionDeps: ConnectionDeps;
+  /** For the hook calls of bridges and of the aedes API. */
+  readonly hookDeps: HookRunnerDeps;
+  readonly metrics: MetricsRegistry;
+  readonly openListener: OpenListener;
+  /** See StartBrokerDeps. */
+  readonly aedesInstance: Pick<BrokerAedes, 'attach'> | undefined;
+  readonly beforeListening: ((broker: Broker) => Promise<void>) | undefined;
+  /** Called by close() once the listeners and connections are closed. */
+  readonly closeComponents: () => Promise<void>;
 }
 
 /** The buffer size of an in-process bridge connection, in each direction. */
@@ -62,16 +76,16 @@ const REFUSING_MAX = 64;
 
 export class Broker implements AsyncDisposable {
   #aedes: BrokerAedes<Broker> | undefined;
-  readonly #engine: ObservedEngine;
-  readonly #messages: InProcessPubSub;
-  readonly #onClosed: (() => Promise<void>) | undefined;
+  readonly #engine: Engine;
+  readonly #pubSub: InProcessPubSub;
+  readonly #closeComponents: () => Promise<void>;
   readonly #options: ResolvedBrokerOptions;
-  readonly #hooks: HookRunnerDeps;
+  readonly #hookDeps: HookRunnerDeps;
   /** Used for new connections. Open connections keep the object that they were created with. */
   #connectionDeps: ConnectionDeps;
   readonly #sys: SysTopics;
-  readonly #access: Access | undefined;
-  readonly #bans: BanEnforcer | undefined;
+  readonly #access: Access;
+  readonly #bans: BanEnforcer;
   readonly #connections: ChurnSet<Connection>;
   readonly #listeners: Listener[] = [];
   /** The connection count of each listener, which continues when serve() reopens the listener. */
@@ -99,51 +113,49 @@ export class Broker implements AsyncDisposable {
     if (this.#connections.size === 0) this.#onEmpty?.();
   };
 
-  private constructor(parts: BrokerComponents) {
-    const { engine, options, deps, messages } = parts;
-    const { clock, logger = nullLogger, metrics = nullMetrics } = deps;
+  private constructor(options: ResolvedBrokerOptions, deps: BrokerDeps) {
+    const { engine, connectionDeps, metrics } = deps;
+    const { clock, logger, counters, flushScheduler, readScheduler, inboundMemory, limitReporter, checks } =
+      connectionDeps;
     this.#engine = engine;
-    this.#messages = messages;
-    this.#onClosed = deps.onClosed;
+    this.#pubSub = deps.pubSub;
+    this.#closeComponents = deps.closeComponents;
     this.#options = options;
-    this.#hooks = hooksOf(parts);
+    this.#hookDeps = deps.hookDeps;
     this.#access = deps.access;
     this.#bans = deps.bans;
-    this.#openListener = deps.openListener ?? openListener;
+    this.#openListener = deps.openListener;
     this.#connections = new ChurnSet();
     this.#connectLimiter = new ConnectLimiter(options.connects, clock);
     this.#sockets = new OpenSocketLimiter(options.connects.connectionsMax + REFUSING_MAX, (address) =>
       this.#countRejected('connections', address),
     );
-    this.#connectionDeps = connectionDepsOf(parts);
-    excludeOnChange(this.#connections, this.#connectionDeps);
+    this.#connectionDeps = connectionDeps;
+    excludeOnChange(this.#connections, connectionDeps);
     const numbers: BrokerNumbers = {
-      ...this.#connectionDeps,
+      counters,
+      flushScheduler,
+      readScheduler,
+      inboundMemory,
+      limitReporter,
+      checks,
       connections: () => this.connectionCount,
       connectionsRejected: () => this.#rejected,
-      limits: this.#connectionDeps.limitReporter,
       engine: () => engine.stats,
     };
+    registerClusterMetrics(metrics, () => engine.clusterNumbers);
     registerBrokerMetrics(metrics, numbers);
     registerListenerMetrics(metrics, this.#loads);
     const { sysIntervalMs: intervalMs } = options;
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
   }
 
-  /** Opens a broker on an open engine, which it then owns. Resolves when the listeners are open. */
-  static async open(engine: ObservedEngine, options: ResolvedBrokerOptions, deps: BrokerDeps<Broker>): Promise<Broker> {
-    const { clock, logger = nullLogger, hooks } = deps;
-    registerClusterMetrics(deps.metrics ?? nullMetrics, () => engine.clusterNumbers);
-    const messages = new InProcessPubSub(engine, {
-      limits: options.limits.topics,
-      clock,
-      logger,
-      durability: deps.storage?.capabilities.durability,
-    });
-    const broker = new Broker({ engine, options, deps, messages });
+  /** Resolves when the listeners are open. If it fails, the caller closes the components. */
+  static async open(options: ResolvedBrokerOptions, deps: BrokerDeps): Promise<Broker> {
+    const broker = new Broker(options, deps);
     if (deps.aedesInstance)
       broker.#attachAedes(deps.aedesInstance as BrokerAedes<Broker>); // aedes.ts passes it
-    else if (hooks?.aedes) void broker.aedes;
+    else if (deps.hookDeps.hooks.aedes) void broker.aedes;
     try {
       await deps.beforeListening?.(broker);
       for (const [i, listener] of options.listeners.entries())
@@ -158,13 +170,13 @@ export class Broker implements AsyncDisposable {
 
   /** The aedes API of this broker. It is created on first use and includes the clients that are already connected. */
   get aedes(): BrokerAedes<Broker> {
-    return this.#aedes ?? this.#attachAedes(hostedAedes(this.#hooks));
+    return this.#aedes ?? this.#attachAedes(hostedAedes(this.#hookDeps));
   }
 
   #attachAedes(aedes: BrokerAedes<Broker>): BrokerAedes<Broker> {
     const { extension, permissions } = this.#connectionDeps;
     this.#aedes = aedes;
-    extension.current = aedes.attach(this, { connections: this.#connectionDeps, timeoutMs: this.#hooks.timeoutMs });
+    extension.current = aedes.attach(this, { connections: this.#connectionDeps, timeoutMs: this.#hookDeps.timeoutMs });
     if (!aedes.isStandalone) permissions?.add(aedes.authorizer);
     for (const connection of this.#connections) connection.joinExtension();
     if (this.#state === 'closed') void aedes.onBrokerClosed();
@@ -192,7 +204,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Admin queries: which topics are published, and which clients receive them. */
-  get insight(): ObservedEngine['insight'] {
+  get insight(): Engine['insight'] {
     return this.#engine.insight;
   }
 
@@ -210,18 +222,18 @@ export class Broker implements AsyncDisposable {
     limit: number,
   ): Promise<PermissionChanges> {
     const { permissions: before } = this.#connectionDeps;
-    if (this.#access === undefined || before === undefined) return { lost: [], gained: [], more: 0 };
+    if (before === undefined) return { lost: [], gained: [], more: 0 };
     const { acl, changed } = this.#access.rulesWith(name, rules);
     return await this.insight.compareRights({ before, after: before.under(acl), changed, limit });
   }
 
   /** Returns the ban that applies to this client, if any. */
   banOf(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
-    return this.#bans?.find({ address: '', ...client });
+    return this.#bans.find({ address: '', ...client });
   }
 
   /** The brokers of the cluster; undefined for a standalone broker. */
-  get cluster(): ObservedEngine['cluster'] {
+  get cluster(): Engine['cluster'] {
     return this.#engine.cluster;
   }
 
@@ -263,7 +275,7 @@ export class Broker implements AsyncDisposable {
     if (this.#state !== 'open') return undefined;
     const [here, there] = duplexPair({ highWaterMark: LINK_BYTES });
     const transport = transportOf(here, { address: 'bridge', scope: 'loopback' });
-    const deps = bridgeLinkDeps(this.#connectionDeps, this.#hooks, options);
+    const deps = bridgeLinkDeps(this.#connectionDeps, this.#hookDeps, options);
     this.#start(new Connection(transport, deps, { onClosed: this.#forget }));
     return there;
   }
@@ -447,7 +459,7 @@ export class Broker implements AsyncDisposable {
     const { connects, engine } = this.#options;
     const { decoder } = this.#connectionDeps.limits;
     const resolved = resolveLimits(limits);
-    await this.#access?.reload(rules);
+    await this.#access.reload(rules);
     this.#connectLimiter = new ConnectLimiter(
       { ...resolved, connectionsMax: connects.connectionsMax },
       this.#connectionDeps.clock,
@@ -462,11 +474,11 @@ export class Broker implements AsyncDisposable {
 
   /** The state of the TLS files, the password files and the JWT key file, which the broker reloads. */
   get files(): readonly FileStatus[] {
-    return [...this.#listeners.flatMap(({ files }) => files ?? []), ...(this.#access?.files ?? [])];
+    return [...this.#listeners.flatMap(({ files }) => files ?? []), ...(this.#access.files ?? [])];
   }
 
   /** Reports and changes the streams at runtime. */
-  get streams(): ObservedEngine['streams'] {
+  get streams(): Engine['streams'] {
     return this.#engine.streams;
   }
 
@@ -477,7 +489,7 @@ export class Broker implements AsyncDisposable {
    * close()), StorageError. Only StorageError can cause an unhandled rejection.
    */
   publish(message: ProgramMessage): Promise<void> {
-    return this.#messages.publish(message);
+    return this.#pubSub.publish(message);
   }
 
   /**
@@ -486,7 +498,7 @@ export class Broker implements AsyncDisposable {
    * not a string, INVALID_OPTION if the listener is not a function.
    */
   subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void {
-    return this.#messages.subscribe(topicFilter, listener, from);
+    return this.#pubSub.subscribe(topicFilter, listener, from);
   }
 
   /**
@@ -504,20 +516,8 @@ export class Broker implements AsyncDisposable {
    * and closes the engine. Storage and metadata that the caller opened stay open.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#closeAll();
+    this.#closing ??= this.#closeAcceptors().then(this.#closeComponents);
     return this.#closing;
-  }
-
-  async #closeAll(): Promise<void> {
-    await this.#closeAcceptors();
-    this.#messages.close();
-    this.#access?.close();
-    this.#bans?.close();
-    try {
-      await this.#engine.close();
-    } finally {
-      await this.#onClosed?.();
-    }
   }
 
   /** Closes the broker when the signal aborts, or now if it is already aborted. Errors while closing are logged. */
@@ -557,9 +557,6 @@ export class Broker implements AsyncDisposable {
     if (this.#aedes !== undefined) await this.#aedes.onBrokerClosed();
     assert(this.#connections.size === 0, 'a closed broker must have no connections');
     assert(this.#refusing === 0, 'a closed broker must have no refused clients');
-    this.#connectionDeps.timerWheel.close();
-    this.#connectionDeps.flushScheduler.outboundMemory.close();
-    this.#connectionDeps.inboundMemory.close();
     this.#state = 'closed';
   }
 

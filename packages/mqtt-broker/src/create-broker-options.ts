@@ -1,6 +1,6 @@
+import type { StartBrokerDeps } from './composition-root/start-broker.js';
 import type { BrokerLogger } from './logger-adapter.js';
 import type { BrokerOptions } from './options.js';
-import type { StartBrokerDeps } from './start-broker.js';
 
 export interface CreateBrokerOptions
   extends BrokerOptions,

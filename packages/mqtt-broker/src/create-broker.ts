@@ -1,12 +1,12 @@
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Broker } from './broker.js';
+import { startBroker } from './composition-root/start-broker.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
 import { openStores } from './default-stores.js';
 import { defaultLogger, loggerOf } from './logger-adapter.js';
 import { checkOptions } from './option-validation.js';
 import { resolveBrokerOptions } from './options.js';
 import { MqttError } from './protocol/errors.js';
-import { startBroker } from './start-broker.js';
 import { type ResolvedListener, resolveListener } from './transport/listener-options.js';
 
 const EVERYWHERE = ['0.0.0.0', '::'];

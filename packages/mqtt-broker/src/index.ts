@@ -11,6 +11,8 @@ export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
 export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';
 export type { StreamsStatus } from './cluster/stream-status.js';
+export type { StartBrokerDeps } from './composition-root/start-broker.js';
+export { startBroker } from './composition-root/start-broker.js';
 export type {
   AedesHooks,
   BrokerHooks,
@@ -41,7 +43,6 @@ export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js
 export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
 export type { SilenceAlarm, SilenceReport, SilentTopic } from './silence/silence-report.js';
-export { type StartBrokerDeps, startBroker } from './start-broker.js';
 export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
 export type { AttachOptions, WebServer } from './transport/attach-websocket.js';
 export type { TlsOptions } from './transport/tls-credentials.js';

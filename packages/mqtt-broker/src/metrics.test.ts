@@ -37,7 +37,7 @@ describe('The metrics of the broker', () => {
       flushScheduler: new FlushScheduler(clock),
       readScheduler: new ReadScheduler(clock),
       inboundMemory: new InboundMemoryBudget(clock, 0),
-      limits: new LimitViolationReporter(clock, nullLogger),
+      limitReporter: new LimitViolationReporter(clock, nullLogger),
       checks: new ProtocolChecks({}, { clock, logger: nullLogger }),
       connections: () => 0,
       connectionsRejected: () => 0,

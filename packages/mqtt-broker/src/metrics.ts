@@ -109,7 +109,7 @@ function registerConnectionMetrics(metrics: MetricsRegistry, numbers: BrokerNumb
     numbers.connectionsRejected,
   );
   metrics.counter({ name: 'mqtt_limits_reached_total', help: 'How often a limit was reached, by limit.' }, () =>
-    LIMIT_NAMES.map((limit) => ({ labels: { limit }, value: numbers.limits.countOf(limit) })),
+    LIMIT_NAMES.map((limit) => ({ labels: { limit }, value: numbers.limitReporter.countOf(limit) })),
   );
   metrics.counter(
     { name: 'mqtt_protocol_faults_total', help: 'Protocol violations by clients, by check and outcome.' },

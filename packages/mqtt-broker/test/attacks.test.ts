@@ -6,11 +6,11 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { Broker } from '../src/broker.js';
+import { startBroker } from '../src/composition-root/start-broker.js';
 import type { BrokerOptions } from '../src/options.js';
 import { encodeConnect, PINGREQ } from '../src/protocol/encode.js';
 import type { ConnectPacket } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
-import { startBroker } from '../src/start-broker.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
 const start = (options: Partial<TestBrokerOptions> = {}) => TestBroker.start({ meta: createMemoryMeta(), ...options });

@@ -6,7 +6,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/policy-permissions.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
-import { createEngine, type ObservedEngine } from '../src/engine/engine.js';
+import { createEngine } from '../src/composition-root/create-engine.js';
+import type { Engine } from '../src/engine.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
@@ -18,7 +19,7 @@ import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 /** One broker instance. */
 export interface Life {
   readonly node: number;
-  readonly engine: ObservedEngine;
+  readonly engine: Engine;
   readonly cluster: ClusterFacade;
   readonly storage: KillableStorage;
   readonly meta: KillableMeta;

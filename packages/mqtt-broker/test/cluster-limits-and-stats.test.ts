@@ -1,7 +1,7 @@
 // Cluster-wide limits and `$SYS` statistics.
 
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import type { ObservedEngine } from '../src/engine/engine.js';
+import type { Engine } from '../src/engine.js';
 import { Cluster, type Life } from './cluster-fixture.js';
 import { durable } from './engine-fixture.js';
 
@@ -79,7 +79,7 @@ it('a trace lists the receiving clients of a message, and the peer nodes', async
   device.subscribe('t');
   const publisher = await cluster.connect(b, { clientId: 'p' });
   await cluster.pass(50);
-  const { traces } = (b.engine as ObservedEngine).insight;
+  const { traces } = (b.engine as Engine).insight;
   traces.begin({ id: 'x', of: 'client', value: 'p', payloads: false, forMs: 60_000 });
   publisher.publish('t', 'x');
   publisher.publish('u', 'x');

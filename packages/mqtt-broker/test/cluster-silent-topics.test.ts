@@ -3,7 +3,7 @@
 import { deflateSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { FrameType } from '../src/cluster/inter-broker-wire-format.js';
-import type { ObservedEngine } from '../src/engine/engine.js';
+import type { Engine } from '../src/engine.js';
 import { DAY, LEARNED } from '../src/silence/topic-history.js';
 import { TopicTable } from '../src/silence/topic-table.js';
 import { type Cluster, type Life, threeBrokers } from './cluster-fixture.js';
@@ -15,7 +15,7 @@ let b: Life;
 let c: Life;
 let phone: ScriptedClient;
 
-const watchOf = ({ engine }: Life) => (engine as ObservedEngine).insight.silence;
+const watchOf = ({ engine }: Life) => (engine as Engine).insight.silence;
 const report = (life: Life) => watchOf(life).report();
 const seconds = (count: number) => cluster.pass(count * 1000);
 const alarms = () => phone.received.map(({ topic, payload }) => `${payload === '' ? 'cleared' : 'raised'} ${topic}`);

@@ -17,7 +17,7 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { createEngine } from '../src/engine/engine.js';
+import { createEngine } from '../src/composition-root/create-engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import type { QoS } from '../src/protocol/packets.js';

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseShardId } from '@robustmq/storage-adapter';
-import { createEngine } from '../src/engine/engine.js';
+import { createEngine } from '../src/composition-root/create-engine.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 
 it('applies the configured retention to new and existing message shards', async () => {

@@ -3,8 +3,8 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
+import { startBroker } from '../src/composition-root/start-broker.js';
 import { SessionStore } from '../src/session/session-store.js';
-import { startBroker } from '../src/start-broker.js';
 import { memoryLink, TestClient } from '../src/testing/index.js';
 import { TroubledStorage } from './troubled-storage.js';
 

@@ -2,7 +2,7 @@
 // [alone: it starts an engine without peers by itself]
 
 import { expect, it } from '@jest/globals';
-import { createEngine } from '../src/engine/engine.js';
+import { createEngine } from '../src/composition-root/create-engine.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 

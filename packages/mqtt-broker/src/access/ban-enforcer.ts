@@ -23,6 +23,8 @@ export interface BanEnforcerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 /** Maximum concurrent metadata writes for flapping bans. Further bans are queued. */
@@ -61,7 +63,8 @@ export class BanEnforcer {
       bans.#list.change(changes, from);
       if ([...changes.values()].some((value) => value !== undefined)) bans.#listener();
     };
-    bans.#watched = await PrefixWatcher.open(bansPrefix(deps.tenant), { ...deps, onChange });
+    const { meta, tenant, clock, logger, onProgress } = deps;
+    bans.#watched = await PrefixWatcher.open(bansPrefix(tenant), { meta, clock, logger, onChange, onProgress });
     bans.#stopShifting = deps.clock.steps?.onStep(({ byMs }) => bans.#list.shift(byMs));
     registerBanMetrics(deps.metrics, bans.#list, () => bans.#flapped);
     return bans;

@@ -149,6 +149,8 @@ export class ClusterFacade {
   #peers: PeerConnectionPool | undefined;
   #takeover: SessionTakeover | undefined;
   #engine: PeerHandlers | undefined;
+  #onReady: (() => void) | undefined;
+  #isClosed = false;
   /**
    * The time at which this broker became isolated. Since then, every check has found the lease expired and no peer
    * reachable.
@@ -177,8 +179,9 @@ export class ClusterFacade {
       this.#lose(error);
       this.#identity.onLost(error);
     };
-    const deps = { ...this.#deps, onChange: () => this.#onChange(), onLost };
-    const membership = deps.fixedList ?? (await BrokerMembership.join({ ...this.#identity, streams }, deps, expected));
+    const { meta, sessionMeta, storages, clock, logger, fixedList } = this.#deps;
+    const deps = { meta, sessionMeta, storages, clock, logger, onChange: () => this.#onChange(), onLost };
+    const membership = fixedList ?? (await BrokerMembership.join({ ...this.#identity, streams }, deps, expected));
     if (membership === undefined) return undefined;
     this.#membership = membership;
     return membership.epoch;
@@ -315,6 +318,21 @@ export class ClusterFacade {
     return this.isSettled && peers.every((peer) => this.#known.has(peer));
   }
 
+  /** Resolves once `isReady` or `isClosed` holds. */
+  whenReady(): Promise<void> {
+    if (this.#isClosed || this.isReady) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onReady = () => {
+        this.#onReady = undefined;
+        resolve();
+      };
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /**
    * A deadline on the monotonic clock. Until then, no peer can have taken over state from this broker, and the state
    * received from peers is valid.
@@ -424,6 +442,8 @@ export class ClusterFacade {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#onReady?.();
     this.#takeover?.close();
     this.#peers?.close();
     await this.#membership?.leave();
@@ -457,7 +477,12 @@ export class ClusterFacade {
     this.#peers.follow(this.#membership.peers);
     this.#dismissDeparted();
     this.#checkMissingFilters();
+    this.#notifyChange();
+  }
+
+  #notifyChange(): void {
     this.#engine?.onChange();
+    if (this.#onReady !== undefined && this.isReady) this.#onReady();
   }
 
   #checkMissingFilters(): void {
@@ -533,7 +558,7 @@ export class ClusterFacade {
       this.#known.add(from);
       this.#announcedEpochs.add(from.epoch);
       this.#checkMissingFilters();
-      this.#engine?.onChange();
+      this.#notifyChange();
       return;
     }
     const change: { readonly filter: string; readonly kind: FilterKind } = update;

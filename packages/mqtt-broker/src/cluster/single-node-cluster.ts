@@ -14,8 +14,8 @@ import { ClusterFacade, type ClusterFacadeDeps, type ClusterPlace, type Membersh
 
 export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' | 'logger' | 'limitReporter'> {
   /** See StartBrokerDeps. */
-  readonly soleUntilMs?: () => number;
-  readonly soleUntilWallMs?: () => number;
+  readonly soleUntilMs?: (() => number) | undefined;
+  readonly soleUntilWallMs?: (() => number) | undefined;
 }
 
 const SELF: ListedBroker = { node: 1, epoch: STANDALONE_EPOCH, address: '', state: 'serving', unheard: new Map() };

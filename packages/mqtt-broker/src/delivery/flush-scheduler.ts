@@ -44,16 +44,20 @@ export class FlushScheduler {
   /** The last deferred frame, and a copy of its shared part. */
   #deferred: { readonly frame: FrameLocation; readonly copy: Buffer } | undefined;
   /** Packet traces of the clients that are being traced. */
-  traces: PacketTraces;
+  readonly traces: PacketTraces;
   /** Bytes passed to transports by all outboxes. */
   bytesWritten = 0;
   /** Non-PUBLISH packets written by all outboxes. */
   packetsWritten = 0;
 
-  constructor(clock: Clock, outboundMemory = new OutboundMemoryPool(clock, Number.POSITIVE_INFINITY)) {
+  constructor(
+    clock: Clock,
+    outboundMemory = new OutboundMemoryPool(clock, Number.POSITIVE_INFINITY),
+    traces = new PacketTraces(clock),
+  ) {
     this.clock = clock;
     this.outboundMemory = outboundMemory;
-    this.traces = new PacketTraces(clock);
+    this.traces = traces;
   }
 
   /** Schedules a flush at the end of this event-loop iteration. Call at most once per outbox and flush. */

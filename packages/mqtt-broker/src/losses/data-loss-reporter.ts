@@ -16,6 +16,8 @@ export interface DataLossReporterDeps {
   readonly tenant: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** See StartBrokerDeps. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 interface Range {
@@ -51,7 +53,8 @@ export class DataLossReporter {
         else entries.set(key, value);
       report.#known = [...entries].flatMap(([key, value]) => decodeLoss(key, value) ?? []);
     };
-    report.#watched = await PrefixWatcher.open(lossesPrefix(deps.tenant), { ...deps, onChange });
+    const { meta, tenant, clock, logger, onProgress } = deps;
+    report.#watched = await PrefixWatcher.open(lossesPrefix(tenant), { meta, clock, logger, onChange, onProgress });
     return report;
   }
 

@@ -8,13 +8,13 @@ it('A member stays in the group if it reconnects before its previous local sessi
   const send = (type: number, content: Buffer) => {
     if (type === FrameType.member) told.push(decodeGroupUpdate(content).is);
   };
-  const others = { epoch: 2, firstListed: 1, listed: [], peerOf: () => ({ send }) };
+  const cluster = { epoch: 2, firstListed: 1, listed: [], peerOf: () => ({ send }) };
   const groups = new GroupCoordinator({
     clock: { now: () => 0 },
     options: { inflightMax: 1 },
     shares: { isCoordinator: 'elsewhere' },
     index: { groupOf: () => ({}) },
-    others,
+    cluster,
   } as never);
   groups.onBrokersChanged();
   const name = { group: 'g', filter: 't' };

@@ -13,7 +13,7 @@ export interface BrokerNumbers {
   readonly inboundMemory: InboundMemoryBudget;
   readonly connections: () => number;
   readonly connectionsRejected: () => number;
-  readonly limits: LimitViolationReporter;
+  readonly limitReporter: LimitViolationReporter;
   readonly checks: ProtocolChecks;
   readonly engine: () => EngineStats;
 }

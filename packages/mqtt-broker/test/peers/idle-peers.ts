@@ -6,13 +6,13 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { Broker } from '../../src/broker.js';
 import { BROKER_KEYS } from '../../src/cluster/broker-list.js';
 import { ClusterFacade, type ClusterPlace } from '../../src/cluster/cluster-facade.js';
-import { createEngine } from '../../src/engine/engine.js';
+import { createEngine } from '../../src/composition-root/create-engine.js';
+import { type StartBrokerDeps, startBroker } from '../../src/composition-root/start-broker.js';
 import type { SessionEngine } from '../../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../../src/limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../../src/metadata/replaced-broker-check.js';
 import type { BrokerOptions } from '../../src/options.js';
-import { type StartBrokerDeps, startBroker } from '../../src/start-broker.js';
 import { transportPair } from '../../src/testing/transport-pair.js';
 import type { ClientTransport } from '../../src/transport/transport.js';
 

@@ -2,7 +2,7 @@
 
 import { ManualClock } from '@robustmq/stdx/clock';
 import { milliseconds } from '@robustmq/stdx/duration';
-import { startBroker } from '../../src/start-broker.js';
+import { startBroker } from '../../src/composition-root/start-broker.js';
 import { starter, TestBroker } from '../../src/testing/test-broker.js';
 import { peersAreBusy, startBesidePeers } from './idle-peers.js';
 

@@ -1,28 +1,52 @@
 // Changes the streams of a running broker: applies each step of the plan (stream-plan.ts), reports it to the peers, and
 // writes the next step when it is due. A standalone broker takes the same steps in memory.
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import { at } from '@robustmq/stdx/at';
-import type { Timer } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { decodePlan, digestOf, nextStep, planKey, type StreamPlan, withEnds } from '../cluster/stream-plan.js';
 import { changesBetween, type StreamsStatus, statusOf } from '../cluster/stream-status.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
 import type { StreamControl } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
 import { holdersOf, type StreamSet, streamSetOf, writtenBy } from '../log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies, type StreamPolicy } from '../log/stream-config-parser.js';
 import { checkStorages, labelOf, openSlots, withSlots } from '../log/stream-shard-assignment.js';
 import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
-import type { MessagePipeline } from '../pipeline/message-pipeline-wiring.js';
-import type { ClusterWiring } from './cluster-wiring.js';
-import { type JoinDeps, type JoinedShards, readPlan } from './open-shards-and-join.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import type { CursorCommitter } from '../session/cursor-committer.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { InProcessConsumers } from '../streams/in-process-consumers.js';
+import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { type JoinedShards, readPlan } from './open-shards-and-join.js';
+import type { PeerAppendFollower } from './peer-append-follower.js';
 
-export interface StreamChangesDeps extends JoinDeps, JoinedShards {
+export interface StreamChangesDeps extends JoinedShards {
   readonly options: ResolvedEngineOptions;
-  readonly messages: MessagePipeline;
-  readonly clusterWiring: Pick<ClusterWiring, 'follow'>;
+  readonly storage: ShardStorage;
+  readonly otherStorages: readonly string[];
+  readonly meta: MetaClient;
+  readonly cluster: ClusterFacade;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly index: SessionIndex;
+  readonly offlineIndex: OfflineIndex;
+  readonly dispatched: DispatchedOffsets;
+  readonly cursors: CursorCommitter;
+  readonly consumers: InProcessConsumers;
+  readonly replays: ReplaySubscriptions;
+  readonly publishPath: PublishPath;
+  readonly follower: PeerAppendFollower;
+  /** Resolves when all current appends have been stored or have failed. */
+  readonly writesSettled: () => Promise<unknown>;
 }
 
 const RETRY_MS = 500;
@@ -98,12 +122,13 @@ export class StreamChanges implements StreamControl {
 
   /** Watches the plan, unless the cluster has never had a stream and this broker wants none. Errors: MetaError. */
   async #watchPlan(): Promise<void> {
-    const { cluster, options, shards } = this.#deps;
+    const { meta, clock, logger, cluster, options, shards } = this.#deps;
     const isNeeded = shards.ids.length > shards.spread || digestOf(this.#wanted) !== '';
     if (this.#watch !== undefined || !cluster.admitsPeers || !isNeeded) return;
     this.#watch = await PrefixWatcher.open(planKey(options.tenant), {
-      ...this.#deps,
-      onProgress: undefined,
+      meta,
+      clock,
+      logger,
       onChange: (changes) => this.#onPlan(decodePlan(changes.get(''))),
     });
     if (this.#state === 'closed') this.#watch.close();
@@ -136,16 +161,16 @@ export class StreamChanges implements StreamControl {
 
   /** Errors: StorageError, MetaError, INVALID_OPTION. */
   async #apply(plan: StreamPlan): Promise<undefined> {
-    const { shards, messages, logger } = this.#deps;
+    const { shards, index, consumers, replays, writesSettled, logger } = this.#deps;
     await this.#watchPlan();
     if (plan === this.#applied) return;
     await this.#openShards(plan);
     if (this.#state !== 'open') return;
     shards.route(plan);
-    messages.index.forgetMatches('#');
-    messages.consumers.wakeAll();
-    messages.replays.onStreamsChanged();
-    if (plan.change?.stage === 'switch') await messages.settled(); // appends under the previous routing
+    index.forgetMatches('#');
+    consumers.wakeAll();
+    replays.onStreamsChanged();
+    if (plan.change?.stage === 'switch') await writesSettled(); // appends under the previous routing
     const changes = changesBetween(this.#applied.active, plan.active);
     if (changes.length > 0) logger.info(`a stream change is complete: ${changes.join(', ')}`);
     this.#applied = plan;
@@ -153,20 +178,27 @@ export class StreamChanges implements StreamControl {
 
   /** Opens the plan's shards, applies their retention, and reads their log ends. */
   async #openShards(plan: StreamPlan): Promise<void> {
-    const { options, shards, layout, cluster, messages, clusterWiring } = this.#deps;
+    const { options, storage, otherStorages, shards, layout, cluster } = this.#deps;
+    const { dispatched, cursors, offlineIndex, publishPath, follower } = this.#deps;
     // A stream keeps its settings until the switch, because a cancelled change must not have deleted messages.
     const all = [plan.change?.to ?? plan.active, writtenBy(plan)].flatMap((set) => holdersOf(set, options));
     const holders = [...new Map(all.map((holder) => [labelOf(holder), holder])).values()];
     const agreement = cluster.admitsPeers ? layout : undefined;
-    const slots = await openSlots(holders, { ...this.#deps, tenant: options.tenant, behind: shards.spread, agreement });
+    const slots = await openSlots(holders, {
+      storage,
+      otherStorages,
+      tenant: options.tenant,
+      behind: shards.spread,
+      agreement,
+    });
     if (this.#state !== 'open') return;
     for (const shard of shards.add(slots)) {
       const [id, end] = [at(shards.ids, shard), at(shards.ends, shard)];
-      for (const part of [messages.dispatched, messages.cursors]) part.addShard(at(shards.starts, shard));
-      messages.offlineIndex.addShard();
-      messages.publishPath.log.addShard({ id, end, storage: at(shards.storages, shard) });
-      messages.publishPath.onGrown(shard, end);
-      if (cluster.admitsPeers) clusterWiring.follow(shard, id);
+      for (const part of [dispatched, cursors]) part.addShard(at(shards.starts, shard));
+      offlineIndex.addShard();
+      publishPath.log.addShard({ id, end, storage: at(shards.storages, shard) });
+      publishPath.onGrown(shard, end);
+      if (cluster.admitsPeers) follower.follow(shard, id);
     }
   }
 
@@ -174,7 +206,7 @@ export class StreamChanges implements StreamControl {
   async #write(due: StreamPlan): Promise<string | undefined> {
     const { meta, options, cluster, layout, shards } = this.#deps;
     const epochs = cluster.listed.map(({ epoch }) => epoch);
-    const { stored, newest, replace } = await readPlan(options.tenant, this.#deps);
+    const { stored, newest, replace } = await readPlan(options.tenant, { meta, cluster });
     if (stored.step >= due.step) return void this.#onPlan(stored);
     // The reports must include every broker that can still append, and every session must have an owner.
     const isComplete = cluster.listed.every(({ epoch, state }) => epochs.includes(epoch) && state !== 'joining');

@@ -20,11 +20,11 @@ import { outdatedBridges } from '../metadata/bridge-queues.js';
 import { resetOffsetsFrom } from '../session/load-sessions.js';
 import { SessionStore } from '../session/session-store.js';
 
-export interface JoinDeps {
+interface JoinDeps {
   readonly storage: ShardStorage;
   readonly otherStorages: readonly string[];
   readonly meta: MetaClient;
-  readonly sessionMeta?: MetaClient;
+  readonly sessionMeta: MetaClient;
   readonly cluster: ClusterFacade;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -39,13 +39,13 @@ export interface JoinedShards {
 
 /** Errors: StorageError, MetaError, INVALID_OPTION. */
 export async function openShardsAndJoin(options: ResolvedEngineOptions, deps: JoinDeps): Promise<JoinedShards> {
-  const { meta, cluster, clock, logger } = deps;
-  const kept = new SessionStore(deps.sessionMeta ?? meta, options.tenant, { clock, logger });
+  const { cluster, clock, logger } = deps;
+  const kept = new SessionStore(deps.sessionMeta, options.tenant, { clock, logger });
   const layout = new ShardLayout(cluster.meta, options.tenant, (n) => resetOffsetsFrom(n, kept, deps.onProgress));
   checkStorages(holdersOf(streamSetOf(options), options), deps.otherStorages);
   const report = { wanted: digestOf(streamSetOf(options)), step: 0 };
   for (;;) {
-    const opened = await openByPlan(options, { ...deps, agreement: layout });
+    const opened = await openByPlan(options, layout, deps);
     // The join fails if the layout or the plan has changed, as when another starting broker was assigned a slot. In
     // that case, open the shards again.
     if (opened === undefined || (await cluster.join([layout.isUnchanged, ...opened.expected], report)) === undefined)
@@ -65,20 +65,21 @@ async function untilBridgesMoved({ streams }: MessageShards, { meta, clock }: Jo
 }
 
 /** Returns the shards, the plan, and the conditions of the join. Returns undefined if a starting peer interfered. */
-async function openByPlan(options: ResolvedEngineOptions, deps: JoinDeps & { readonly agreement: ShardLayout }) {
-  const { meta, cluster, clock } = deps;
+async function openByPlan(options: ResolvedEngineOptions, agreement: ShardLayout, deps: JoinDeps) {
+  const { storage, otherStorages, meta, cluster, clock } = deps;
   if (options.streams.length + options.storageRules.length === 0) {
     // Without slots there is no plan to read. The first change alters the layout, which the join checks.
-    const shards = await openMessageShards(options, deps);
+    const shards = await openMessageShards(options, { storage, otherStorages, agreement });
     if (shards.ids.length === shards.spread) return { shards, plan: NO_STREAMS, expected: [] };
   }
-  const { stored, revision, replace } = await readPlan(options.tenant, deps);
+  const { stored, revision, replace } = await readPlan(options.tenant, { meta, cluster });
   const { kvs } = await cluster.meta.range({ prefix: BROKER_KEYS.brokers });
   const isFollowed = kvs.some((one) => decodeBroker(0, one.value)?.streams || one.createRevision < revision);
   // A broker that has lost its lease may still append by the old plan, after the log ends have been read.
   const isOutdated = stored.change !== undefined || digestOf(stored.active) !== digestOf(streamSetOf(options));
-  if (!isFollowed && isOutdated) await fenceUnlisted(cluster.meta, deps.storage);
-  const shards = await openMessageShards(options, { ...deps, set: isFollowed ? writtenBy(stored) : undefined });
+  if (!isFollowed && isOutdated) await fenceUnlisted(cluster.meta, storage);
+  const set = isFollowed ? writtenBy(stored) : undefined;
+  const shards = await openMessageShards(options, { storage, otherStorages, agreement, set });
   const last = isFollowed ? stored : await newestPlan(meta, options.tenant);
   const plan = isFollowed ? stored : ownPlan(last, streamSetOf(options), shards, Math.floor(clock.wallTime()));
   const modRevision = plan.step === (cluster.admitsPeers ? stored : last).step ? revision : await replace(plan);
@@ -99,7 +100,7 @@ async function newestPlan(meta: MetaClient, tenant: string): Promise<StreamPlan>
 const copyKey = (tenant: string): string => `mqtt/${tenant}/own-streams`;
 
 /** Reads the plan and the newest epoch. `replace` returns the new revision, unless one of them has changed since. */
-export async function readPlan(tenant: string, { meta, cluster }: JoinDeps) {
+export async function readPlan(tenant: string, { meta, cluster }: Pick<JoinDeps, 'meta' | 'cluster'>) {
   const key = planKey(tenant);
   const [kv, newest] = await Promise.all([cluster.meta.get(key), cluster.meta.get(BROKER_KEYS.newest)]);
   const replace = async (plan: StreamPlan, { when = [], then = [] }: Partial<Transaction> = {}) => {

@@ -1,0 +1,197 @@
+// The session engine: MQTT semantics on top of storage and metadata, independently of sockets. It implements the
+// interface in engine-api/ with the components that composition-root/ creates and closes.
+
+import type { EngineQueries } from './admin/engine-queries.js';
+import type { ListedBroker } from './cluster/broker-list.js';
+import type { ClusterFacade } from './cluster/cluster-facade.js';
+import type { DelayedPublisher } from './delayed/delayed-publisher.js';
+import type { DelayedStore } from './delayed/delayed-store.js';
+import type { DeliveryStats } from './delivery/delivery-stats.js';
+import type { QueueMemoryBudget } from './delivery/queue-memory-budget.js';
+import type { EngineStats, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
+import { pauseCounts } from './limits/backlog.js';
+import type { DataLossReporter } from './losses/data-loss-reporter.js';
+import { parseDelayedTopic } from './protocol/delayed-topic.js';
+import { MqttError } from './protocol/errors.js';
+import type { Dispatcher } from './publish/dispatcher.js';
+import type { PublishPath } from './publish/publish-path.js';
+import type { RetainedStore } from './retained/retained-store.js';
+import type { CursorCommitter } from './session/cursor-committer.js';
+import type { SessionIndex } from './session/subscription-index-types.js';
+import type { ConnectCoordinator } from './session-lifecycle/connect-coordinator.js';
+import type { OrphanSessionAdoption } from './session-lifecycle/migration/orphan-session-adoption.js';
+import type { SessionLifecycle } from './session-lifecycle/session-lifecycle.js';
+import type { SessionRegistry } from './session-lifecycle/session-registry.js';
+import type { StreamChanges } from './shard-lifecycle/stream-changes.js';
+import type { GroupCoordinator } from './shared-subscriptions/group-coordinator.js';
+import type { SilenceWatch } from './silence/silence-watch.js';
+import type { InProcessConsumers } from './streams/in-process-consumers.js';
+import type { ReplaySubscriptions } from './streams/replay-subscriptions.js';
+import type { SubscriptionRecheck } from './subscribe/subscription-recheck.js';
+
+interface EngineDeps {
+  readonly delayMaxSeconds: number;
+  readonly cluster: ClusterFacade;
+  readonly connectCoordinator: ConnectCoordinator;
+  readonly publishPath: PublishPath;
+  readonly delayed: DelayedPublisher;
+  readonly dispatcher: Dispatcher;
+  readonly consumers: InProcessConsumers;
+  readonly recheck: SubscriptionRecheck;
+  readonly adoption: OrphanSessionAdoption;
+  readonly queries: EngineQueries;
+  readonly streamChanges: StreamChanges;
+  readonly readStats: () => EngineStats;
+  readonly closeComponents: () => Promise<void>;
+}
+
+export class Engine implements SessionEngine {
+  readonly streams: StreamControl;
+  /** The admin queries. */
+  readonly insight: EngineQueries;
+  readonly #deps: EngineDeps;
+
+  constructor(deps: EngineDeps) {
+    this.#deps = deps;
+    this.streams = deps.streamChanges;
+    this.insight = deps.queries;
+  }
+
+  get stats(): EngineStats {
+    return this.#deps.readStats();
+  }
+
+  get cluster(): SessionEngine['cluster'] {
+    const { cluster } = this.#deps;
+    if (!cluster.admitsPeers) return undefined;
+    const { node: here, listed, unreachable: silent, peers } = cluster;
+    const skewed = peers.flatMap(({ node, isHeard, clockSkewMs: aheadMs }) =>
+      isHeard && aheadMs ? [{ node, aheadMs }] : [],
+    );
+    const nodesOf = (brokers: readonly ListedBroker[]) =>
+      brokers.map(({ node }) => node).sort((one, other) => one - other);
+    return {
+      here,
+      nodes: nodesOf(listed),
+      silent,
+      drained: nodesOf(listed.filter(({ state }) => state === 'drained')),
+      ...(skewed.length === 0 ? {} : { skewed }),
+    };
+  }
+
+  get clusterNumbers(): SessionEngine['clusterNumbers'] {
+    const { cluster, publishPath, adoption } = this.#deps;
+    if (!cluster.admitsPeers) return undefined;
+    const { peers, messagesReceived, takeover, announcer } = cluster;
+    const { forwarded: messagesSent, awaitingPeers } = publishPath;
+    return {
+      peers,
+      messagesSent,
+      messagesReceived,
+      sessions: { given: takeover.given, taken: takeover.taken, adopted: adoption.taken },
+      waiting: { messages: awaitingPeers, filters: announcer.announcing, sessions: takeover.pendingRequests },
+    };
+  }
+
+  get peerStats(): SessionEngine['peerStats'] {
+    const { cluster } = this.#deps;
+    return cluster.admitsPeers ? cluster.peerStats : undefined;
+  }
+
+  acceptClients(answer: 'yes' | 'no'): void {
+    this.#deps.cluster.acceptClients(answer);
+  }
+
+  drawTicket: SessionEngine['drawTicket'] = () => this.#deps.connectCoordinator.drawTicket();
+  attach: SessionEngine['attach'] = (request) => this.#deps.connectCoordinator.attach(request);
+
+  publish: SessionEngine['publish'] = async (message) => {
+    const { publishPath, delayed, delayMaxSeconds } = this.#deps;
+    const address = parseDelayedTopic(message.topicName, delayMaxSeconds);
+    if (address === undefined) return publishPath.publishLocal(message);
+    if (address === 'invalid')
+      throw new MqttError(
+        'TOPIC_NAME_INVALID',
+        `${JSON.stringify(message.topicName)}: a delayed topic must be $delayed/<0 to ${delayMaxSeconds}>/<topic>`,
+      );
+    const { topicName, delaySeconds } = address;
+    if (delaySeconds === 0) return publishPath.publishLocal({ ...message, topicName });
+    return delayed.publishLocal({ ...message, topicName }, delaySeconds);
+  };
+
+  subscribe: SessionEngine['subscribe'] = (topicFilter, listener, from = 'all brokers') => {
+    const { dispatcher, cluster } = this.#deps;
+    const unsubscribe = dispatcher.listen(topicFilter, listener);
+    let isAnnounced = from === 'all brokers'; // so that peers forward matching messages
+    if (isAnnounced) void cluster.announcer.hold(topicFilter, 'live');
+    return () => {
+      unsubscribe();
+      if (isAnnounced && !cluster.isClosed) cluster.announcer.release(topicFilter, 'live');
+      isAnnounced = false;
+    };
+  };
+
+  consume: SessionEngine['consume'] = (topicFilter, options = {}) => this.#deps.consumers.consume(topicFilter, options);
+
+  recheckSubscriptions(): void {
+    this.#deps.recheck.begin();
+  }
+
+  close(): Promise<void> {
+    return this.#deps.closeComponents();
+  }
+}
+
+interface StatsSources {
+  readonly registry: SessionRegistry;
+  readonly lifecycle: SessionLifecycle;
+  readonly index: SessionIndex;
+  readonly groups: GroupCoordinator;
+  readonly replays: ReplaySubscriptions;
+  readonly retained: RetainedStore;
+  readonly delayedStore: DelayedStore;
+  readonly delayed: DelayedPublisher;
+  readonly queueBudget: QueueMemoryBudget;
+  readonly publishPath: PublishPath;
+  readonly stats: DeliveryStats;
+  readonly cursors: CursorCommitter;
+  readonly losses: DataLossReporter;
+  readonly silence: SilenceWatch;
+}
+
+export function engineStats(sources: StatsSources): EngineStats {
+  const { registry, lifecycle, index, groups, replays, retained, delayedStore, delayed } = sources;
+  const { queueBudget, publishPath, stats, cursors, losses, silence } = sources;
+  const { foreign } = groups; // remote share group members, which their own brokers count
+  const messagesKept = cursors.storedMessages;
+  return {
+    sessions: registry.size,
+    sessionsOnline: lifecycle.online,
+    sessionsOnlineMost: lifecycle.onlineMost,
+    sessionsExpired: lifecycle.expired,
+    subscriptions: index.size - foreign + replays.size,
+    sharedSubscriptions: index.sharedSize - foreign,
+    replays: replays.size,
+    messagesReplayed: stats.replayed,
+    retainedMessages: retained.size,
+    retainedBytes: retained.bytes,
+    delayedMessages: delayedStore.size,
+    delayedBytes: delayedStore.bytes,
+    delayedFired: delayed.fired,
+    queuedBytes: queueBudget.bytes,
+    publishersHeld: pauseCounts(queueBudget.kinds),
+    messagesReceived: publishPath.received,
+    messagesFromClients: publishPath.received - publishPath.readings,
+    payloadBytesReceived: publishPath.receivedBytes,
+    messagesDelivered: stats.delivered,
+    payloadBytesDelivered: stats.deliveredBytes,
+    messagesStored: publishPath.stored,
+    lossesUnconfirmed: losses.unconfirmed,
+    silence: silence.counts,
+    messagesKept,
+    messageBytesKept:
+      publishPath.stored === 0 ? 0 : Math.round((messagesKept * publishPath.storedBytes) / publishPath.stored),
+    acks: publishPath.acks.numbers,
+    messagesDropped: { ...stats.dropped },
+  };
+}

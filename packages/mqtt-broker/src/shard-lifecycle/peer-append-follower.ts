@@ -1,0 +1,55 @@
+// Dispatches the messages that peers append to the message shards.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
+import type { PublishPath } from '../publish/publish-path.js';
+
+interface PeerAppendFollowerDeps {
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly publishPath: PublishPath;
+  readonly dispatched: DispatchedOffsets;
+}
+
+/**
+ * The delay before a grown shard is checked again, if this broker has appends to it in flight. Waiting is enough,
+ * because the results of those appends reveal any peer messages that precede them.
+ */
+const RECHECK_MS = 5;
+
+export class PeerAppendFollower {
+  readonly #deps: PeerAppendFollowerDeps;
+  readonly #stops: (() => void)[] = [];
+  #isClosed = false;
+
+  constructor(deps: PeerAppendFollowerDeps) {
+    this.#deps = deps;
+  }
+
+  follow(shard: number, id: ShardId): void {
+    const { storage, clock, publishPath, dispatched } = this.#deps;
+    let state: 'quiet' | 'looking' = 'quiet';
+    const look = () => {
+      state = 'quiet';
+      const grownTo = dispatched.knownEndOf(shard);
+      if (this.#isClosed || grownTo <= dispatched.endOf(shard)) return;
+      if (!publishPath.log.isBusy(shard)) publishPath.onGrown(shard, grownTo);
+      else {
+        state = 'looking';
+        clock.setTimer(RECHECK_MS, look);
+      }
+    };
+    this.#stops.push(
+      storage.onEnd(id, (end) => {
+        dispatched.recordEnd({ shard, offset: end });
+        if (state === 'quiet') look();
+      }),
+    );
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const stop of this.#stops) stop();
+  }
+}
