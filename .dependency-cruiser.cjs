@@ -55,6 +55,7 @@ const contained = (name, homes) => ({
 });
 
 const META_CLIENT = 'meta-raft/src/client/';
+const SERVICES = ['stdx', 'wal', 'storage-adapter', 'meta-raft', 'journal-engine', 'mqtt-broker', 'node-runtime'];
 const OWN_META = ['meta-raft/src/memory/', 'meta-raft/src/index\\.ts'];
 
 module.exports = {
@@ -199,31 +200,31 @@ module.exports = {
       'sys',
       'aedes',
     ]),
+    layer('roles', [...SERVICES, 'bridges'], 'starting a node needs no administration, backup or import'),
     ...order('roles', [
-      'api-schemas',
-      'cli-parser',
       'broker-election',
       'data-directory',
       'rpc-clients',
       'recovery',
       'node',
-      'http-api',
       'health',
       'memory',
       'start',
-      'import',
-      'backup',
-      'cli',
     ]),
+    layer('backup', [...SERVICES, 'roles'], 'backup knows no command line'),
+    ...order('backup', ['backups', 'recovery']),
+    layer('mosquitto-import', [...SERVICES, 'roles'], 'the import writes settings and data; it runs no bridge'),
+    ...order('mosquitto-import', ['bridges']),
+    ...order('admin', ['api-schemas', 'cli-parser', 'operations', 'http-api', 'cli']),
     {
-      name: 'roles-api-pure',
+      name: 'admin-api-pure',
       severity: 'error',
       comment: 'the pages in the browser import it',
-      from: { path: '^packages/roles/src/api-schemas/', ...production },
-      to: { pathNot: ['^packages/roles/src/api-schemas/', 'node_modules/zod/'] },
+      from: { path: '^packages/admin/src/api-schemas/', ...production },
+      to: { pathNot: ['^packages/admin/src/api-schemas/', 'node_modules/zod/'] },
     },
     layer('bridges', ['stdx', 'mqtt-broker/src/client/'], 'a bridge is a client of its own broker'),
-    ...order('bridges', ['contract', 'client', 'queue', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka', 'import']),
+    ...order('bridges', ['contract', 'client', 'queue', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka']),
     layer('node-runtime', ['stdx', 'wal', META_CLIENT], 'the runtime does not know what a service does'),
     {
       name: 'raft-core-pure',

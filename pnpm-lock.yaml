@@ -185,6 +185,9 @@ importers:
 
   apps/broker-only:
     dependencies:
+      '@robustmq/admin':
+        specifier: workspace:*
+        version: link:../../packages/admin
       '@robustmq/roles':
         specifier: workspace:*
         version: link:../../packages/roles
@@ -217,9 +220,9 @@ importers:
       '@jest/globals':
         specifier: 'catalog:'
         version: 30.5.2
-      '@robustmq/roles':
+      '@robustmq/admin':
         specifier: workspace:*
-        version: link:../../packages/roles
+        version: link:../../packages/admin
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -235,6 +238,9 @@ importers:
 
   apps/meta-only:
     dependencies:
+      '@robustmq/admin':
+        specifier: workspace:*
+        version: link:../../packages/admin
       '@robustmq/roles':
         specifier: workspace:*
         version: link:../../packages/roles
@@ -254,15 +260,15 @@ importers:
 
   apps/robust-bench:
     dependencies:
+      '@robustmq/admin':
+        specifier: workspace:*
+        version: link:../../packages/admin
       '@robustmq/mqtt-broker':
         specifier: workspace:*
         version: link:../../packages/mqtt-broker
       '@robustmq/node-runtime':
         specifier: workspace:*
         version: link:../../packages/node-runtime
-      '@robustmq/roles':
-        specifier: workspace:*
-        version: link:../../packages/roles
       '@robustmq/stdx':
         specifier: workspace:*
         version: link:../../packages/stdx
@@ -297,6 +303,9 @@ importers:
 
   apps/robust-server:
     dependencies:
+      '@robustmq/admin':
+        specifier: workspace:*
+        version: link:../../packages/admin
       '@robustmq/dashboard':
         specifier: workspace:*
         version: link:../dashboard
@@ -347,6 +356,104 @@ importers:
       mqtt:
         specifier: 'catalog:'
         version: 5.16.0
+      typescript:
+        specifier: 'catalog:'
+        version: 7.0.2
+
+  packages/admin:
+    dependencies:
+      '@robustmq/backup':
+        specifier: workspace:*
+        version: link:../backup
+      '@robustmq/bridges':
+        specifier: workspace:*
+        version: link:../bridges
+      '@robustmq/journal-engine':
+        specifier: workspace:*
+        version: link:../journal-engine
+      '@robustmq/meta-raft':
+        specifier: workspace:*
+        version: link:../meta-raft
+      '@robustmq/mosquitto-import':
+        specifier: workspace:*
+        version: link:../mosquitto-import
+      '@robustmq/mqtt-broker':
+        specifier: workspace:*
+        version: link:../mqtt-broker
+      '@robustmq/node-runtime':
+        specifier: workspace:*
+        version: link:../node-runtime
+      '@robustmq/roles':
+        specifier: workspace:*
+        version: link:../roles
+      '@robustmq/stdx':
+        specifier: workspace:*
+        version: link:../stdx
+      '@robustmq/wal':
+        specifier: workspace:*
+        version: link:../wal
+      yargs:
+        specifier: 'catalog:'
+        version: 18.2.0
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@jest/globals':
+        specifier: 'catalog:'
+        version: 30.5.2
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      '@types/yargs':
+        specifier: 'catalog:'
+        version: 17.0.35
+      jest:
+        specifier: 'catalog:'
+        version: 30.5.2(@types/node@20.19.43)
+      typescript:
+        specifier: 'catalog:'
+        version: 7.0.2
+
+  packages/backup:
+    dependencies:
+      '@robustmq/journal-engine':
+        specifier: workspace:*
+        version: link:../journal-engine
+      '@robustmq/meta-raft':
+        specifier: workspace:*
+        version: link:../meta-raft
+      '@robustmq/mqtt-broker':
+        specifier: workspace:*
+        version: link:../mqtt-broker
+      '@robustmq/node-runtime':
+        specifier: workspace:*
+        version: link:../node-runtime
+      '@robustmq/roles':
+        specifier: workspace:*
+        version: link:../roles
+      '@robustmq/stdx':
+        specifier: workspace:*
+        version: link:../stdx
+      '@robustmq/storage-adapter':
+        specifier: workspace:*
+        version: link:../storage-adapter
+      '@robustmq/wal':
+        specifier: workspace:*
+        version: link:../wal
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@jest/globals':
+        specifier: 'catalog:'
+        version: 30.5.2
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      jest:
+        specifier: 'catalog:'
+        version: 30.5.2(@types/node@20.19.43)
       typescript:
         specifier: 'catalog:'
         version: 7.0.2
@@ -464,6 +571,46 @@ importers:
       fast-check:
         specifier: 'catalog:'
         version: 4.10.2
+      jest:
+        specifier: 'catalog:'
+        version: 30.5.2(@types/node@20.19.43)
+      typescript:
+        specifier: 'catalog:'
+        version: 7.0.2
+
+  packages/mosquitto-import:
+    dependencies:
+      '@robustmq/journal-engine':
+        specifier: workspace:*
+        version: link:../journal-engine
+      '@robustmq/meta-raft':
+        specifier: workspace:*
+        version: link:../meta-raft
+      '@robustmq/mqtt-broker':
+        specifier: workspace:*
+        version: link:../mqtt-broker
+      '@robustmq/node-runtime':
+        specifier: workspace:*
+        version: link:../node-runtime
+      '@robustmq/roles':
+        specifier: workspace:*
+        version: link:../roles
+      '@robustmq/stdx':
+        specifier: workspace:*
+        version: link:../stdx
+      '@robustmq/wal':
+        specifier: workspace:*
+        version: link:../wal
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@jest/globals':
+        specifier: 'catalog:'
+        version: 30.5.2
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
       jest:
         specifier: 'catalog:'
         version: 30.5.2(@types/node@20.19.43)
@@ -610,9 +757,6 @@ importers:
       '@robustmq/wal':
         specifier: workspace:*
         version: link:../wal
-      yargs:
-        specifier: 'catalog:'
-        version: 18.2.0
       zod:
         specifier: 'catalog:'
         version: 4.6.7
@@ -623,9 +767,6 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
-      '@types/yargs':
-        specifier: 'catalog:'
-        version: 17.0.35
       jest:
         specifier: 'catalog:'
         version: 30.5.2(@types/node@20.19.43)
@@ -789,12 +930,12 @@ importers:
       '@jest/globals':
         specifier: 'catalog:'
         version: 30.5.2
+      '@robustmq/admin':
+        specifier: workspace:*
+        version: link:../../packages/admin
       '@robustmq/dashboard':
         specifier: workspace:*
         version: link:../../apps/dashboard
-      '@robustmq/roles':
-        specifier: workspace:*
-        version: link:../../packages/roles
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -859,6 +1000,9 @@ importers:
 
   tests/simulation:
     dependencies:
+      '@robustmq/backup':
+        specifier: workspace:*
+        version: link:../../packages/backup
       '@robustmq/journal-engine':
         specifier: workspace:*
         version: link:../../packages/journal-engine

@@ -40,7 +40,9 @@ export async function writeArtefact(folder, { platform } = {}) {
   for (const { folder: app, name } of PROGRAMS) {
     copyFileSync(join(app, 'dist/bin', name), join(folder, 'bin', name));
     chmodSync(join(folder, 'bin', name), 0o755);
-    copyFileSync(join(app, 'dist', `${name}.mjs`), join(folder, 'lib', `${name}.mjs`));
+    for (const file of readdirSync(join(app, 'dist')))
+      if (file.startsWith(`${name}.`) && file.endsWith('.mjs'))
+        copyFileSync(join(app, 'dist', file), join(folder, 'lib', file)); // the program and its chunks
   }
   copyFileSync(join(SERVER, 'dist/bridges.mjs'), join(folder, 'lib/bridges.mjs'));
   copyFileSync(join(SERVER, 'dist/listener-process.mjs'), join(folder, 'lib/listener-process.mjs'));

@@ -6,6 +6,7 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, w
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { assertNoBroker, brokerCommandsFile, separateBrokerCommands } from './broker-commands-file.mjs';
 import { BUNDLED, lettersOfOneColumn, nativeIn } from './bundling.mjs';
 import { directImports } from './direct-imports.mjs';
 import { packagesIn } from './third-party.mjs';
@@ -14,6 +15,7 @@ import { packagesIn } from './third-party.mjs';
 const { build } = createRequire(new URL('../apps/robust-server/package.json', import.meta.url))('esbuild');
 const app = basename(process.cwd());
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
+const packages = join(root, 'packages');
 const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
 
 /** The addon of classic-level for each platform we ship. N-API: one file serves every Node from 20 on. */
@@ -26,6 +28,7 @@ const PREBUILDS = {
 };
 
 const isServer = app !== 'robust-bench';
+const isSplit = app === 'meta-only';
 /** Only a server with a bridge loads this file. */
 const BRIDGES = 'bridges.mjs';
 const bridgesBeside = {
@@ -37,8 +40,11 @@ const { pages, sources } = isServer ? await (await import('./pages.mjs')).packPa
 rmSync('dist', { recursive: true, force: true });
 const { metafile } = await build({
   ...BUNDLED,
-  entryPoints: ['src/main.ts'],
-  outfile: `dist/${app}.mjs`,
+  entryPoints: { [app]: 'src/main.ts' },
+  outdir: 'dist',
+  outExtension: { '.js': '.mjs' },
+  splitting: isSplit,
+  chunkNames: `${app}.[name]-[hash]`, // beside the program, because files are found relative to it
   define: {
     ...BUNDLED.define,
     __ROBUSTMQ_VERSION__: JSON.stringify(version),
@@ -46,7 +52,13 @@ const { metafile } = await build({
   },
   sourcemap: 'external',
   metafile: true,
-  plugins: [nativeIn('native'), bridgesBeside, lettersOfOneColumn, directImports(join(root, 'packages'))],
+  plugins: [
+    nativeIn('native'),
+    bridgesBeside,
+    lettersOfOneColumn,
+    brokerCommandsFile(packages),
+    directImports(packages, isSplit ? separateBrokerCommands : undefined),
+  ],
 });
 const inputs = [...Object.keys(metafile.inputs), ...sources];
 if (isServer) {
@@ -54,7 +66,8 @@ if (isServer) {
   await buildBeside('packages/bridges/src/index.ts', `dist/${BRIDGES}`);
 }
 
-assertNarrow(`dist/${app}.mjs`);
+if (isSplit) assertNoBroker(`dist/${app}.mjs`, metafile.outputs);
+for (const file of Object.keys(metafile.outputs)) if (file.endsWith('.mjs')) assertNarrow(file);
 
 // Servers with a broker spawn this program for mqtt.processes.
 if (['robust-server', 'broker-only'].includes(app))
@@ -76,10 +89,11 @@ async function buildBeside(entry, outfile) {
  * of gRPC shows a violation.
  */
 function assertCommandsAreLight(inputs) {
+  const isLazy = (file, kind) => kind === 'dynamic-import' || (kind === 'require-call' && file.endsWith('.ts'));
   const importers = new Map([['src/main.ts', undefined]]);
   for (const [file] of importers) // also visits what is added here
     for (const { path, kind } of inputs[file]?.imports ?? [])
-      if (kind !== 'dynamic-import' && !importers.has(path)) importers.set(path, file);
+      if (!isLazy(file, kind) && !importers.has(path)) importers.set(path, file);
   const way = [[...importers.keys()].find((file) => file.includes('/@grpc/grpc-js/'))];
   while (importers.has(way.at(-1))) way.push(importers.get(way.at(-1)));
   if (way.length > 1) throw new Error(`every command would load gRPC; use import(): ${way.slice(0, -1).join(' <- ')}`);

@@ -4,24 +4,32 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 
 const IMPORT = /^import \{([^}]*)\} from '(@robustmq\/[^']+)';$/gm;
+/** `(await import('door')).name` and `const { name } = await import('door')`. The bridges are a bundle of their own. */
+const DYNAMIC_IMPORT =
+  /(?<=(?:const \{ (\w+) \} = )?await import\(')(@robustmq\/(?!bridges')[^']+)(?='\)(?:\)\.(\w+))?)/g;
 const REEXPORT = /^export \{([^}]*)\} from '(\.[^']+)\.js';$/gm;
 
-/** `packages` is the directory that contains the workspace packages. */
-export function directImports(packages) {
+/** `packages` is the directory that contains the workspace packages. `transform` changes each source afterwards. */
+export function directImports(packages, transform = (source) => source) {
   const files = filesOfNames(packages);
   return {
     name: 'direct-imports',
     setup: (bundler) =>
-      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
-        loader: 'ts',
-        contents: readFileSync(path, 'utf8').replace(IMPORT, (written, names, door) => {
-          const direct = namesIn(names).map(({ written: name, own }) => [name, files.get(`${door} ${own}`)]);
-          if (direct.some(([, file]) => file === undefined)) return written;
-          const lines = '\n'.repeat(written.split('\n').length - 1); // line numbers must match the source map
-          const from = (file) => `./${relative(dirname(path), file).replaceAll(sep, '/')}`; // also in the source map
-          return direct.map(([name, file]) => `import { ${name} } from '${from(file)}';`).join(' ') + lines;
-        }),
-      })),
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const from = (file) => `./${relative(dirname(path), file).replaceAll(sep, '/')}`; // also in the source map
+        const contents = readFileSync(path, 'utf8')
+          .replace(IMPORT, (written, names, door) => {
+            const direct = namesIn(names).map(({ written: name, own }) => [name, files.get(`${door} ${own}`)]);
+            if (direct.some(([, file]) => file === undefined)) return written;
+            const lines = '\n'.repeat(written.split('\n').length - 1); // line numbers must match the source map
+            return direct.map(([name, file]) => `import { ${name} } from '${from(file)}';`).join(' ') + lines;
+          })
+          .replace(DYNAMIC_IMPORT, (door, destructured, _door, member) => {
+            const file = files.get(`${door} ${destructured ?? member}`);
+            return file === undefined ? door : from(file);
+          });
+        return { loader: 'ts', contents: transform(contents, path) };
+      }),
   };
 }
 

@@ -93,14 +93,10 @@ const LONG_TESTS = {
     'test/cluster-partition',
     'test/cluster-large-messages',
   ],
-  'packages/roles': [
-    'test/import-differential',
-    'test/backup-s3-store',
-    'test/shared-claim',
-    'test/broker-restart',
-    'test/apply-recovery',
-    'test/dashboard-rewind',
-  ],
+  'packages/roles': ['test/shared-claim', 'test/broker-restart'],
+  'packages/backup': ['test/backup-s3-store', 'test/apply-recovery'],
+  'packages/mosquitto-import': ['test/import-differential'],
+  'packages/admin': ['test/dashboard-rewind'],
   'apps/robust-bench': ['test/load'],
 };
 

@@ -122,15 +122,15 @@ async function configurationReference() {
 }
 
 async function programsReference() {
-  const { programOf: server } = await load('packages/roles/src/cli/command-line.ts');
+  const { programOf: server } = await load('packages/admin/src/cli/command-line.ts');
   const { programOf: bench } = await load('apps/robust-bench/src/command-line.ts');
-  const { bySection } = await load('packages/roles/src/cli-parser/help-sections.ts');
+  const { bySection } = await load('packages/admin/src/cli-parser/help-sections.ts');
   const app = { name: 'robust-server', summary: 'The server. `meta-only` and `broker-only` have the same commands.' };
   return commandsReference([server(app, { environment: {} }), bench({})], bySection);
 }
 
 async function routesReference() {
-  const { openApiDocument } = await load('packages/roles/src/http-api/dashboard.ts');
+  const { openApiDocument } = await load('packages/admin/src/http-api/dashboard.ts');
   const { signal } = new AbortController();
   const node = { __proto__: placeholder, context: { stopSignal: signal }, recoveryRequested: signal };
   return apiReference(openApiDocument(node, placeholder));

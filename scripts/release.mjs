@@ -60,7 +60,7 @@ function setNextVersion() {
   const next = applyChangesets(root);
   // Records the HTTP API, which later releases may only extend.
   const test = [join(root, 'scripts/jest.mjs'), 'test/dashboard-openapi.test.ts'];
-  run('env', ['RELEASE=1', process.execPath, ...test], join(root, 'packages/roles'));
+  run('env', ['RELEASE=1', process.execPath, ...test], join(root, 'packages/admin'));
   return next;
 }
 

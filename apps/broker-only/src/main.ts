@@ -1,7 +1,8 @@
 // broker-only: an MQTT broker that connects to the metadata service over gRPC. It stores messages on its own disk if no
 // other node has the journal role.
 
-import { type Page, runApp } from '@robustmq/roles';
+import { runApp } from '@robustmq/admin';
+import type { Page } from '@robustmq/roles';
 
 // Injected by the bundler.
 declare const __ROBUSTMQ_VERSION__: string;

@@ -1,5 +1,6 @@
 // The startup sequence of broker-only: the steps of robust-server, without the metadata service.
 
+import { answerQueries, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
   connectMetaRole,
   metaHint,
@@ -8,7 +9,6 @@ import {
   STEPS,
   serveClients,
   startGrpc,
-  startHttp,
   startJournalRole,
   startRegistration,
   storesMessages,
@@ -16,7 +16,7 @@ import {
 
 export async function serve(node: Node): Promise<void> {
   const { steps } = node;
-  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node));
+  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));
   const journal = await steps.step(STEPS.journal, {}, async (signal) =>
@@ -26,5 +26,5 @@ export async function serve(node: Node): Promise<void> {
     startRegistration(node, meta.client, { signal, journal }),
   );
   await serveClients(node, { meta, registration, journal });
-  await steps.step(STEPS.ready, {}, () => reportReady(node, registration));
+  await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Payload, TopicRow } from '@robustmq/roles/api';
+import type { Payload, TopicRow } from '@robustmq/admin/api';
 import { clientOptions } from '../src/data/example-command-options.js';
 import { summaryOf } from '../src/data/payload-field-ranking.js';
 import { diffParts, fieldsOf, indented } from '../src/data/payload-fields.js';

@@ -1,6 +1,7 @@
 // meta-only: the standalone metadata service.
 
-import { type Page, runApp } from '@robustmq/roles';
+import { runApp } from '@robustmq/admin';
+import type { Page } from '@robustmq/roles';
 
 // Injected by the bundler.
 declare const __ROBUSTMQ_VERSION__: string;

@@ -1,12 +1,12 @@
 // The startup sequence of meta-only: the steps of robust-server, without the journal and the broker.
 
+import { answerQueries, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
   metaHint,
   type Node,
   reportReady,
   STEPS,
   startGrpc,
-  startHttp,
   startMetaRole,
   startRegistration,
   warnOfMessages,
@@ -14,12 +14,12 @@ import {
 
 export async function serve(node: Node): Promise<void> {
   const { steps } = node;
-  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node));
+  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal));
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal }),
   );
-  await steps.step(STEPS.ready, {}, () => reportReady(node, registration));
+  await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
   await warnOfMessages(node, meta.client);
 }

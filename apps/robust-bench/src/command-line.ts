@@ -1,7 +1,7 @@
 // Parses the command line into a benchmark plan.
 
+import { type Command, command, type FlagTypes, type Program, parseCommand } from '@robustmq/admin/program';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { type Command, command, type FlagTypes, type Program, parseCommand } from '@robustmq/roles/program';
 import { IDLE_DEFAULTS, type IdlePlan, LOAD_DEFAULTS, type LoadPlan, type Target } from './run-parameters.js';
 import { SCENARIOS } from './scenarios.js';
 

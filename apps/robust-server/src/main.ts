@@ -1,6 +1,7 @@
 // robust-server: the metadata service, journal and MQTT broker in one process. The `roles` setting selects which run.
 
-import { type Page, runApp } from '@robustmq/roles';
+import { runApp } from '@robustmq/admin';
+import type { Page } from '@robustmq/roles';
 
 // Injected by the bundler.
 declare const __ROBUSTMQ_VERSION__: string;

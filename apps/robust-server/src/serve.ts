@@ -1,6 +1,7 @@
 // The startup sequence of a server. Each step returns once the next step can rely on it. Shutdown closes the steps in
 // reverse order.
 
+import { answerQueries, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
   connectMetaRole,
   metaHint,
@@ -10,7 +11,6 @@ import {
   STEPS,
   serveClients,
   startGrpc,
-  startHttp,
   startJournalRole,
   startMetaRole,
   startRegistration,
@@ -20,7 +20,7 @@ export async function serve(node: Node): Promise<void> {
   const { steps } = node;
 
   // Listen for gRPC, so that peers can reach this node. Each service returns UNAVAILABLE until it is mounted.
-  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node));
+  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));
   await steps.step(STEPS.http, {}, () => startHttp(node));
 
   // A metadata node recovers the Raft log, finds its peers and elects a leader. Any other node connects to the
@@ -44,5 +44,5 @@ export async function serve(node: Node): Promise<void> {
   if (runsRole(node, 'broker')) await serveClients(node, { meta, registration, journal });
 
   // Report readiness to the cluster and print the startup banner.
-  await steps.step(STEPS.ready, {}, () => reportReady(node, registration));
+  await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
 }

@@ -4,14 +4,6 @@ export type { QueueRecord, QueueRecords, RetainedRecord } from './contract/queue
 export type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from './contract/sink-interface.js';
 export { type Routed, Routes } from './contract/topic-routes.js';
 export { BRIDGE_ERRORS, BridgeError, type BridgeErrorCode } from './errors.js';
-export {
-  convertBridges,
-  importMosquitto,
-  type MosquittoBridge,
-  type MosquittoFile,
-  type MosquittoLine,
-  mosquittoLines,
-} from './import/convert-mosquitto-bridges.js';
 export { registerBridgeMetrics } from './metrics.js';
 export { columnWarnings } from './postgres/column-mapping.js';
 export type { LocalBroker } from './queue/local-session.js';

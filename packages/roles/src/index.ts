@@ -1,10 +1,95 @@
-export { STANDBY_MS_MAX } from './broker-election/active-broker-election.js';
-export { runApp } from './cli/command-line.js';
-export { type Node, type Page, runsRole } from './node/node.js';
-export type { App } from './node/server-app-interface.js';
-export { STEPS } from './node/startup-step-names.js';
+export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
+export { forgetNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
+export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
+export {
+  type Account,
+  ignoreChownError,
+  preserveOwnership,
+  serviceAccountOf,
+} from './data-directory/file-ownership.js';
+export {
+  isNamedByDirectory,
+  isOnlyFromDirectory,
+  readRunningServer,
+  writeServerFile,
+} from './data-directory/server-address-file.js';
+export {
+  countReplicas,
+  mostMissingFirst,
+  type ReplicaCount,
+  replicationFactorForNewShards,
+} from './node/actual-replica-count.js';
+export { BACKUP_KEYS, type BackupSuccess, readBackupStatus, writeBackupStatus } from './node/backup-status.js';
+export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
+export { describeBridge, formatDuration } from './node/bridge-status.js';
+export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
+export { watchHttpCertificate } from './node/certificate-files.js';
+export {
+  type ClusterClients,
+  ClusterFanOut,
+  type ClusterResponses,
+  type MissingNode,
+  type QueryTargets,
+} from './node/cluster-fan-out.js';
+export { ClusterHealth, offlineVoters, REPLICATION_ADVICE, type Redundancy } from './node/cluster-health.js';
+export type { Reload } from './node/config-reload.js';
+export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
+export { commandOf } from './node/format-shell-command.js';
+export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';
+export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './node/interruption.js';
+export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
+export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
+export {
+  assertOwnBridges,
+  RESTORE_KEYS,
+  type RestoreRecord,
+  readRestoreRecord,
+  storageNamespaces,
+} from './node/restore-record.js';
+export {
+  CLUSTER_RESPONSE_MS_MAX,
+  fetchJson,
+  fetchStatus,
+  httpAddress,
+  type ServerStatus,
+  withRunningAddresses,
+} from './node/running-server.js';
+export { AWAITING_READINESS, STEPS } from './node/startup-step-names.js';
+export {
+  describeBackup,
+  describeBackupProblem,
+  describeBrokers,
+  describeClients,
+  describeMetadata,
+  describePending,
+  describeProcesses,
+  describeStorage,
+  describeStreams,
+  describeUnderReplicated,
+  describeUnreachable,
+  type MetadataStatus,
+  quorumOf,
+} from './node/status-descriptions.js';
+export { type Row, rows } from './node/text-table.js';
+export { applyRecovery } from './recovery/apply-recovery.js';
+export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
+export { metaDirectoryError } from './recovery/meta-directory-error.js';
+export { type RecoveryRequest, requestPath, writeRequest } from './recovery/recovery-request.js';
+export { type DirectoryDamage, repairDirectory } from './recovery/repair-directory.js';
+export { openStandalone, type StandaloneMetadata } from './recovery/standalone-metadata.js';
+export { localAddress, reachable } from './rpc-clients/bind-to-connect-address.js';
+export { metaEndpoints } from './rpc-clients/create-meta-client.js';
+export { reachableNodes } from './rpc-clients/node-reachability-probe.js';
+export { randomSeed } from './rpc-clients/random-seed.js';
+export { withMetadata } from './rpc-clients/with-metadata-client.js';
+export { checkBridges } from './start/bridge-role.js';
 export { serveClients } from './start/broker-restart-loop.js';
-export { isStandalone, startJournalRole } from './start/journal-role.js';
+export { checkConfig } from './start/config-check.js';
+export { JournalNodeCache } from './start/journal-node-cache.js';
+export { startJournalRole } from './start/journal-role.js';
 export { storesMessages, warnOfMessages } from './start/message-storage-location.js';
-export { connectMetaRole, type MetaRole, metaHint, startMetaRole } from './start/meta-role.js';
-export { reportReady, startGrpc, startHttp, startRegistration } from './start/node-startup.js';
+export { connectMetaRole, metaHint, startMetaRole } from './start/meta-role.js';
+export { reportReady, startGrpc, startRegistration } from './start/node-startup.js';
+export { localHandlers, summaryOf } from './start/peer-request-handlers.js';
+export { withAllTakenPorts } from './start/port-conflicts.js';
+export { hasDashboard } from './start/startup-banner.js';

@@ -1,28 +1,15 @@
-// Tests startup when another process uses a port. That is fatal only if the port was configured explicitly.
+// Tests the last startup step, which waits until the node is ready.
 
-import { once } from 'node:events';
-import { createServer, type Server } from 'node:net';
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { createMetrics, Health, loadConfig, type NodeRegistration, StartSteps } from '@robustmq/node-runtime';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { BrokerInstance } from '../src/node/broker-instance.js';
 import type { Node } from '../src/node/node.js';
-import { reportReady, startHttp } from '../src/start/node-startup.js';
+import { reportReady } from '../src/start/node-startup.js';
 
-let squatter: Server;
-let port: number;
-
-beforeEach(async () => {
-  squatter = createServer().listen(0, '127.0.0.1');
-  await once(squatter, 'listening');
-  port = (squatter.address() as { port: number }).port; // it listens
-});
-
-afterEach(() => void squatter.close());
-
-function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; readonly warnings: string[] } {
-  const { config, ...loaded } = loadConfig({ set: [`http.bind=127.0.0.1:${port}`] });
+function createNode(): { readonly node: Node; readonly warnings: string[] } {
+  const { config, ...loaded } = loadConfig({});
   const warnings: string[] = [];
   const log = { ...nullLogger, warn: (text: unknown) => void warnings.push(String(text)) };
   const node = {
@@ -39,31 +26,15 @@ function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; rea
     roles: new Set(config.roles),
     recoveryRequested: new AbortController().signal,
     context: { stopSignal: new AbortController().signal },
-    loaded: { ...loaded, config, given },
+    loaded: { ...loaded, config },
     disk: { open: () => Promise.reject(new Error('no disk')) },
   };
   return { node: node as unknown as Node, warnings }; // no other member is used
 }
 
-it('HTTP falls back to another port if its default port is in use, and reports the port and the setting', async () => {
-  const { node, warnings } = nodeOn(new Map());
-  const http = await startHttp(node);
-  const address = node.addresses.get('http');
-  expect((await fetch(`http://${address}/health/live`)).status).toBe(200);
-  expect(warnings).toEqual([expect.stringContaining(`127.0.0.1:${port} is in use by another process`)]);
-  expect(warnings[0]).toContain(`http://${address}`);
-  expect(warnings[0]).toContain(`--set http.bind=127.0.0.1:${port + 1}`);
-  await http?.[Symbol.asyncDispose]();
-});
-
-it('a port in use is an error if it was configured explicitly', async () => {
-  const { node } = nodeOn(new Map([['http.bind', `127.0.0.1:${port}`]]));
-  await expect(startHttp(node)).rejects.toMatchObject({ code: 'PORT_IN_USE' });
-});
-
 it('startup does not fail if another broker takes over before this one is ready', async () => {
   const clock = new ManualClock();
-  const node = { ...nodeOn(new Map()).node, clock };
+  const node = { ...createNode().node, clock };
   node.health.bind('listeners', () => ({ ok: false, reason: 'no listener is open' }));
   const registration = { update: async () => {} } as unknown as NodeRegistration;
   const refused = expect(reportReady(node, registration)).rejects.toMatchObject({ code: 'START_FAILED' });
@@ -75,7 +46,7 @@ it('startup does not fail if another broker takes over before this one is ready'
 
 it('waits while the other nodes hold an election', async () => {
   const clock = new ManualClock();
-  const node = { ...nodeOn(new Map()).node, clock };
+  const node = { ...createNode().node, clock };
   let isElected = false;
   node.health.bind('metadata', () => (isElected ? { ok: true } : { ok: false, reason: 'no leader is known' }));
   const ready = reportReady(node, { update: async () => {} } as unknown as NodeRegistration);
@@ -88,7 +59,7 @@ it('waits while the other nodes hold an election', async () => {
 it('stops waiting for readiness when the node is told to stop', async () => {
   const clock = new ManualClock();
   const stop = new AbortController();
-  const base = nodeOn(new Map()).node;
+  const base = createNode().node;
   const node = { ...base, clock, context: { ...base.context, stopSignal: stop.signal } };
   node.health.bind('metadata', () => ({ ok: false, reason: 'no leader is known' }));
   const ready = reportReady(node, { update: async () => {} } as unknown as NodeRegistration).catch((error) => error);
@@ -99,7 +70,7 @@ it('stops waiting for readiness when the node is told to stop', async () => {
 
 it('startup does not fail if a busy machine does not respond in time', async () => {
   const clock = new ManualClock();
-  const { node, warnings } = nodeOn(new Map());
+  const { node, warnings } = createNode();
   const busy = { ...node, clock, health: new Health({ checks: [], clock }) };
   busy.health.bind('storage', () => new Promise(() => {}));
   const ready = reportReady(busy, { update: async () => {} } as unknown as NodeRegistration);
@@ -115,7 +86,7 @@ function instanceWith(clients: () => number): BrokerInstance {
 
 it('counts only the clients of the current broker instance', async () => {
   const clock = new ManualClock();
-  const node = { ...nodeOn(new Map()).node, clock, recoveryRequested: new AbortController().signal };
+  const node = { ...createNode().node, clock, recoveryRequested: new AbortController().signal };
   const [first, next] = [jest.fn(() => 0), jest.fn(() => 0)];
   node.facts.brokerInstance = instanceWith(first);
   node.health.standBy('another broker has taken over');

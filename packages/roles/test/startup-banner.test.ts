@@ -7,8 +7,8 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { loadConfig } from '@robustmq/node-runtime';
-import { commandOf, suggestedCommand } from '../src/cli-parser/format-shell-command.js';
 import { countReplicas, replicationFactorForNewShards } from '../src/node/actual-replica-count.js';
+import { commandOf, suggestedCommand } from '../src/node/format-shell-command.js';
 import { exampleCommands } from '../src/start/banner-example-commands.js';
 import { bannerLogLines, terminalBanner } from '../src/start/startup-banner.js';
 

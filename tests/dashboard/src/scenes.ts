@@ -21,7 +21,7 @@ import type {
   TriedRules,
   Users,
   Why,
-} from '@robustmq/roles/api';
+} from '@robustmq/admin/api';
 
 export interface Scene {
   readonly overview: Overview;

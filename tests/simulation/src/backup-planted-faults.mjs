@@ -1,7 +1,7 @@
 // Planted faults that reorder the steps of a backup by replacing expressions in the sources. The test fails if the
 // simulation misses a fault, or if an expression is no longer found.
 
-const file = 'packages/roles/src/backup/create-backup.ts';
+const file = 'packages/backup/src/backups/create-backup.ts';
 
 const BEFORE_METADATA = 'const createdMs = Math.floor(clock.wallTime());';
 const AFTER_METADATA = 'const { metadata } = sessions;';

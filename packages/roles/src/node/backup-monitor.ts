@@ -4,11 +4,20 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { limitedSignal } from '@robustmq/node-runtime';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
-import type { BackupReport } from '../api-schemas/index.js';
 import { type BackupStatus, readBackupStatus } from './backup-status.js';
 
 const READ_MS_MAX = 1_000;
 const ERROR_LENGTH_MAX = 1_000;
+
+export interface BackupReport {
+  /** The last successful backup. */
+  last?:
+    | { name: string; location: string; createdMs: number; bytes: number; restoredMs?: number | undefined }
+    | undefined;
+  /** The last attempt, if it failed. */
+  failure?: { atMs: number; error: string } | undefined;
+  problem?: 'failed' | 'overdue' | undefined;
+}
 
 interface BackupMonitorDeps {
   readonly meta: MetaClient;

@@ -38,7 +38,6 @@ import type { ClusterFanOut } from './cluster-fan-out.js';
 import type { ClusterHealth } from './cluster-health.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
 import { registerBackupMetric, registerHealthMetric } from './metrics.js';
-import { preloadPlugins } from './plugin-loader.js';
 import type { MetadataStatus } from './status-descriptions.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
@@ -240,7 +239,7 @@ async function serveUntilStopped(
 ): Promise<'recoveryRequested' | 'stopped'> {
   const { context, recoveryRequested, log, steps, health } = node;
   try {
-    await preloadPlugins(node);
+    if (node.config.roles.includes('broker')) await (await import('./plugin-loader.js')).preloadPlugins(node);
     await serve(node);
     await writeServerFile(node, addressesOf(node));
     onReady();

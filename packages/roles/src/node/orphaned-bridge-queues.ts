@@ -2,11 +2,23 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { OrphanedQueue } from '../api-schemas/index.js';
 import type { BridgeMetadataStore } from './bridge-metadata-store.js';
 import { type BridgeReport, formatDuration, lagMsOf } from './bridge-status.js';
 
-export type OrphanReport = Omit<OrphanedQueue, 'node' | 'say'>;
+export interface OrphanReport {
+  /** The former name of the bridge. */
+  readonly name: string;
+  readonly filters: string[];
+  /** An upper bound on the number of queued messages. */
+  readonly queued: number;
+  /** The age of the oldest queued message. */
+  readonly behindMs: number;
+  readonly deadLetters?: number | undefined;
+  /** Whether new messages are still added. */
+  readonly isGrowing: boolean;
+  /** The bridge to which `bridges deliver` has assigned the queue. */
+  readonly deliveredBy?: string | undefined;
+}
 
 export interface NodeBridges {
   readonly node: number;
@@ -59,7 +71,7 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
  * Merges the reports, sorted by name. A running bridge is never reported as orphaned. It could look orphaned, because
  * nodes of earlier versions do not store their bridge names.
  */
-export function clusterOrphans(responses: readonly NodeBridges[]): OrphanedQueue[] {
+export function clusterOrphans(responses: readonly NodeBridges[]): (OrphanReport & { node: number; say: string })[] {
   const running = responses.flatMap(({ bridges }) => bridges.map(({ name }) => name));
   return responses
     .flatMap(({ node, orphaned = [] }) => orphaned.map((one) => ({ ...one, node, say: describeOrphan(one) })))

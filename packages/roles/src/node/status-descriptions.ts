@@ -5,9 +5,9 @@ import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import type { BackupReport } from '../api-schemas/index.js';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
 import type { ReplicaCount, ReplicaStatus } from './actual-replica-count.js';
+import type { BackupReport } from './backup-monitor.js';
 
 /** `replicas` is undefined if the journal has a single node. */
 export function describeStorage(config: Config, replicas: ReplicaStatus | undefined): string {

@@ -10,8 +10,8 @@ import {
   isWildcard,
   parseAddress,
 } from '@robustmq/node-runtime';
-import { programOnPath } from '../cli-parser/format-shell-command.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
+import { programOnPath } from '../node/format-shell-command.js';
 
 /**
  * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the

@@ -31,12 +31,12 @@ import type { HolderAddress } from '../broker-election/active-broker-monitor.js'
 import { allowsManyBrokers, isMultiNode } from '../broker-election/broker-mode.js';
 import { ClusterJoin } from '../broker-election/cluster-join.js';
 import type { StandbyReason } from '../broker-election/election-attempt.js';
-import { suggestedCommand } from '../cli-parser/format-shell-command.js';
 import { checkClocks } from '../health/clock-health.js';
 import { IMPAIRING_CHECKS, impairmentOf } from '../health/degraded-broker-check.js';
 import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
+import { suggestedCommand } from '../node/format-shell-command.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { exampleCommands } from './banner-example-commands.js';

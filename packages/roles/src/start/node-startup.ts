@@ -1,39 +1,27 @@
-// Startup steps that every node runs: starting the gRPC and HTTP servers, registering with the cluster, and reporting
-// readiness.
+// Startup steps that every node runs: starting the gRPC server, registering with the cluster, and reporting readiness.
 
 import { JOURNAL_SERVICES, REPLICA_SERVICES } from '@robustmq/journal-engine';
 import { META_OPEN_METHODS, META_SERVICES } from '@robustmq/meta-raft';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import {
-  bindFlag,
   formatAddress,
   listNodes,
-  loadHttpTls,
   type NodeRegistration,
   type RpcServer,
   RuntimeError,
   registerNode,
-  startHttpServer,
   startRpcServer,
 } from '@robustmq/node-runtime';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
-import { writeAdminToken } from '../data-directory/admin-token.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
-import { serveDashboard } from '../http-api/dashboard.js';
-import { History } from '../http-api/metrics-history.js';
-import { createQueryHandler } from '../http-api/peer-query-handlers.js';
-import { protectedRoutes } from '../http-api/routes/protected-routes.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
-import { watchHttpCertificate } from '../node/certificate-files.js';
 import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { ClusterHealth } from '../node/cluster-health.js';
 import { type Node, runsRole } from '../node/node.js';
-import { describeClients, describeStorage } from '../node/status-descriptions.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { adviceFor, thisMachine } from './choose-process-count.js';
@@ -42,17 +30,9 @@ import { followRemovedNodes } from './exclude-removed-nodes.js';
 import { assertNotCopiedDirectory, describeNode } from './identity-conflicts.js';
 import type { JournalRole } from './journal-role.js';
 import { explainUnreachable } from './meta-role.js';
-import { localHandlers, summaryOf } from './peer-request-handlers.js';
+import { localHandlers } from './peer-request-handlers.js';
 import { withAllTakenPorts } from './port-conflicts.js';
-import {
-  bannerLogLines,
-  dashboardUrl,
-  formatStartupTime,
-  hasDashboard,
-  type ShownNode,
-  showBanner,
-  terminalBanner,
-} from './startup-banner.js';
+import { bannerLogLines, formatStartupTime, type ShownNode, showBanner, terminalBanner } from './startup-banner.js';
 
 /**
  * How long a started node may take to become ready. An election takes one or two seconds, or longer on a busy machine.
@@ -60,11 +40,13 @@ import {
 const READY_MS_MAX = 30_000;
 const POLL_INTERVAL_MS = 100;
 
-/** Starts the gRPC server. Services that are not mounted yet respond with UNAVAILABLE. */
-export async function startGrpc(node: Node): Promise<RpcServer> {
+/**
+ * Starts the gRPC server. Services that are not mounted yet respond with UNAVAILABLE. `ask` answers the queries of the
+ * HTTP API.
+ */
+export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask']>): Promise<RpcServer> {
   const { config, log, clock, health, steps } = node;
-  const history = new History(node);
-  node.facts.ask = createQueryHandler({ ...node, history, summary: () => summaryOf(node) });
+  node.facts.ask = ask;
   const services = [
     ...(runsRole(node, 'meta') ? META_SERVICES : []),
     ...(runsRole(node, 'journal') ? [...JOURNAL_SERVICES, ...REPLICA_SERVICES] : []),
@@ -88,107 +70,6 @@ export async function startGrpc(node: Node): Promise<RpcServer> {
   const unreached = explainUnreachable(config);
   if (unreached !== undefined) log.warn(unreached);
   return rpc;
-}
-
-/**
- * Serves health, status and metrics for the whole lifetime of the node. If the default port is in use, falls back to a
- * free port instead of failing startup.
- */
-export async function startHttp(node: Node): Promise<AsyncDisposable | undefined> {
-  const { config, loaded, log, clock, health, metrics } = node;
-  const { bind } = config.http;
-  if (bind === 'off') {
-    await writeServerFile(node, addressesOf(node));
-    return undefined;
-  }
-  // before the metadata is available
-  const fanOut = () => node.facts.fanOut ?? new ClusterFanOut(node, localHandlers(node));
-  const dashboard = serveDashboard(node, fanOut);
-  const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
-    log.debug(`admin.token was not written: ${errorMessage(error)}`);
-    return undefined;
-  });
-  const deps = {
-    log: log.child({ part: 'http' }),
-    clock,
-    health,
-    metrics,
-    status: () => statusOf(node),
-    clients: (matching: string) => fanOut().clients(matching),
-    brokers: async () => {
-      const isBridging = node.facts.brokerInstance?.bridges !== undefined;
-      const [all, silent, asked] = await Promise.all([
-        fanOut().brokers(),
-        node.facts.silentNodes?.list() ?? [],
-        isBridging && fanOut().query('bridges', () => ({}), { targets: 'brokers', without: [] }),
-      ]);
-      const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
-      const silentNodes = silent.filter((one) => !hasResponded.has(one.node));
-      return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
-    },
-    others: dashboard.handler,
-    refuses: protectedRoutes({ config, token, identify: dashboard.identify }),
-  };
-  const tls = await loadHttpTls(config.http.tls);
-  const http = await startHttpServer({ bind, tls }, deps).catch(async (error: unknown) => {
-    const isTaken = error instanceof RuntimeError && error.code === 'PORT_IN_USE';
-    if (!isTaken || loaded.given.has('http.bind'))
-      throw await withAllTakenPorts(error, config, node.addresses.values());
-    const elsewhere = await startHttpServer({ bind: { ...bind, port: 0 }, tls }, deps);
-    log.warn(
-      `${formatAddress(bind)} is in use by another process, so health, status and metrics are at http://${formatAddress(elsewhere.address)} until this server stops. For a fixed address: ${bindFlag('http.bind', { ...bind, port: bind.port + 1 })}`,
-    );
-    return elsewhere;
-  });
-  const certificate = await watchHttpCertificate(node, http.useCertificate).catch(async (error: unknown) => {
-    await http.close();
-    throw error;
-  });
-  node.addresses.set('http', formatAddress(http.address));
-  await writeServerFile(node, addressesOf(node));
-  return {
-    [Symbol.asyncDispose]: () => {
-      certificate?.[Symbol.dispose]();
-      return http.close();
-    },
-  };
-}
-
-async function statusOf(node: Node): Promise<object> {
-  const { app, config, roles, steps, directory, health, facts } = node;
-  const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
-  const { activeBroker, serving } = facts.brokerInstance ?? {};
-  const metadata = facts.clusterHealth?.metadata;
-  const isSingleNode =
-    roles.has('meta') && roles.has('broker') && metadata?.voters.length === 1 && metadata.learners.length === 0;
-  return {
-    app: app.name,
-    version: app.version,
-    pid: process.pid,
-    cluster: config.cluster_name,
-    node: config.node_id,
-    roles: [...roles],
-    storage: config.storage.type,
-    dataPath: directory.path,
-    addresses: Object.fromEntries(addressesOf(node)),
-    activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
-    waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
-    activeBroker,
-    connections: serving && clientCount(node),
-    brokers: serving?.broker.cluster,
-    streams: serving?.broker.streams.status,
-    processes: serving?.processes?.numbers,
-    metadata: isSingleNode ? undefined : metadata,
-    silentNodes,
-    backup,
-    dashboard: hasDashboard(node),
-    ...(serving
-      ? {
-          messages: describeStorage({ ...config, roles: [...roles] }, await serving.replicas()),
-          clients: describeClients(config),
-        }
-      : {}),
-  };
 }
 
 /** Returns the addresses to register. The gRPC address uses the advertised host. */
@@ -320,7 +201,11 @@ async function awaitReadiness({ health, clock, steps, context }: Node): Promise<
  * succeeds if the node is only low on disk, or if the machine is too busy to run the checks. In those two cases,
  * exiting would not help any client.
  */
-export async function reportReady(node: Node, registration: NodeRegistration): Promise<void> {
+export async function reportReady(
+  node: Node,
+  registration: NodeRegistration,
+  dashboardUrl?: (node: Node) => Promise<string | undefined>,
+): Promise<void> {
   releaseIdleMemory(node.clock, node.recoveryRequested);
   promoteLiveObjects();
   if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
@@ -335,7 +220,7 @@ export async function reportReady(node: Node, registration: NodeRegistration): P
   const replicas = await node.facts.brokerInstance?.serving?.replicas();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size
-    const dashboard = await dashboardUrl(node);
+    const dashboard = await dashboardUrl?.(node);
     showBanner(
       node,
       terminalBanner(shownNode(node), {

@@ -2,10 +2,9 @@
 // gets one screen; otherwise each item is a log line.
 
 import { relative } from 'node:path';
-import { suggestedCommand } from '../cli-parser/format-shell-command.js';
-import { loginUrl, newCode } from '../http-api/login-sessions.js';
 import type { ReplicaStatus } from '../node/actual-replica-count.js';
 import { listenersOf } from '../node/describe-listeners.js';
+import { suggestedCommand } from '../node/format-shell-command.js';
 import type { Node } from '../node/node.js';
 import { describeBrokers, describeClients, describeStorage, type ServingBrokers } from '../node/status-descriptions.js';
 import { type Row, rows } from '../node/text-table.js';
@@ -101,22 +100,6 @@ function describeRoles({ roles }: { readonly roles: Iterable<string> }): string 
 
 export const hasDashboard = ({ app, config }: Pick<Node, 'app' | 'config'>): boolean =>
   app.pages !== undefined && config.http.login !== 'off';
-
-/**
- * Returns a dashboard login URL. It is shown only on the terminal, because logs have more readers. Returns undefined if
- * there is no dashboard or the metadata is unavailable.
- */
-export async function dashboardUrl(
-  node: Pick<Node, 'app' | 'config' | 'addresses' | 'facts'>,
-): Promise<string | undefined> {
-  const http = node.addresses.get('http');
-  const { meta } = node.facts;
-  if (http === undefined || meta === undefined || !hasDashboard(node)) return undefined;
-  return await newCode(meta).then(
-    (code) => loginUrl(localAddress(http), code),
-    () => undefined,
-  );
-}
 
 /** Returns the path relative to the working directory, if it is inside that directory. */
 function shortPath(path: string): string {

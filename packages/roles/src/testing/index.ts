@@ -1,9 +1,7 @@
-// The backup core and broker failover internals, for simulations.
-export type { BackupStore } from '../backup/backup-store.js';
-export { openBackup } from '../backup/catalog.js';
-export { checkBackup } from '../backup/check-backup.js';
-export { createBackup } from '../backup/create-backup.js';
-export { readShard } from '../backup/record-file.js';
+// The internals of broker failover and recovery, for simulations and for the tests of other packages.
 export { BrokerClaim } from '../broker-election/active-broker-election.js';
-export { forgetAllHolders } from '../broker-election/claim-record.js';
+export type { BridgeReport } from '../node/bridge-status.js';
+export { readTierPrefix } from '../node/restore-record.js';
+export { readRequest } from '../recovery/recovery-request.js';
+export { brokerOptions } from '../start/broker-role.js';
 export { closeWhenLost, startClaimedBroker } from '../start/fenced-broker-start.js';

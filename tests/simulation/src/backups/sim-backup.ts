@@ -1,17 +1,11 @@
-// Runs the backup code of `roles` on the simulated storage and metadata, and restores its files into new ones.
+// Runs the `backup` package on the simulated storage and metadata, and restores its files into new ones.
 //
 // The journal stores its shard definitions and consumer groups in the metadata, so the snapshot here contains them too.
 
+import { type BackupStore, checkBackup, createBackup, openBackup, readShard } from '@robustmq/backup/testing';
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
-import {
-  type BackupStore,
-  checkBackup,
-  createBackup,
-  forgetAllHolders,
-  openBackup,
-  readShard,
-} from '@robustmq/roles/testing';
+import { forgetAllHolders } from '@robustmq/roles';
 import type { Prng } from '@robustmq/stdx/prng';
 import {
   MemoryShardStorage,

@@ -1,0 +1,36 @@
+// Makes Ctrl-C and SIGTERM cancel a command. The process handles both signals itself, so by default they end nothing.
+
+import { NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
+import type { Command } from '../cli-parser/command-table-parser.js';
+
+/** These commands watch the signal themselves, because they must clean up or complete a write to the disk first. */
+const WATCH_THE_SIGNAL: readonly string[] = [
+  'start',
+  'stop',
+  'subscribe',
+  'trace',
+  'import',
+  'backup create',
+  'backup check',
+  'restore',
+  'repair',
+  'recover',
+  'meta repair',
+  'meta restore',
+];
+
+const MAYBE_CHANGED = 'a change that was already sent may still take effect: check, and repeat the command if needed';
+
+/** Makes all other commands end as soon as `stop` aborts. */
+export function cancellable<Result>(
+  stop: AbortSignal,
+  commands: readonly Command<Promise<Result>>[],
+): Command<Promise<Result>>[] {
+  return commands.map((command) => {
+    const name = command.typed.replace(/ [<[].*/, '');
+    if (WATCH_THE_SIGNAL.includes(name)) return command;
+    const isReadOnly = /^(status|audit|events|topics|why|dashboard)$| (list|show|nodes|check|try)$/.test(name);
+    const outcome = isReadOnly ? NOTHING_CHANGED : MAYBE_CHANGED;
+    return { ...command, run: (given) => unlessInterrupted(stop, outcome, () => command.run(given)) };
+  });
+}

@@ -1,0 +1,281 @@
+// The command table that all apps share.
+//
+// Every command loads this file and its static imports. Code that only some commands need is imported dynamically. This
+// keeps startup fast for commands that just query a running server.
+
+import { fstatSync } from 'node:fs';
+import {
+  type ExitCode,
+  type LoadedConfig,
+  loadConfig,
+  printConfig,
+  type RunContext,
+  runMain,
+  withVisibleMarks,
+} from '@robustmq/node-runtime';
+import { commandOf, withRunningAddresses } from '@robustmq/roles';
+import { type Command, command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
+import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
+import { tryRules, tryRulesCommand } from './acl-dry-run.js';
+import { auditReloadCommands } from './audit-reload-commands.js';
+import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
+import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
+import { retryCommands } from './bridge-retry-commands.js';
+import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
+import { cancellable } from './cancellation.js';
+import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
+import { sectionsOf } from './command-sections.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
+import { dashboardCommand, printLoginUrl } from './dashboard-login-command.js';
+import { diagnosticCommands } from './diagnostic-commands.js';
+import { importCommand } from './import-command-line.js';
+import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
+import { watchCommands } from './live-traffic-commands.js';
+import { localNode } from './local-cluster-config.js';
+import { loadWithIdentity } from './node-id-from-directory.js';
+import { META_GROUP, recoveryCommands } from './recovery-commands.js';
+import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
+import { rewindCommand } from './rewind-command.js';
+import type { App } from './server-app-interface.js';
+import { sessionCommands } from './session-commands.js';
+import { SILENT_GROUP, silentCommands } from './silent-commands.js';
+import { showStatus } from './status-command.js';
+
+type Outcome = Promise<ExitCode | undefined>;
+
+/** Runs the given command, and exits with the documented exit code. */
+export async function runApp(app: App, argv: readonly string[]): Promise<void> {
+  await runMain(
+    async (context) => {
+      const program = programOf(app, context);
+      return (
+        await parseCommand({ ...program, commands: cancellable(context.stopSignal, program.commands) }, argv)
+      )?.();
+    },
+    { program: app.name },
+  );
+}
+
+const GROUPS = {
+  config: 'check or print the configuration',
+  ...CLIENT_GROUP,
+  ...RETAINED_GROUP,
+  ...SILENT_GROUP,
+  ...BROKER_GROUP,
+  ...BRIDGE_GROUP,
+  ...ACCESS_GROUPS,
+  ...JOURNAL_GROUP,
+  ...BACKUP_GROUP,
+  ...META_GROUP,
+};
+
+export function programOf(app: App, context: Required<RunContext>): Program<Outcome> {
+  const load = (flags: ConfigFlags) => loadFor(app, context, flags);
+  /** Loads the configuration for commands that connect to a running cluster. */
+  const running = (flags: ConfigFlags) => withRunningAddresses(load(flags));
+  /** Loads the configuration for commands that work on the existing data directory of a node. */
+  const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
+  const remark = (text: string) => process.stderr.write(`${asText(text)}\n`);
+  const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
+  const stoppable = { ...terminal, stop: context.stopSignal };
+  return {
+    name: app.name,
+    about: app.summary,
+    version: app.version,
+    groups: GROUPS,
+    sections: sectionsOf(app),
+    commands: [
+      ...serverCommands(app, context, load),
+      dashboardCommand(async (flags) => printLoginUrl(load(flags), terminal)),
+      ...auditReloadCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
+      ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...silentCommands(load, terminal),
+      ...configCommands(app, context, load),
+      ...clientCommands({
+        list: async (flags) => listClients(load(flags), flags, terminal),
+        kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
+      }),
+      ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      rewindCommand(load, terminal, context.environment.zoneProblem),
+      ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...bridgeCommands({ load, running, terminal }),
+      ...retryCommands(load, terminal),
+      importCommand(app, { load, print, stop: context.stopSignal }),
+      ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
+      tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
+      ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
+      ...backupCommands({ version: app.version, load, running, terminal: stoppable }),
+      ...recoveryCommands({
+        repair: async (flags) => {
+          const isRead = process.stdout.isTTY === true;
+          return (await import('@robustmq/backup')).repairNode(existing(flags), flags, {
+            ...stoppable,
+            isRead,
+          });
+        },
+        recover: async (flags) => (await import('@robustmq/backup')).recoverCluster(existing(flags), flags, stoppable),
+        restore: async (flags) => (await import('@robustmq/backup')).restoreCluster(load(flags), flags, stoppable),
+        repairMeta: async (flags) =>
+          (await import('@robustmq/backup')).repairMeta(existing(flags).config, flags, print),
+        restoreMeta: async (flags) => (await import('@robustmq/backup')).restoreMeta(load(flags).config, flags, print),
+      }),
+    ],
+    examples: [
+      { typed: 'start', does: 'start with data in ./data' },
+      { typed: 'start --config robust-server.toml', does: 'start with a configuration file' },
+      { typed: 'status', does: 'show the server status' },
+      { typed: 'dashboard', does: 'print a dashboard login URL' },
+      { typed: 'users add ann', does: 'add a user who can connect from any machine' },
+    ],
+    epilogue: `Precedence of settings: defaults < file < environment (ROBUSTMQ_…) < --set. List all settings: ${app.name} config print`,
+  };
+}
+
+function serverCommands(
+  app: App,
+  context: Required<RunContext>,
+  load: (flags: ConfigFlags) => LoadedConfig,
+): Command<Outcome>[] {
+  return [
+    command({
+      typed: 'start',
+      about: 'start the server in the foreground',
+      args: {},
+      flags: START_FLAGS,
+      examples: [
+        { typed: 'start --data-path /var/lib/robustmq', does: 'store all data in this directory' },
+        { typed: 'start --local 1/3', does: 'start the first of three nodes on this machine' },
+        { typed: "start --set 'mqtt.listeners.tcp.bind=[::]:1884'", does: 'listen on another port' },
+      ],
+      run: async (flags) => {
+        const loaded = load(flags);
+        const { runNode } = await import('@robustmq/roles');
+        return runNode({ app, context, loaded, load: () => load(flags) });
+      },
+    }),
+    command({
+      typed: 'stop',
+      about: 'shut down the server gracefully',
+      args: {},
+      flags: {
+        ...CONFIG_FLAGS,
+        'when-safe': {
+          type: 'boolean',
+          describe: 'wait until all messages are fully replicated, for up to 10 minutes',
+        },
+      },
+      examples: [
+        { typed: 'stop --data-path /var/lib/robustmq', does: 'stop the server that uses this data directory' },
+        { typed: 'stop --when-safe', does: 'stop a node during a rolling restart' },
+      ],
+      run: async (flags) => {
+        const loaded = loadToFind(app, context, flags);
+        const { stopCommand } = await import('./stop-command.js');
+        return stopCommand(loaded, flags, { print, stop: context.stopSignal });
+      },
+    }),
+    command({
+      typed: 'status',
+      about: 'show the server status; exit code 0 if it is ready or on standby',
+      args: {},
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      examples: [
+        { typed: 'status --data-path /var/lib/robustmq', does: 'query the server that uses this data directory' },
+        { typed: 'status --no-json', does: 'print text even if the output is not a terminal' },
+      ],
+      run: async (flags) => {
+        const asJson = flags.json ?? process.stdout.isTTY !== true;
+        return showStatus(loadToFind(app, context, flags), { print, format: asJson ? 'json' : 'words' });
+      },
+    }),
+    command({
+      typed: 'version',
+      about: 'print the version',
+      args: {},
+      flags: {},
+      examples: [],
+      run: async () => print(`${app.name} ${app.version}`),
+    }),
+  ];
+}
+
+function configCommands(app: App, context: RunContext, load: (flags: ConfigFlags) => LoadedConfig): Command<Outcome>[] {
+  return [
+    command({
+      typed: 'config check',
+      about: 'validate the configuration without starting the server',
+      args: {},
+      flags: CONFIG_FLAGS,
+      examples: [{ typed: 'config check --config robust-server.toml', does: 'report all errors in the file' }],
+      run: async (flags) => {
+        const loaded = load(flags);
+        const { checkConfig } = await import('@robustmq/roles');
+        await checkConfig({ app, loaded, context }, print);
+        return print('the configuration is valid');
+      },
+    }),
+    command({
+      typed: 'config print',
+      about: 'print every setting and its source',
+      args: {},
+      flags: CONFIG_FLAGS,
+      examples: [
+        {
+          typed: 'config print > robust-server.toml',
+          does: 'create a configuration file with the defaults as comments',
+        },
+      ],
+      run: async (flags) => {
+        const isNewFile = fstatSync(process.stdout.fd).isFile();
+        return print(printConfig(load(flags), isNewFile ? 'comments' : 'settings').trimEnd());
+      },
+    }),
+  ];
+}
+
+function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
+  const local = flags.local === undefined ? undefined : localNode(flags.local);
+  return loadConfig({
+    file: flags.config,
+    environment: context.environment,
+    set: [...(local?.set ?? []), ...(flags.set ?? []), ...(flags.bootstrap ? ['meta.bootstrap=true'] : [])],
+    dataPath: flags.dataPath ?? local?.dataPath,
+    ...(app.fixed ? { program: app.fixed } : {}),
+  });
+}
+
+/**
+ * Loads the configuration in order to locate a running server. The data directory is enough for that, so settings that
+ * only startup requires may be missing. The server may also be another program: the image's health check runs
+ * `robust-server status` beside `broker-only`.
+ */
+function loadToFind(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
+  try {
+    return loadFor(app, context, flags);
+  } catch (error) {
+    for (const fixed of [{}, { roles: ['broker', 'journal'] }]) {
+      try {
+        return loadFor({ ...app, fixed }, context, flags);
+      } catch {
+        // The first error is the one to report.
+      }
+    }
+    throw error;
+  }
+}
+
+function print(text: string): undefined {
+  process.stdout.write(`${asText(text)}\n`);
+}
+
+/**
+ * Escapes bidirectional marks, and control characters other than tabs and line breaks. Otherwise a name could be
+ * displayed as a different name, and a payload could control the terminal.
+ */
+const asText = (text: string): string =>
+  withVisibleMarks(text).replace(
+    /(?![\t\n]|\r\n)\p{Cc}/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );

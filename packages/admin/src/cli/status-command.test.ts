@@ -1,0 +1,139 @@
+import { expect, it } from '@jest/globals';
+import type { ServerStatus } from '@robustmq/roles';
+import { formatStatus } from './status-command.js';
+
+const READY: ServerStatus = {
+  app: 'robust-server',
+  version: '1.2.3',
+  pid: 7,
+  cluster: 'c',
+  node: 1,
+  dataPath: '/d',
+  activity: 'serving',
+  addresses: { mqtt: '[::]:1883', ws: '0.0.0.0:8083', tls: '192.0.2.7:8883', http: '[::]:8080' },
+  dashboard: true,
+  connections: 3,
+  messages: 'on disk',
+  clients: 'from this machine',
+  health: { status: 'ready', checks: { storage: { ok: true } } },
+};
+
+const NOW_MS = new Date(2026, 11, 22, 2, 18).getTime();
+const first = (change: Partial<ServerStatus>) => formatStatus({ ...READY, ...change }, NOW_MS)[0];
+
+it('describes a ready server in seven lines', () => {
+  expect(formatStatus(READY, NOW_MS)).toEqual([
+    'ready',
+    '  Server     robust-server 1.2.3, node 1 of c, process 7',
+    '  MQTT       port 1883, 192.0.2.7:8883 (TLS), port 8083 (WebSocket)',
+    '  Messages   on disk',
+    '  Clients    3 connected; from this machine',
+    '  Dashboard  http://127.0.0.1:8080; `robust-server dashboard` prints a login URL',
+    '  Metrics    http://127.0.0.1:8080/metrics',
+  ]);
+});
+
+it('shows the last backup, and reports a failed or overdue one as a problem', () => {
+  const HOUR_MS = 3_600_000;
+  const last = { name: 'n', location: 's3://b/p', createdMs: NOW_MS - 72 * HOUR_MS, bytes: 1 };
+  const shown = (backup: NonNullable<ServerStatus['backup']>) =>
+    formatStatus({ ...READY, backup }, NOW_MS).filter((line, at) => at === 0 || line.startsWith('  Backup'));
+  expect(shown({})).toEqual(['ready', '  Backup     none']);
+  expect(shown({ last: { ...last, restoredMs: NOW_MS } })).toEqual([
+    'ready',
+    '  Backup     3 days ago, in s3://b/p; this cluster was restored from it 0 min ago',
+  ]);
+  expect(shown({ last, problem: 'overdue' })[0]).toMatch(/^ready, with 1 problem: no backup has succeeded for 3 days/);
+  expect(shown({ failure: { atMs: NOW_MS - 3 * HOUR_MS, error: 'disk full' }, problem: 'failed' })).toEqual([
+    'ready, with 1 problem: the last backup failed',
+    '  Backup     none; the last attempt failed 3 h ago: disk full',
+  ]);
+});
+
+it('starts with the current activity of a server that is not ready', () => {
+  const waits = { status: 'standing by', waitsFor: 'node 3 is the broker', checks: {} } as const;
+  const unready = { status: 'not ready', checks: { metadata: { ok: false, reason: 'no leader' } } } as const;
+  const stopping = { status: 'not ready', checks: { process: { ok: false, reason: 'it is stopping' } } } as const;
+  const activity = 'standing by: node 3 is the broker';
+  expect(first({ activity, health: waits, activeBroker: { node: 3, mqtt: 'h:1883' } })).toBe(
+    'standby; node 3 is the active broker (h:1883)',
+  );
+  expect(first({ activity, health: waits })).toBe('standby; node 3 is the broker');
+  expect(first({ activity, health: unready })).toBe('not ready; no leader');
+  const cannotCheck = 'standing by: cannot check which nodes are brokers: The time limit passed.';
+  expect(first({ activity: cannotCheck, health: unready })).toBe('not ready; no leader');
+  expect(first({ activity: 'starting meta', waitingFor: 'waiting for node 2 (h:1)', health: unready })).toBe(
+    'starting meta; waiting for node 2 (h:1)',
+  );
+  expect(first({ activity: 'closing broker', health: stopping })).toBe('stopping (closing broker)');
+  expect(formatStatus({ ...READY, health: unready }, NOW_MS)).toContain('  metadata: no leader');
+});
+
+it('gives the cause and remedy of failing writes in the first line, whether or not the node is ready', () => {
+  const checks = {
+    registration: { ok: false, reason: 'no heartbeat' },
+    metadata: { ok: false, reason: 'no quorum. Start nodes 1 and 2' },
+    listeners: { ok: false, reason: 'not started yet' },
+  } as const;
+  for (const activity of ['serving', 'starting ready', 'standing by: the other brokers have taken over'])
+    expect(first({ activity, health: { status: 'not ready', checks } })).toBe(
+      'not ready; no quorum. Start nodes 1 and 2',
+    );
+  const health = {
+    status: 'ready',
+    checks: { storage: { ok: true, degraded: true, detail: 'it is full. Free space' } },
+  } as const;
+  expect(first({ health })).toBe('ready, with 1 problem: it is full. Free space');
+  expect(first({ health, silentNodes: [{ node: 3, since: new Date(NOW_MS).toISOString() }] })).toBe(
+    'ready, with 2 problems: it is full. Free space. Also: node 3 unreachable since 02:18 (0 min)',
+  );
+});
+
+it('reports ready during the last startup step', () => {
+  expect(first({ activity: 'starting ready' })).toBe('ready');
+});
+
+it('wraps no line for a terminal that reports 0 columns', () => {
+  expect(formatStatus(READY, NOW_MS, 0)).toEqual(formatStatus(READY, NOW_MS));
+});
+
+it('names in the first line the unreachable nodes, the start of the outage, and a remedy', () => {
+  const silent = (node: number, ...since: [day: number, hour: number]) => {
+    const [day, hour] = since;
+    return { node, since: new Date(2026, 11, day, hour, 14).toISOString() };
+  };
+  expect(first({ silentNodes: [] })).toBe('ready');
+  expect(first({ silentNodes: [silent(3, 22, 2)] })).toBe(
+    'ready, with 1 problem: node 3 unreachable since 02:14 (4 min). If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost; run `brokers forget 3` if node 3 will not return',
+  );
+  const four = [silent(2, 21, 23), silent(3, 20, 9), silent(4, 1, 9), silent(5, 22, 2)];
+  expect(first({ silentNodes: four })).toMatch(
+    /^ready, with 4 problems: node 2 unreachable since 2026-12-21 23:14 \(3 h\), node 3 unreachable since 2026-12-20 09:14 \(41 h\), node 4 unreachable since 2026-12-01 09:14 \(20 days\), 1 more \(`brokers list`\)\. Check the network of running nodes/,
+  );
+});
+
+it('counts the server processes, and names the one that was replaced last', () => {
+  const listener = { state: 'listens', clients: 5, cpuSeconds: 1, restarts: 0, lastEnd: undefined } as const;
+  const one = { ...listener, name: 'listener process 1' };
+  const atMs = new Date(2026, 11, 22, 2, 14).getTime();
+  const two = { ...listener, name: 'listener process 2', restarts: 1, lastEnd: { atMs, how: 'killed by SIGKILL' } };
+  const cores = (processes: NonNullable<ServerStatus['processes']>) =>
+    formatStatus({ ...READY, processes }, NOW_MS).find((line) => line.includes('Cores'));
+  expect(cores([one])).toMatch(/ 2 processes$/);
+  expect(cores([one, two])).toContain('3 processes; listener process 2 was replaced at 02:14 (killed by SIGKILL)');
+});
+
+it('shows since when each stream is active, and why a change is pending', () => {
+  const logs = { name: 'logs', topicFilter: 'logs/#', retentionMs: 0, retentionBytes: 0, store: 'strict' };
+  const shown = (streams: NonNullable<ServerStatus['streams']>) =>
+    formatStatus({ ...READY, streams }, NOW_MS).slice(4, -3);
+  const pending = { changes: ['add x'], reason: 'node 3 has other streams' };
+  expect(shown({ active: [{ ...logs, sinceMs: NOW_MS - 60_000 }], pending, previousVersion: [] })).toEqual([
+    '  Streams    logs (logs/#) is active since 02:17',
+    '             a change is pending (add x): node 3 has other streams',
+  ]);
+  expect(shown({ active: [logs], previousVersion: [2] })).toEqual([
+    '  Streams    logs (logs/#) is active',
+    '             previous version on node 2: it must be configured with the same streams',
+  ]);
+});

@@ -1,0 +1,130 @@
+// Formats the output of `status`: the server state on the first line, then addresses, details and reasons. Pure.
+
+import { EXIT_CODES, type ExitCode, isWildcard, type LoadedConfig, parseAddress } from '@robustmq/node-runtime';
+import {
+  AWAITING_READINESS,
+  describeBackup,
+  describeBackupProblem,
+  describeBrokers,
+  describeMetadata,
+  describeProcesses,
+  describeStreams,
+  describeUnreachable,
+  fetchStatus,
+  healthProblems,
+  httpAddress,
+  listenerAddresses,
+  localAddress,
+  NOT_STARTED,
+  ownChecks,
+  type Row,
+  rows,
+  type ServerStatus,
+} from '@robustmq/roles';
+import { systemClock } from '@robustmq/stdx/clock';
+
+export interface StatusOptions {
+  readonly print: (text: string) => unknown;
+  /** `words` is human-readable; `json` is machine-readable. */
+  readonly format: 'words' | 'json';
+}
+
+/** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
+export async function showStatus(loaded: LoadedConfig, { print, format }: StatusOptions): Promise<ExitCode> {
+  const status = await fetchStatus(await httpAddress(loaded));
+  print(
+    format === 'json'
+      ? JSON.stringify(status, null, 2)
+      : formatStatus(status, systemClock.wallTime(), process.stdout.columns).join('\n'),
+  );
+  return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
+}
+
+/** `columns` is the terminal width. */
+export function formatStatus(status: ServerStatus, nowMs: number, columns?: number): string[] {
+  const { app, version, pid, cluster, node, addresses, connections, clients, messages, dataPath, brokers, dashboard } =
+    status;
+  const { http } = addresses;
+  const listeners = listenerAddresses(addresses).map(
+    ({ address, label }) => `${locationOf(address)}${label && ` (${label})`}`,
+  );
+  const count = connections === undefined ? undefined : `${connections} connected`;
+  const web = http === undefined ? undefined : `http://${localAddress(http)}`;
+  const streams = status.streams === undefined ? [] : describeStreams(status.streams, nowMs);
+  const shown: Row[] = [
+    ['Server', `${app} ${version}, node ${node} of ${cluster}, process ${pid}`],
+    ['Data', messages === undefined ? dataPath : ''],
+    ['MQTT', listeners.join(', ')],
+    ['Metadata', status.metadata === undefined ? '' : describeMetadata(status.metadata)],
+    ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
+    ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
+    ['Messages', messages ?? ''],
+    ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
+    ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
+    ['Backup', status.backup === undefined ? '' : describeBackup(status.backup, nowMs)],
+    ['Dashboard', web === undefined || !dashboard ? '' : `${web}; \`${app} dashboard\` prints a login URL`],
+    ['Metrics', web === undefined ? '' : `${web}/metrics`],
+  ];
+  return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
+}
+
+/** Shows only the port of a wildcard address. */
+function locationOf(text: string): string {
+  const address = parseAddress(text);
+  return address !== undefined && isWildcard(address.host) ? `port ${address.port}` : text;
+}
+
+/** Returns the node's state, followed by its most serious problem and the remedy. */
+function headline(status: ServerStatus, nowMs: number): string {
+  const { activity, health, silentNodes = [] } = status;
+  if (health.checks['process']?.ok === false || activity.startsWith('closing ')) return `stopping (${activity})`;
+  const isStarted = activity === 'serving' || activity === AWAITING_READINESS || activity.startsWith(ON_STANDBY);
+  const problems = isStarted ? healthProblems(silentNodes.length === 0 ? health : ownChecks(health)) : [];
+  const [worst] = problems;
+  const unreachable = silentNodes.length === 0 ? undefined : unreachableRows(silentNodes, nowMs);
+  const also = unreachable === undefined ? '' : `${worst?.endsWith('?') ? '' : '.'} Also: ${unreachable.who}`;
+  if (worst !== undefined && health.status === 'not ready') return `not ready; ${worst}${also}`;
+  const ofBackups = isStarted ? describeBackupProblem(status.backup ?? {}, nowMs) : [];
+  const ofNodes = worst === undefined ? unreachable && `${unreachable.who}. ${unreachable.todo}` : `${worst}${also}`;
+  const text = ofNodes ?? ofBackups[0];
+  if (text === undefined) return stateOf(status);
+  const count = problems.length + silentNodes.length + ofBackups.length;
+  return `${stateOf(status)}, with ${count === 1 ? '1 problem' : `${count} problems`}: ${text}`;
+}
+
+function stateOf({ activity, waitingFor, activeBroker, health }: ServerStatus): string {
+  if (activity.startsWith(ON_STANDBY) && health.status === 'standing by') {
+    if (!activeBroker) return `standby; ${activity.slice(ON_STANDBY.length)}`;
+    const where = activeBroker.mqtt === undefined ? '' : ` (${activeBroker.mqtt})`;
+    return `standby; node ${activeBroker.node} is the active broker${where}`;
+  }
+  if (activity.startsWith(ON_STANDBY)) return `not ready; ${activity.slice(ON_STANDBY.length)}`;
+  // The activity and the health come from separate requests, and startup may finish between them.
+  if (activity === 'serving' || activity === AWAITING_READINESS || health.status === 'ready') return health.status;
+  return waitingFor === undefined ? activity : `${activity}; ${waitingFor}`;
+}
+
+/** The maximum number of unreachable nodes named on the first line. */
+const NAMED_MAX = 3;
+
+function unreachableRows(silentNodes: NonNullable<ServerStatus['silentNodes']>, nowMs: number) {
+  const first = silentNodes[0]?.node;
+  const named = silentNodes.slice(0, NAMED_MAX).map((unreachable) => describeUnreachable(unreachable, nowMs));
+  const more = silentNodes.length - named.length;
+  const who = [...named, ...(more > 0 ? [`${more} more (\`brokers list\`)`] : [])].join(', ');
+  const advice =
+    silentNodes.length === 1
+      ? 'If it is running, check its network; it rejoins automatically. Otherwise, start it, or replace it if its disk is lost'
+      : 'Check the network of running nodes; they rejoin automatically. Start stopped nodes, and replace those whose disks are lost';
+  return { who, todo: `${advice}; run \`brokers forget ${first}\` if node ${first} will not return` };
+}
+
+const ON_STANDBY = 'standing by: ';
+
+/** Returns a line for each health check that has a failure reason or a detail. */
+function healthRows({ health }: ServerStatus): string[] {
+  return Object.entries(health.checks).flatMap(([name, check]) => {
+    const text = check.ok ? check.detail : check.reason;
+    return text === undefined || text === NOT_STARTED || name === 'process' ? [] : [`  ${name}: ${text}`];
+  });
+}

@@ -1,0 +1,76 @@
+// Reports this node's state for the overview: its metrics, its disk usage, and the clients that are losing messages.
+
+import { statfs } from 'node:fs/promises';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
+import { describePending, healthProblems, type Node, ownChecks, runningBroker } from '@robustmq/roles';
+import type { History } from './metrics-history.js';
+import type { QueryResult } from './peer-query-schemas.js';
+import { describeSilence } from './silent-topics.js';
+
+export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
+  readonly history: History;
+  readonly summary: () => Promise<BrokerSummary>;
+}
+
+export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'node'>> {
+  const { app, clock, config, facts, health, history, summary } = node;
+  const [{ state, clients, sessions }, { checks }, diskUsed] = await Promise.all([
+    summary(),
+    health.report().then(ownChecks),
+    fullestDisk([config.data_path, ...config.journal.data_dirs]),
+  ]);
+  const broker = runningBroker(node);
+  const pending = broker?.streams.status.pending;
+  const isReady = state === 'serves';
+  return {
+    isReady,
+    clients,
+    version: app.version,
+    roles: [...config.roles],
+    now: history.now(),
+    diskUsed,
+    state: isReady ? 'ready' : state,
+    isDrained: facts.brokerInstance?.drain?.isDrained ?? false,
+    away: Math.max(0, sessions - (broker?.stats.sessionsOnline ?? 0)),
+    remarks: Object.values(checks).flatMap((check) => (check.ok && check.detail !== undefined ? [check.detail] : [])),
+    problems: healthProblems({ checks }),
+    isLeader: facts.members?.().leader === config.node_id,
+    pendingStreams: pending && describePending(pending),
+    losing: broker === undefined ? [] : clientsWithDrops(broker, clock.wallTime()),
+    silent: broker && describeSilence(broker.insight.silence.report(), 1),
+  };
+}
+
+/** Returns the usage of the fullest disk from 0 to 1, or undefined if no disk reports it. */
+async function fullestDisk(directories: readonly string[]): Promise<number | undefined> {
+  const used = await Promise.all(
+    directories.map(async (directory) => {
+      const { bavail, blocks } = await statfs(directory).catch(() => ({ bavail: 0, blocks: 0 }));
+      return blocks === 0 ? [] : [1 - bavail / blocks];
+    }),
+  );
+  return used.flat().sort((one, other) => other - one)[0];
+}
+
+/**
+ * The drop reasons that show that a client cannot keep up, or cannot accept a message. Expired or withheld messages are
+ * not problems.
+ */
+const DROP_EVENTS: ReadonlySet<string> = new Set(['congested', 'queueFull', 'tooLarge']);
+const DROP_WINDOW_MS = 30_000;
+const DROPPING_CLIENTS_MAX = 5;
+
+type ClientDrops = NonNullable<QueryResult<'node'>['losing']>;
+
+function clientsWithDrops({ insight }: RunningBroker, nowMs: number): ClientDrops {
+  const lost = insight.events({ kind: 'dropped', sinceMs: nowMs - DROP_WINDOW_MS, limit: Number.POSITIVE_INFINITY });
+  const byClient = new Map<string, ClientDrops[number]>();
+  for (const { client, reason, count, atMs } of lost) {
+    if (client === undefined || !DROP_EVENTS.has(reason)) continue;
+    const known = byClient.get(client);
+    const sinceMs = Math.min(atMs, known?.sinceMs ?? atMs);
+    byClient.set(client, { client, reason: known?.reason ?? reason, count: count + (known?.count ?? 0), sinceMs });
+  }
+  return [...byClient.values()].sort((one, other) => other.count - one.count).slice(0, DROPPING_CLIENTS_MAX);
+}

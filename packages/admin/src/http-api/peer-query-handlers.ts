@@ -1,0 +1,253 @@
+// Handles dashboard queries about this node, whichever node received the browser's request.
+
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { runningBroker } from '@robustmq/roles';
+import { nextTurn } from '@robustmq/stdx/pause';
+import { EarlierEventKind } from '../api-schemas/index.js';
+import { retryBridge } from '../operations/retry-bridge.js';
+import { closestMatch } from './closest-match.js';
+import { firstLevel } from './flow-diagram-route.js';
+import { messageOf, payloadOf } from './message-to-json.js';
+import { type NodeWithHistory, nodeStatus } from './node-status.js';
+import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
+import { describeSilence } from './silent-topics.js';
+
+/** The maximum size of a payload in the topic tree. */
+const ROW_VALUE_BYTES_MAX = 1024;
+/** The number of busiest topics from which the flow diagram is computed. */
+const FLOW_TOPICS_MAX = 200;
+const FLOW_RECEIVERS_MAX = 1_000;
+/** The number of topics that are compared with a possibly misspelled name. */
+const TOPICS_COMPARED_MAX = 1_000;
+
+type ClientReport = Awaited<ReturnType<RunningBroker['insight']['clients']>>['clients'][number];
+
+type QueryHandlers = {
+  readonly [Name in QueryName]: (input: Input<Name>) => QueryResult<Name> | Promise<QueryResult<Name>>;
+};
+
+/**
+ * Errors: RuntimeError USAGE if the query is known only to a later version, or if it needs a broker and none is
+ * running.
+ */
+export function createQueryHandler(node: NodeWithHistory): (query: string, input: unknown) => Promise<object> {
+  const handlers: QueryHandlers = {
+    node: () => nodeStatus(node),
+    bridges: async () => ({
+      bridges: [...((await bridgesOf(node)?.reports()) ?? [])],
+      orphaned: await bridgesOf(node)?.orphanedQueues(),
+    }),
+    'retry bridge': (input) => retryBridge(bridgesOf(node)?.all ?? [], input),
+    'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
+    'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).insight.silence.resume(filter) }),
+    'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
+    history: ({ span }) => node.history.of(span),
+    numbers: (input) => node.history.topics.of(brokerOf(node), input),
+    ...topicHandlers(node),
+    ...clientHandlers(node),
+    ...eventHandlers(node),
+    ...permissionHandlers(node),
+    ...flowHandlers(node),
+  };
+  let previous = Promise.resolve();
+  return async (query, input) => {
+    if (!(query in QUERIES)) throw new RuntimeError('USAGE', 'its version does not support this query');
+    const name = query as QueryName; // checked above
+    // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
+    const current = previous.then(() => nextTurn(node.clock));
+    previous = current;
+    await current;
+    return await handlers[name](QUERIES[name].input.parse(input) as never); // the same query's schema
+  };
+}
+
+/** Queries about topics and their messages. */
+const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 'topic' | 'messages' | 'receivers'> => ({
+  topics: (input) => topics(brokerOf(node), input),
+  topic: ({ name }) => {
+    const { rate, countedMs, last, retained } = brokerOf(node).insight.topic(name);
+    return {
+      rate,
+      countedMs,
+      ...(last === undefined ? {} : { last: messageOf(last, last.atMs) }),
+      ...(retained === undefined ? {} : { retained: messageOf(retained, retained.publishedAtMs) }),
+    };
+  },
+  messages: ({ name, behind }) => {
+    const found = brokerOf(node).insight.messages(name, behind);
+    const messages = found.messages.map((message) => ({
+      ...messageOf(message, message.atMs),
+      ...(message.topicName === name ? {} : { topic: message.topicName }),
+    }));
+    return { ...found, messages };
+  },
+  receivers: ({ topic, qos, bytes, publisher }) => {
+    const message = { topicName: topic, qos, payloadBytes: bytes, publisherId: publisher };
+    const { receivers, more } = brokerOf(node).insight.receivers(message);
+    return { receivers: receivers.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })), more };
+  },
+});
+
+/** Queries that list, disconnect and rewind clients. */
+const clientHandlers = (
+  node: NodeWithHistory,
+): Pick<QueryHandlers, 'clients' | 'client' | 'end client' | 'rewind client'> => ({
+  clients: async ({ top, ...query }) => {
+    const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
+    const { total, clients } = await brokerOf(node).insight.clients({ ...query, top: sorted });
+    return { total, clients: clients.map(clientRow) };
+  },
+  client: async ({ id }) => {
+    const found = await brokerOf(node).insight.client(id);
+    if (found === undefined) return {};
+    const { expirySeconds, keepAliveSeconds: keepAliveS, oldestMs, subscriptions, will } = found;
+    const left = will && {
+      topic: will.topicName,
+      qos: will.qos,
+      retain: will.retain,
+      payload: payloadOf(will.payload, will.payload.length, ROW_VALUE_BYTES_MAX),
+    };
+    const more = { expirySeconds, keepAliveS, oldestMs, subscriptions: [...subscriptions], will: left };
+    return { client: { ...clientRow(found), ...more } };
+  },
+  'end client': async ({ id, session }) => ({
+    was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
+  }),
+  'rewind client': ({ id, ...options }) => brokerOf(node).insight.rewindClient(id, options),
+});
+
+/** Queries about events and traces. */
+const eventHandlers = (
+  node: NodeWithHistory,
+): Pick<QueryHandlers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
+  events: ({ anyKind, ...given }) => {
+    const query = anyKind === undefined || anyKind === 'all' ? given : { ...given, kind: anyKind };
+    const { insight } = brokerOf(node);
+    const completeSinceMs = insight.eventsCompleteSinceMs(query.kind);
+    const isEarlierCaller = anyKind === undefined && query.kind === undefined;
+    const found = insight.events(isEarlierCaller ? { ...query, limit: Number.POSITIVE_INFINITY } : query);
+    const events = found
+      .filter(({ kind }) => !isEarlierCaller || EarlierEventKind.safeParse(kind).success)
+      .slice(0, query.limit);
+    return { events, sinceMs: node.facts.brokerInstance?.serving?.startedMs, completeSinceMs };
+  },
+  'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
+  'end trace': ({ id }) => {
+    brokerOf(node).insight.traces.end(id);
+    return {};
+  },
+  traces: () => ({ traces: [...brokerOf(node).insight.traces.running] }),
+  trace: ({ id, ...query }) => {
+    const entries = brokerOf(node).insight.traces.entriesOf(id, query);
+    return {
+      entries: entries.map(({ payload, trace: _, ...entry }) => ({
+        ...entry,
+        ...(payload === undefined ? {} : { payload: payloadOf(payload, payload.length) }),
+      })),
+    };
+  },
+});
+
+/** Queries that explain why a request would be denied, or why a message would reach no subscriber. */
+const permissionHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'judge' | 'try rules' | 'nearest'> => ({
+  judge: async ({ client: clientId, user: username, action, topic }) => {
+    const broker = brokerOf(node);
+    const ban = broker.banOf({ clientId, username });
+    const banned = ban === undefined ? {} : { ban: `${ban.kind} ${ban.value}${ban.reason ? `: ${ban.reason}` : ''}` };
+    if (action === undefined) return { ...banned, decision: 'allow', topic };
+    return { ...banned, ...(await broker.judge({ clientId, username, action, topic })) };
+  },
+  'try rules': async ({ limit, ...given }) => {
+    const { lost, gained, more } = await brokerOf(node).compareRules(given, limit);
+    const named = (changes: typeof lost) =>
+      changes.map(({ clientId, username, ...change }) => ({ client: clientId, user: username, ...change }));
+    return { lost: named(lost), gained: named(gained), more };
+  },
+  nearest: async ({ topic }) => {
+    const { insight } = brokerOf(node);
+    const filters = await insight.filters();
+    const filter = closestMatch(topic, filters.keys());
+    const query = { open: [], matching: '#', sort: 'rate', limit: TOPICS_COMPARED_MAX } as const;
+    const paths = (await insight.topics(query)).rows.map(({ path }) => path);
+    return {
+      filter: filter && { ...filter, count: filters.get(filter.text) ?? 0 },
+      topic: closestMatch(topic, paths),
+    };
+  },
+});
+
+/** Queries for the flow diagram. */
+const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' | 'flow'> => ({
+  publishers: async ({ filter, by, isGrouped }) => {
+    const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
+    const found = await brokerOf(node).insight.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
+    return {
+      topics: [...found.topics],
+      more: found.more,
+      publishers: found.publishers.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
+      published: found.published.map(({ publisher, ...rest }) => ({ ...rest, client: publisher })),
+    };
+  },
+  flow: async ({ topics: requested }) => {
+    const { receivers, more } = await brokerOf(node).insight.flowTo(requested);
+    const busiest = [...receivers].sort((a, b) => b.rate - a.rate).slice(0, FLOW_RECEIVERS_MAX);
+    return {
+      receivers: busiest.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })),
+      more: more + receivers.length - busiest.length,
+    };
+  },
+});
+
+const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
+
+function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][number] {
+  const { clientId, username, version, publishes, gets, state, address, sinceMs, waiting } = client;
+  return {
+    id: clientId,
+    user: username,
+    in: publishes,
+    out: gets,
+    state,
+    address,
+    sinceMs,
+    waiting,
+    mqtt: version && VERSIONS[version],
+  };
+}
+
+const bridgesOf = ({ facts }: NodeWithHistory) => facts.brokerInstance?.bridges;
+
+function brokerOf(node: NodeWithHistory): RunningBroker {
+  const broker = runningBroker(node);
+  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
+  return broker;
+}
+
+async function topics(
+  { insight }: RunningBroker,
+  { open, after, since, matching, limitAll, ...input }: Input<'topics'>,
+): Promise<QueryResult<'topics'>> {
+  const found = await insight.topics({
+    ...input,
+    open: open.map((branch) => branch ?? undefined),
+    after,
+    since,
+    matching,
+    limitAll,
+  });
+  const rows: QueryResult<'topics'>['rows'] = [];
+  await insight.portions.visit(found.rows, ({ last, sample, ...row }) => {
+    const value = last && payloadOf(last.payload, last.payloadBytes, ROW_VALUE_BYTES_MAX);
+    rows.push({ ...row, value, atMs: last?.atMs, ...(sample === undefined ? {} : { sample: [...sample] }) });
+  });
+  return {
+    rows,
+    round: found.round,
+    rate: found.rate,
+    oneOf: found.oneOf,
+    uncounted: found.uncounted,
+    ...(input.isSampled ? { uncountedSample: [...found.uncountedSample] } : {}),
+    more: Array.from(found.more, ([branch, count]) => ({ branch: branch ?? null, count })),
+  };
+}

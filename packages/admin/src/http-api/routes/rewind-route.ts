@@ -1,0 +1,120 @@
+// POST /client/rewind. All nodes are asked for the session, and only its owner receives the rewind. If all received it,
+// a client that reconnects to another node could be rewound there a second time.
+
+import type { RewindResult } from '@robustmq/mqtt-broker';
+import { pause } from '@robustmq/stdx/pause';
+import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
+import { Rewind, RewindRequest } from '../../api-schemas/index.js';
+import { AuditLog } from '../../operations/audit-log.js';
+import { rewindRequested } from '../../operations/audit-messages.js';
+import { ApiFailure } from '../api-error.js';
+import { type ApiRoute, route } from '../api-server.js';
+import { closestMatch } from '../closest-match.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
+import type { Input } from '../peer-query-schemas.js';
+import { plural } from '../status-descriptions.js';
+import { type ClientDeps, findClient } from './client-routes.js';
+
+/** A migrating session is briefly on no node, or on one that is about to release it. */
+const ATTEMPTS_MAX = 4;
+const RETRY_MS = 250;
+/** The number of similar ids that each node returns per search. */
+const CANDIDATES_MAX = 200;
+/** The reason that a node gives for an unknown query starts with these words in all versions. */
+const TOO_OLD = 'its version';
+const LISTED_MAX = 20;
+
+export function rewindRoute(deps: ClientDeps): ApiRoute {
+  return route({
+    method: 'POST',
+    path: '/client/rewind',
+    role: 'operate',
+    about: 'Delivers past messages to a client again',
+    input: RewindRequest,
+    output: Rewind,
+    answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
+      const request = { ...given, from: readStart(text, timeZone, deps.clock.wallTime()) };
+      // The audit entry precedes the rewind, so that no crash loses it. A dry run keeps refusals out of the log.
+      const preview = await rewindAtOwner({ ...request, dryRun: true }, deps);
+      if (request.dryRun || preview.outcome === 'unchanged') return preview;
+      await new AuditLog(deps.meta(), deps.clock).add({ who, from: address, what: rewindRequested(request) });
+      return await rewindAtOwner(request, deps);
+    },
+  });
+}
+
+/** Returns the start as text that means the same at any time and in any time zone. Errors: WRONG_INPUT. */
+function readStart(text: string, timeZone: string, nowMs: number): string {
+  const invalid = (field: string, say: string) =>
+    new ApiFailure('WRONG_INPUT', `${say}.`, { fields: [{ field, say }] });
+  try {
+    formatTime(nowMs, timeZone);
+  } catch {
+    throw invalid('timeZone', `${JSON.stringify(timeZone)} is not a time zone: write a name such as Europe/Berlin`);
+  }
+  const start = parseTime(text, { nowMs, timeZone });
+  if (start.kind === 'invalid') throw invalid('from', start.why);
+  return start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase();
+}
+
+/** Errors: NO_CLIENT, NOT_REWINDABLE, NODE_UNAVAILABLE. */
+async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: ClientDeps): Promise<Rewind> {
+  const name = JSON.stringify(request.id);
+  const tryAgain = (why: string) => new ApiFailure('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
+  for (let attempt = 1; ; attempt++) {
+    const { node, missing } = await findClient(cluster, request.id);
+    if (node !== undefined) {
+      const asked = await cluster.query('rewind client', request, node);
+      const [result] = asked.answers;
+      if (result === undefined) {
+        const reason = asked.missing.find((one) => one.node === node)?.reason ?? 'it has stopped';
+        if (reason.startsWith(TOO_OLD))
+          throw cannot(`${name} is on node ${node}, whose version cannot rewind a client`);
+        const effect = request.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
+        throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
+      }
+      if (result.outcome !== 'refused') return { ...describe(name, result), node, from: request.from };
+      if (result.reason === 'not-persistent') throw cannot(result.message, await hint(cluster, request.id));
+      if (result.reason !== 'busy' && result.reason !== 'unknown') throw cannot(result.message);
+    } else if (missing.length > 0) {
+      const nodes = missing.map((one) => `node ${one.node}, which did not respond (${one.reason})`);
+      throw tryAgain(`The session of ${name} may be on ${nodes.join(', or on ')}`);
+    }
+    if (attempt < ATTEMPTS_MAX) await pause(clock, RETRY_MS);
+    else if (node !== undefined) throw tryAgain(`${name} is connecting or moving to another node`);
+    else throw new ApiFailure('NO_CLIENT', `${name} has no session.${await hint(cluster, request.id)}`);
+  }
+}
+
+const cannot = (why: string, more = '') => new ApiFailure('NOT_REWINDABLE', `Cannot rewind: ${why}.${more}`);
+
+const shortened = (items: string[], noun: string): string[] =>
+  items.length > LISTED_MAX ? [...items.slice(0, LISTED_MAX), `and ${plural(items.length - LISTED_MAX, noun)}`] : items;
+
+/** Errors: NOT_REWINDABLE. */
+function describe(name: string, { filters, ...report }: Exclude<RewindResult, { outcome: 'refused' }>) {
+  const warnings = shortened(report.warnings, 'more warning');
+  if (filters.length === 0)
+    throw cannot(`${name} has no subscription that can be rewound`, ['', ...warnings].join(' '));
+  const count = `${report.isCountComplete ? '' : 'at least '}${plural(report.messages, 'message')}`;
+  const what = `${count} of ${shortened(filters, 'more filter').join(', ')}`;
+  const say = {
+    'dry-run': `${name} would receive ${what}.`,
+    rewound: `${name} is rewound by ${what}. It receives them when it reconnects.`,
+    unchanged: `${name} has no messages to rewind.`,
+  }[report.outcome];
+  return { say, ...report, warnings };
+}
+
+/** Suggests the nearest id. A typing error leaves a part of the id intact, so the nodes search for its parts. */
+async function hint(cluster: ClusterQueries, id: string): Promise<string> {
+  const cuts = [2, Math.ceil(id.length / 3), Math.ceil((2 * id.length) / 3), id.length];
+  const parts = new Set(cuts.flatMap((cut) => [id.slice(0, -cut), id.slice(cut)]));
+  const found = await Promise.all(
+    Array.from(parts, (matching) => cluster.query('clients', { matching, limit: CANDIDATES_MAX })),
+  );
+  const ids = new Set(found.flatMap(({ answers }) => answers.flatMap(({ clients }) => clients.map((one) => one.id))));
+  ids.delete(id);
+  const nearest = closestMatch(id, ids)?.text ?? [...ids].find((one) => one.toLowerCase().includes(id.toLowerCase()));
+  return nearest === undefined ? '' : ` Did you mean ${JSON.stringify(nearest)}?`;
+}

@@ -1,0 +1,74 @@
+// Describes silent topics for the command, the page and the overview.
+
+import type { SilenceReport, SilentTopic } from '@robustmq/mqtt-broker';
+import { formatDuration } from '@robustmq/roles';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
+import { type Problem, SilentTopics } from '../api-schemas/index.js';
+import { int, plural } from './status-descriptions.js';
+
+type NodeReport = Omit<SilentTopics, 'missing'>;
+
+export const LISTED_TOPICS_MAX = 1000;
+const PAUSED = 'No new alarm is raised until';
+const LEARNING = 'A limit is learned from a day of regular messages, or set in mqtt.topics.watch.';
+
+const are = (count: number, noun: string): string => plural(count, `${noun} is`, `${noun}s are`);
+
+/** Lists at most `limit` topics. The alarms share them evenly, so that a large gateway cannot hide another client. */
+export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX): NodeReport {
+  const { state, alarms, waitingFor, graceMs, silent, watched, learning, omitted, omittedPublishers } = report;
+  const allDismissed = report.dismissed ?? [];
+  const dismissed = allDismissed.slice(Math.max(0, allDismissed.length - limit)).reverse();
+  const share = Math.max(1, limit / alarms.length);
+  const items = alarms.slice(0, limit).map(({ clientId, topics }) => {
+    return { clientId, topicCount: topics.length, topics: topics.slice(0, share).map(describeTopic) };
+  });
+  const unlisted = silent - items.reduce((listed, { topics }) => listed + topics.length, 0);
+  const notes = [
+    unlisted > 0 && `${are(unlisted, 'more silent topic')} not listed.`,
+    allDismissed.length > limit && `${are(allDismissed.length - limit, 'more forgotten topic')} not listed.`,
+    ...waitingFor.map(({ node, isTooOld }) => `${PAUSED} node ${node} is ${isTooOld ? 'upgraded' : 'reachable'}.`),
+    state === 'off' && 'To turn it on, set mqtt.topics.watch = ["#"] and reload the configuration.',
+    state === 'standby' &&
+      'The oldest broker watches the topics, but it is unreachable, not upgraded, or watches none.',
+    graceMs > 0 && watched > 0 && `After a restart or failover, clients have ${formatDuration(graceMs)} to reconnect.`,
+    state === 'watching' && watched + learning === 0 && LEARNING,
+    learning > 0 && `${are(learning, 'topic')} too new or too irregular to be watched. ${LEARNING}`,
+    omitted > 0 && `About ${are(omitted, 'topic')} omitted: mqtt.topics.watch matches too many, or a name is too long.`,
+    omittedPublishers > 0 && `${are(omittedPublishers, 'publisher')} omitted, because the message rate is too high.`,
+  ].filter((note) => note !== false);
+  return { say: summaryOf(report), notes, state, silent, items, dismissed };
+}
+
+function summaryOf({ state, silent, watched }: SilenceReport): string {
+  if (silent > 0) return `${int(silent)} of ${plural(watched, 'watched topic')} ${silent === 1 ? 'is' : 'are'} silent`;
+  if (state !== 'watching') return `Detection of silent topics is ${state === 'standby' ? 'paused' : state}`;
+  return watched === 0 ? 'No topics are watched yet' : `No topic is silent; ${are(watched, 'topic')} watched`;
+}
+
+function describeTopic({ limitSource, intervalMs, longestGapMs, ...row }: SilentTopic) {
+  const usual = intervalMs === undefined ? '' : `usual interval ${formatDuration(intervalMs)}, `;
+  const [basis, ms] = limitSource === 'configured' ? ['configured limit', row.limitMs] : ['longest gap', longestGapMs];
+  return { ...row, say: `silent for ${formatDuration(row.silentMs)}; ${usual}${basis} ${formatDuration(ms)}` };
+}
+
+/** One broker watches all topics, or two during a failover. The report with the earliest state in the schema wins. */
+export const leadingReport = <Report extends NodeReport>(reports: readonly Report[]): Report | undefined =>
+  SilentTopics.shape.state.options.flatMap((state) => reports.filter((report) => report.state === state))[0];
+
+/** All silent topics are one problem, so that they cannot fill the overview. */
+export function silenceProblems(report: NodeReport | undefined): Problem[] {
+  const alarm = report?.items[0];
+  if (report === undefined || alarm?.topics[0] === undefined) return [];
+  const { topic, lastPublishedAtMs } = alarm.topics[0];
+  const name = `${shortText(topic)}${alarm.clientId && ` of ${shortText(alarm.clientId)}`}`;
+  const summary =
+    report.silent === 1
+      ? { say: `${name} has been silent`, sinceMs: lastPublishedAtMs }
+      : { say: `${int(report.silent)} topics are silent, including ${name}` };
+  const todo = [
+    { say: 'Check the devices that publish to the silent topics.', command: 'robust-server silent' },
+    { say: 'To stop watching a topic, forget it.', command: "robust-server silent forget 'FILTER'" },
+  ];
+  return [{ id: 'silent-topics', grave: false, ...summary, todo }];
+}

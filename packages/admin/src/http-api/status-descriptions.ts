@@ -1,0 +1,157 @@
+// Text shared by the dashboard and the CLI.
+
+import { commandOf } from '@robustmq/roles';
+import type { ApiEvent, ClientState, Outcome, ToDo } from '../api-schemas/index.js';
+import type { BrokerEvent, DeliveryOutcome, PermissionChange } from './peer-query-schemas.js';
+
+export const int = (count: number): string => Math.round(count).toLocaleString('en');
+
+export const plural = (count: number, one: string, many = `${one}s`): string =>
+  `${int(count)} ${count === 1 ? one : many}`;
+
+/** The outcome of a message for one client, with the reason if it is not delivered immediately. */
+export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outcome; readonly reason?: string }>> = {
+  got: { outcome: 'got' },
+  behind: { outcome: 'will', reason: 'it has not acknowledged earlier messages' },
+  away: { outcome: 'will', reason: 'it is offline' },
+  'not kept': { outcome: 'not', reason: 'it is offline, and QoS 0 messages are not queued' },
+  slow: { outcome: 'not', reason: 'it reads too slowly, and QoS 0 messages are not queued' },
+  'queue full': { outcome: 'not', reason: 'its queue is full' },
+  'too large': { outcome: 'not', reason: 'the message exceeds its maximum packet size' },
+  'no local': { outcome: 'not', reason: 'it subscribed with No Local and published the message itself' },
+  revoked: { outcome: 'not', reason: 'it is not allowed to read this topic' },
+  nobody: { outcome: 'not', reason: 'no member of the group is connected' },
+};
+
+/** "Delivered to 2 clients, queued for 1." `deletion` is the effect of an empty retained message. */
+export function describePublish(
+  { got, will, not }: Readonly<Record<Outcome, number>>,
+  {
+    topic,
+    isRetained,
+    deletion,
+  }: { readonly topic: string; readonly isRetained: boolean; readonly deletion?: 'deleted' | 'none' | undefined },
+): string {
+  if (deletion !== undefined) {
+    const result =
+      deletion === 'deleted'
+        ? `The retained message of ${topic} was deleted.`
+        : `${topic} had no retained message to delete.`;
+    return got + will + not === 0 ? result : `${result} ${describePublish({ got, will, not }, { topic, isRetained })}`;
+  }
+  if (got + will + not === 0) {
+    const retention = isRetained
+      ? 'The message is retained for future subscribers.'
+      : 'The message was not retained, so it is discarded.';
+    return `Not delivered: no client is subscribed to ${topic}. ${retention}`;
+  }
+  const [first = '', ...others] = [
+    got > 0 || (will === 0 && not > 0) ? `Delivered to ${plural(got, 'client')}` : '',
+    will > 0 ? (got > 0 ? `queued for ${int(will)}` : `Queued for ${plural(will, 'client')}`) : '',
+    not > 0 ? `dropped for ${int(not)}` : '',
+  ].filter((part) => part !== '');
+  return `${[first, ...others].join(', ')}.`;
+}
+
+/** Describes a client's state. Returns undefined if the client is connected and caught up. */
+export function describeState(state: ClientState, waiting: number): string | undefined {
+  const backlog = waiting > 0 ? `, ${int(waiting)} queued` : '';
+  return { now: undefined, away: `offline${backlog}`, slow: `slow${backlog}`, losing: 'dropping messages' }[state];
+}
+
+/** Reasons why messages for a client are dropped, by the labels of `mqtt_messages_dropped_total`. */
+export const DROPS: Readonly<Record<string, string>> = {
+  congested: 'it reads too slowly, and its QoS 0 queue is full',
+  queueFull: 'its queue is full',
+  tooLarge: 'the message exceeds its maximum packet size',
+  expired: 'the message expired',
+  hook: 'a plug-in or a hook withheld it',
+  revoked: 'it no longer has permission to read the topic',
+};
+
+/** Advice for a client that loses messages, by the labels of `DROPS`. */
+export const DROP_ADVICE: Readonly<Record<string, ToDo[]>> = {
+  congested: [
+    { say: 'Make the client read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' },
+  ],
+  queueFull: [
+    {
+      say: 'Make the client read faster, or use a persistent session, whose messages are queued on disk instead of in memory.',
+    },
+    { say: 'If the queue is too small, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
+  ],
+  tooLarge: [{ say: 'Raise the Maximum Packet Size that the client sends in CONNECT, or publish smaller messages.' }],
+};
+
+/** Describes the effect of proposed access rules on one client. */
+export function describePermission({ client, action, topic, becomes, why }: PermissionChange): string {
+  if (becomes === 'part') return `${client} would receive only part of ${topic}.`;
+  const verb = action === 'publish' ? 'publish to' : 'read';
+  if (becomes === 'allow') return `${client} would be allowed to ${verb} ${topic}.`;
+  return `${client} would no longer be allowed to ${verb} ${topic}${why === undefined ? '' : `: ${why}`}.`;
+}
+
+/**
+ * Describes the effect of proposed access rules on all clients. `beyond` is the number of further changes, which are
+ * not classified as losses or gains.
+ */
+export function describePermissionChanges({
+  lost,
+  gained,
+  beyond,
+}: Readonly<Record<'lost' | 'gained' | 'beyond', number>>): string {
+  if (beyond > 0) return `${int(lost + gained + beyond)} client permissions would change.`;
+  if (lost + gained === 0) return 'No client would be affected.';
+  const changes = [
+    lost > 0 ? `lose ${plural(lost, 'permission')}` : '',
+    gained > 0 ? `gain ${plural(gained, 'permission')}` : '',
+  ];
+  return `Clients would ${changes.filter(Boolean).join(' and ')}.`;
+}
+
+/** Replaces robust-server in a suggested command with the name of the running program. */
+export const withProgramName = (program: string, { say, command }: ToDo): ToDo =>
+  command === undefined ? { say } : { say, command: commandOf(program, command) };
+
+/** Capitalizes the text and appends a period. */
+export const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+
+/** Describes an event in one sentence. The dashboard and the CLI prepend the time. */
+export function describeEvent(event: BrokerEvent): string {
+  const { kind, client, address, topic, action, reason, count } = event;
+  const who = client ?? (address === undefined ? 'A client' : `A client from ${address}`);
+  const times = count > 1 ? `, ${int(count)} times` : '';
+  const from = client === undefined || address === undefined ? '' : ` from ${address}`;
+  switch (kind) {
+    case 'connected':
+      return `${who} connected${from}: ${reason}${times}.`;
+    case 'left':
+      return `${who} disconnected${reason === 'it disconnected' ? '' : `: ${reason}`}${times}.`;
+    case 'closed':
+      return `${who} was disconnected by the broker: ${reason}${times}.`;
+    case 'taken over':
+      return `${who} connected a second time${from}, and its first connection was closed: ${reason}${times}.`;
+    case 'refused':
+      if (action === 'publish' || action === 'subscribe')
+        return `${who} may not ${action} to ${topic ?? 'a topic'}: ${reason}${times}.`;
+      if (action === 'receive') return `${who} may not receive ${topic ?? 'a topic'}: ${reason}${times}.`;
+      return `${who} was refused${from}: ${reason}${times}.`;
+    case 'dropped': {
+      const to = topic === undefined ? '' : ` to ${topic}`;
+      const receiver = client === undefined ? '' : ` for ${client}`;
+      const were = `${plural(count, 'message')}${to} ${count === 1 ? 'was' : 'were'} dropped`;
+      return `${were}${receiver}: ${DROPS[reason] ?? reason}.`;
+    }
+    case 'rewound':
+      return `${who} was ${reason}${times}.`;
+    case 'limit':
+      return `${who} reached a limit: ${reason.replaceAll('_', ' ')}${times}.`;
+    case 'silent':
+      return `${topic ?? 'A topic'}${client ? ` of ${client}` : ''} is silent: ${reason}${times}.`;
+  }
+}
+
+export function eventOf(event: BrokerEvent, node: number): ApiEvent {
+  const { number, action: _, ...fields } = event;
+  return { ...fields, id: `${node}-${number}`, node, say: describeEvent(event) };
+}

@@ -1,0 +1,2 @@
+export { runApp } from './cli/command-line.js';
+export { answerQueries, dashboardUrl, startHttp } from './http-api/http-server.js';

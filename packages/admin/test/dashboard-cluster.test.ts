@@ -1,0 +1,49 @@
+import { expect, it } from '@jest/globals';
+import type { ClusterFanOut, QueryTargets } from '@robustmq/roles';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
+import { findEvents } from '../src/http-api/routes/client-routes.js';
+
+/** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
+function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
+  const clock = new ManualClock();
+  const asked: string[] = [];
+  const ask = async (question: string, _input: unknown, { without }: QueryTargets) => {
+    if (without.includes(2)) return { answers: [], missing: [] };
+    asked.push(question);
+    if (!isSlow(question)) return { answers: [{ ...answer, node: 2 }], missing: [] };
+    clock.advance('2s');
+    return { answers: [], missing: [{ node: 2, reason: 'no response within 2000 ms' }] };
+  };
+  // no other member is used
+  const cluster = new ClusterQueries(clock, () => ({ query: ask, local: 2 }) as unknown as ClusterFanOut);
+  return { clock, asked, cluster };
+}
+
+it('a node that is slow to list its clients still gets all other queries', async () => {
+  const { clock, asked, cluster } = clusterWith((question) => question === 'clients');
+  const clients = () => cluster.query('clients', { matching: '', limit: 1 });
+  expect((await clients()).missing).toHaveLength(1);
+  await clock.advanceAndSettle(1);
+  expect((await clients()).missing).toHaveLength(1);
+  expect((await cluster.query('events', { limit: 1 })).missing).toEqual([]);
+  expect(asked).toEqual(['clients', 'node', 'events']);
+});
+
+it('a request with several queries waits once for an unresponsive node, and names it in each result', async () => {
+  const { asked, cluster } = clusterWith(() => true);
+  expect((await cluster.query('client', { id: 'a' })).missing).toHaveLength(1);
+  expect((await cluster.query('judge', { client: 'a', topic: 't' })).missing).toHaveLength(1);
+  expect((await cluster.query('events', { limit: 1 })).missing).toHaveLength(1);
+  expect(asked).toEqual(['client', 'node']); // the second is not awaited
+});
+
+it('events name the nodes that are offline, and those that started after the oldest event', async () => {
+  const event = { id: 1, kind: 'connected', client: 'a', reason: '', atMs: 1_000, lastMs: 1_000, count: 1 };
+  const { cluster } = clusterWith(() => false, { events: [event], sinceMs: 2_000 });
+  const offline = [2, 3].map((node) => ({ node, since: '2026-12-23T09:54:00.000Z', roles: ['broker'] }));
+  expect(await findEvents(cluster, { limit: 10 }, offline)).toMatchObject({
+    begins: [{ node: 2, atMs: 2_000 }],
+    missing: [{ node: 3, reason: expect.stringContaining('offline since 2026-12-23T09:54') }],
+  });
+});

@@ -1,0 +1,50 @@
+// `meta restore`: creates a new cluster from a metadata snapshot after all disks are lost.
+
+import { restoreSnapshot } from '@robustmq/meta-raft';
+import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
+import {
+  type EmptyDirectories,
+  fillDataDirectory,
+  metaDirectoryError,
+  openStandalone,
+  randomSeed,
+} from '@robustmq/roles';
+import { systemClock } from '@robustmq/stdx/clock';
+import { createPrng } from '@robustmq/stdx/prng';
+import { assertNotArchive } from '../backups/backup-location.js';
+import { assertMayRestore, separateCluster } from '../backups/separate-cluster.js';
+
+export interface RestoreFlags {
+  readonly from: string;
+  readonly takeOver?: boolean | undefined;
+}
+
+/** Restores the metadata into an empty data directory. See docs/recovery.md. */
+export async function restoreMeta(
+  config: Config,
+  { from: file, takeOver = false }: RestoreFlags,
+  print: (line: string) => unknown,
+): Promise<ExitCode> {
+  const { node_id: nodeId, cluster_name: clusterName } = config;
+  const nowMs = systemClock.wallTime();
+  assertNotArchive(file);
+  await assertMayRestore(config, nowMs);
+  const fill = async ({ disk, metaDirectory: directory }: EmptyDirectories) => {
+    const options = { file, directory, clusterName, nodeId, groups: config.meta.groups };
+    const state = await restoreSnapshot(options, { disk, prng: createPrng(randomSeed()) });
+    await using standalone = await openStandalone(config, { directory, disk });
+    await separateCluster(config, standalone.meta.client, { takeOver, hasTieredSegments: true, nowMs });
+    return state;
+  };
+  const { keys, revision } = await fillDataDirectory(config, fill, { isMetadataOnly: true }).catch((error: unknown) => {
+    throw metaDirectoryError(error);
+  });
+  // The settings of this node may not show which storage the brokers use.
+  if (!takeOver)
+    print(
+      "this cluster does not use the original's messages in Redis, PostgreSQL, S3 or tiered storage, nor its bridges. If the original is lost, restore with --take-over instead",
+    );
+  print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`);
+  print('start it, then add nodes: each with meta.join = true, an empty directory, and a unique id');
+  return EXIT_CODES.ok;
+}

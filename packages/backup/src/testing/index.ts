@@ -1,0 +1,6 @@
+// The backup core, for simulations.
+export type { BackupStore } from '../backups/backup-store.js';
+export { openBackup } from '../backups/catalog.js';
+export { checkBackup } from '../backups/check-backup.js';
+export { createBackup } from '../backups/create-backup.js';
+export { readShard } from '../backups/record-file.js';

@@ -1,0 +1,197 @@
+// Finds and queries a server from another process. The server is located by its data directory, or by its HTTP address
+// if only the address is given.
+
+import { get, type RequestOptions } from 'node:http';
+import { text } from 'node:stream/consumers';
+import type { StreamsStatus } from '@robustmq/mqtt-broker';
+import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import {
+  type Address,
+  type Config,
+  formatAddress,
+  type HealthReport,
+  type LoadedConfig,
+  limitedSignal,
+  parseAddress,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { isHeldElsewhere } from '@robustmq/wal';
+import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
+import { readAdminToken } from '../data-directory/admin-token.js';
+import {
+  isNamedByDirectory,
+  isOnlyFromDirectory,
+  type RunningServer,
+  readRunningServer,
+} from '../data-directory/server-address-file.js';
+import { reachable } from '../rpc-clients/bind-to-connect-address.js';
+import type { BackupReport } from './backup-monitor.js';
+import type { MetadataStatus, ServingBrokers } from './status-descriptions.js';
+
+/** The request timeout. A slower response means that the server's event loop is stalled. */
+const RESPONSE_MS_MAX = 3000;
+
+/** The timeout for requests that cover all nodes. The server waits for the metadata and for unreachable nodes. */
+export const CLUSTER_RESPONSE_MS_MAX = 15_000;
+
+/** The merged responses of /status and /health/ready. Earlier versions omit the optional fields. */
+export interface ServerStatus {
+  readonly app: string;
+  readonly version: string;
+  readonly pid: number;
+  readonly cluster: string;
+  readonly node: number;
+  readonly dataPath: string;
+  readonly addresses: Readonly<Record<string, string>>;
+  /** `serving`, `starting journal`, `closing broker`, `standing by: …`. */
+  readonly activity: string;
+  /** What the step in progress waits for: `waiting for node 2 (…)`. */
+  readonly waitingFor?: string;
+  /** The active broker while this node is on standby, with its MQTT address. */
+  readonly activeBroker?: { readonly node: number; readonly mqtt?: string };
+  /** Clients connected to this node. */
+  readonly connections?: number;
+  /** The brokers of a multi-broker cluster, and those that this node cannot reach. */
+  readonly brokers?: ServingBrokers;
+  /** The listener processes, if the server has any. */
+  readonly processes?: readonly ProcessNumbers[];
+  /** The members of the metadata. Absent with etcd, and on a single node that also serves clients. */
+  readonly metadata?: MetadataStatus;
+  /** Nodes that became unreachable without a graceful shutdown. */
+  readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
+  /** Descriptions of how messages are stored and who may connect. */
+  readonly messages?: string;
+  readonly clients?: string;
+  /** Absent without a running broker, and in responses from earlier versions. */
+  readonly streams?: StreamsStatus;
+  /** Absent until the node has read the metadata. */
+  readonly backup?: BackupReport;
+  /** Whether the HTTP server has a dashboard. */
+  readonly dashboard?: boolean;
+  readonly health: HealthReport;
+}
+
+/** The HTTP address of a node, with the admin token from its data directory. */
+export interface ServerAddress extends Address {
+  readonly token: string | undefined;
+}
+
+export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> {
+  const { data_path: dataPath, http } = loaded.config;
+  const token = await readAdminToken(dataPath);
+  const server = isNamedByDirectory(loaded, 'http.bind') ? await readRunningServer(dataPath) : undefined;
+  const noted = parseAddress(server?.addresses['http'] ?? '');
+  if (noted) return { ...reachable(noted), token };
+  if (http.bind === 'off')
+    throw new RuntimeError('USAGE', 'http.bind is "off": the status is available only over HTTP');
+  const address = { ...reachable(http.bind), token };
+  if (isOnlyFromDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
+    throw await noResponse(dataPath, server);
+  return address;
+}
+
+/**
+ * Whether the server at the address uses this data directory. The server is queried because the directory may be
+ * readable only by the service user.
+ */
+async function isServerOf(dataPath: string, address: ServerAddress): Promise<boolean> {
+  return await fetchStatus(address).then(
+    (status) => status.dataPath === dataPath,
+    () => false,
+  );
+}
+
+async function noResponse(dataPath: string, server: RunningServer | undefined): Promise<RuntimeError> {
+  return new RuntimeError('NO_ANSWER', await explainUnknownAddress(dataPath, server));
+}
+
+/** Explains why the server's address is unknown, and what to do. */
+async function explainUnknownAddress(dataPath: string, server: RunningServer | undefined): Promise<string> {
+  if (server)
+    return `the address of process ${server.pid} on ${dataPath} is unknown: it is still starting, or this user cannot read that directory`;
+  try {
+    if (await isHeldElsewhere(dataPath)) return `the server on ${dataPath} runs in a container: run this command there`;
+  } catch (error) {
+    return `${dataPath} cannot be read (${errorMessage(error)}): run this command as the user that runs the server`;
+  }
+  return `no server is running on ${dataPath}: start it, or specify another data directory (--data-path)`;
+}
+
+/**
+ * Returns the configuration with the gRPC address of the running server. Errors: NO_ANSWER if the server is identified
+ * by its directory and is not running.
+ */
+export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config> {
+  const { config } = loaded;
+  const { data_path: dataPath, http, meta } = config;
+  const server = isNamedByDirectory(loaded, 'grpc.bind') ? await readRunningServer(dataPath) : undefined;
+  const noted = parseAddress(server?.addresses['grpc'] ?? '');
+  if (noted) return { ...config, grpc: { ...config.grpc, bind: noted } };
+  const isNamedElsewhere = meta.backend === 'etcd' || meta.peers.size > 0;
+  if (isNamedElsewhere || !isOnlyFromDirectory(loaded, 'grpc.bind')) return config;
+  if (http.bind === 'off') throw await noResponse(dataPath, server);
+  const { addresses } = await fetchStatus(await httpAddress(loaded));
+  const bind = parseAddress(addresses['grpc'] ?? '');
+  if (!bind) throw await noResponse(dataPath, server);
+  return { ...config, grpc: { ...config.grpc, bind } };
+}
+
+export async function fetchStatus(address: ServerAddress): Promise<ServerStatus> {
+  const at = `http://${formatAddress(address)}`;
+  // In this order, because /status updates the unreachable nodes that the health report names.
+  const fetchBoth = async () => [
+    await fetchJson(`${at}/status`, address),
+    await fetchJson(`${at}/health/ready`, address),
+  ];
+  const [status, health] = await fetchBoth().catch((error: unknown) => {
+    throw new RuntimeError('NO_ANSWER', `no response from ${at}: ${errorMessage(error)}. ${ADVICE}`, {
+      cause: error,
+    });
+  });
+  if (status && 'code' in status && status.code === 'LOGIN_NEEDED')
+    throw new RuntimeError(
+      'NO_ANSWER',
+      `the server at ${at} requires a login for its status (http.open): run this command as the user that runs the server, with its data directory (--data-path)`,
+    );
+  // the same in every version
+  if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
+  throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${ADVICE}`);
+}
+
+const ADVICE = 'Is the server running? Specify its data directory (--data-path), or the settings it was started with';
+
+/** Fetches JSON. Returns undefined if the response is not JSON. Throws if the response is incomplete at the timeout. */
+export async function fetchJson(
+  url: string,
+  {
+    atMostMs = RESPONSE_MS_MAX,
+    token,
+  }: { readonly atMostMs?: number | undefined; readonly token?: string | undefined } = {},
+): Promise<object | undefined> {
+  const limit = limitedSignal({ afterMs: atMostMs, clock: systemClock });
+  try {
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    return parsedJson(await fetchText(url, { headers, signal: limit.signal }));
+  } catch (error) {
+    throw limit.signal.aborted ? new RuntimeError('NO_ANSWER', `no response within ${atMostMs} ms`) : error;
+  } finally {
+    limit.end();
+  }
+}
+
+function fetchText(url: string, options: RequestOptions): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const request = get(url, options, (response) => text(response).then(resolve, reject));
+    request.on('error', reject);
+  });
+}
+
+function parsedJson(response: string): object | undefined {
+  try {
+    return JSON.parse(response);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,112 @@
+// `config check`: finds every configuration error that would fail startup. It neither starts the server nor writes
+// files. If a server is running on the same data directory, the command reads its stored access rules, and does not
+// report its ports as conflicts. No other server is contacted.
+
+import { checkBroker } from '@robustmq/mqtt-broker';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
+import {
+  checkDataDirectory,
+  collidingListeners,
+  type LoadedConfig,
+  loadHttpTls,
+  otherStorages,
+  type RunContext,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { loadRpcTls, loadTlsFiles } from '@robustmq/node-runtime/tls';
+import { systemClock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { createPrng } from '@robustmq/stdx/prng';
+import { checkServerUrl } from '@robustmq/storage-adapter/external';
+import { nodeDisk } from '@robustmq/wal';
+import { readRunningServer } from '../data-directory/server-address-file.js';
+import type { AppIdentity } from '../node/node.js';
+import { withRunningAddresses } from '../node/running-server.js';
+import { metaClientFor } from '../rpc-clients/create-meta-client.js';
+import { withMetadata } from '../rpc-clients/with-metadata-client.js';
+import { checkBridges } from './bridge-role.js';
+import { brokerOptions } from './broker-role.js';
+import { bridgeWarnings, filesInUrl } from './configuration-warnings.js';
+import { explainUnreachable } from './meta-role.js';
+import { withSetting } from './open-storages.js';
+import { checkPlugins } from './plugins.js';
+
+/** Prints warnings. Rejects with a CONFIG_INVALID error that lists all problems. */
+export async function checkConfig(
+  { app, loaded, context }: { readonly app: AppIdentity; readonly loaded: LoadedConfig; readonly context?: RunContext },
+  print: (line: string) => unknown,
+): Promise<void> {
+  const { config } = loaded;
+  const { roles, data_path: path, cluster_name: clusterName, node_id: nodeId, meta, journal } = config;
+  const disk = nodeDisk();
+  const problems: string[] = collidingListeners(config, process.platform);
+  const check = async (work: () => Promise<unknown>): Promise<void> => {
+    await work().catch((error: unknown) => problems.push(errorMessage(error)));
+  };
+  await check(() => checkDataDirectory({ path, clusterName, nodeId, metadata: meta.backend }, disk));
+  if (roles.includes('journal')) {
+    for (const directory of journal.data_dirs) {
+      if (await disk.exists(directory)) continue;
+      problems.push(
+        `journal.data_dirs: ${directory} does not exist: mount its disk, or create the directory for a new disk`,
+      );
+    }
+  }
+  for (const warning of loaded.warnings ?? []) print(`warning: ${warning}`);
+  const unreached = explainUnreachable(config);
+  if (unreached !== undefined) print(`warning: ${unreached}`);
+  await check(() => loadRpcTls(config.grpc.tls));
+  if (config.http.bind !== 'off') await check(() => loadHttpTls(config.http.tls));
+  if (meta.backend === 'etcd') {
+    const deps = { clock: systemClock, prng: createPrng('check'), logger: nullLogger };
+    await check(async () => (await metaClientFor(config, deps)).close());
+  }
+  for (const name of ['postgres', 'redis'] as const) {
+    const { url } = config.storage[name];
+    await check(async () => {
+      if (url === undefined) return;
+      try {
+        checkServerUrl(url, { hasSentinels: name === 'redis' && config.storage.redis.sentinels.length > 0 });
+      } catch (error) {
+        throw withSetting(error, `storage.${name}.url`);
+      }
+    });
+  }
+  await check(() => loadTlsFiles(filesInUrl(config.storage.postgres.url), 'storage.postgres.url'));
+  if (roles.includes('broker')) {
+    const options = brokerOptions({ app, config, loaded, log: nullLogger });
+    const deps = { clock: systemClock, logger: warningLogger(print), storages: [...otherStorages(config)] };
+    problems.push(...(await checkBroker(options, deps)));
+    await check(() => checkBridges(config));
+    await check(() => checkPlugins(loaded, deps.logger, context));
+    for (const warning of [...(await bridgeWarnings(config)), ...(await storedRuleWarnings(loaded))])
+      print(`warning: ${warning}`);
+  }
+  const [only] = problems;
+  if (only === undefined) return;
+  const all = `${problems.length} errors:\n${problems.map((problem) => `  ${problem}`).join('\n')}`;
+  throw new RuntimeError('CONFIG_INVALID', problems.length === 1 ? only : all);
+}
+
+/** Access rules in the metadata can only be read through a server that is running. */
+async function storedRuleWarnings(loaded: LoadedConfig): Promise<readonly string[]> {
+  const { data_path: dataPath, mqtt } = loaded.config;
+  if ((await readRunningServer(dataPath).catch(() => undefined)) === undefined) return [];
+  try {
+    return await withMetadata(await withRunningAddresses(loaded), (meta) =>
+      new AccessStore(meta).ruleWarnings(mqtt.acl.rules),
+    );
+  } catch (error) {
+    return [`the access rules in the metadata were not checked: ${errorMessage(error)}`];
+  }
+}
+
+/** Returns a logger that prints warnings and errors as plain lines. */
+function warningLogger(print: (line: string) => unknown): Logger {
+  const say = (fields: object | string, message?: string): void => {
+    const details = typeof fields === 'string' ? fields : Object.values(fields).join(', ');
+    print(`warning: ${message === undefined ? details : `${message} (${details})`}`);
+  };
+  return { ...nullLogger, warn: say, error: say };
+}
