@@ -8,14 +8,14 @@ import type { DetachReason } from '../engine-api/engine-contract.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import { type LinkToClient, Session } from '../session/session.js';
-import type { SessionRecord } from '../session/session-record.js';
+import { type SessionRecord, STANDALONE_EPOCH } from '../session/session-record.js';
 import { SessionRecordWriter } from '../session/session-record-writer.js';
 import { NO_REVISION } from '../session/session-store.js';
 import { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
 import { WillPublisher } from '../will/will-publisher.js';
 import { ClientIdTakeover } from './client-id-takeover.js';
 import { PendingWrites } from './migration/pending-writes.js';
-import { SessionLifecycle, type TransferOutcome } from './session-lifecycle.js';
+import { isOver, SessionLifecycle, type TransferOutcome } from './session-lifecycle.js';
 import { SessionRegistry } from './session-registry.js';
 
 const [THIS_BROKER, PEER] = [7, 8];
@@ -30,8 +30,10 @@ let registry: SessionRegistry;
 let lifecycle: SessionLifecycle;
 let cluster: { epoch: number; tickets: { highest: number }; mayBeEvicted: boolean };
 let stored: { record: SessionRecord; revision: number } | undefined;
-/** While set, calls to the metadata service or appends of wills fail with this error. */
-let failures: { meta?: Error; will?: Error };
+/** While set, each of these steps fails with its error. */
+let failures: { meta?: Error; will?: Error; rewind?: Error; cleanup?: Error };
+/** While set, appends of wills and the cleanup of an ended session wait for it. */
+let slowStorage: Promise<void> | undefined;
 /** The calls to other components, and the published wills. */
 let calls: string[];
 
@@ -43,6 +45,7 @@ const store = {
   read: async () => stored,
   write: async (_: string, { record }: { record: SessionRecord }, revision: number) => {
     if (failures.meta) throw failures.meta;
+    if (revision !== (stored?.revision ?? NO_REVISION)) throw FENCED;
     stored = { record, revision: revision + 1 };
     calls.push('write');
     return stored.revision;
@@ -57,10 +60,11 @@ beforeEach(() => {
   clock = new ManualClock();
   registry = new SessionRegistry();
   cluster = { epoch: THIS_BROKER, tickets: { highest: 0 }, mayBeEvicted: false };
-  [stored, failures, calls] = [undefined, {}, []];
-  const publishWill = async () => {
-    if (failures.will) throw failures.will;
-    calls.push('will');
+  [stored, failures, calls, slowStorage] = [undefined, {}, [], undefined];
+  const step = (name: string, failure: keyof typeof failures) => async () => {
+    await slowStorage;
+    if (failures[failure]) throw failures[failure];
+    calls.push(name);
   };
   lifecycle = new SessionLifecycle({
     clock,
@@ -69,30 +73,35 @@ beforeEach(() => {
     registry,
     routing: {
       onDetached: call('detached'),
-      onEnded: call('deleted'),
+      onEnded: step('deleted', 'cleanup'),
       onReleased: (_: Session, peers: string) => calls.push(`released, peers ${peers}`),
     } as never,
     wills: new WillPublisher({
       clock,
       logger,
-      publishPath: { publishWill },
+      publishPath: { publishWill: step('will', 'will') },
       permissions: { mayPublish: () => 'allow' },
       shards: { streams: {} },
     } as never),
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } as never }),
-    rewinder: { complete: call('rewind') } as never,
+    rewinder: { complete: step('rewind', 'rewind') } as never,
     cursors: { resume: call('cursors resumed') },
-    sessionLog: { appendState: () => Promise.reject(FENCED) },
+    sessionLog: {
+      appendState: async (state) => {
+        calls.push(`state of ${state.clientId} with ${state.kept.length} packets`);
+        throw FENCED;
+      },
+    },
     recordCleanup: new StaleRecordCleanup(clock, logger),
     pendingWrites: new PendingWrites(clock, logger),
   });
 });
 
-function newSession(lifetime: Session['lifetime'] = 'durable'): Session {
+function newSession(lifetime: Session['lifetime'] = 'durable', clientId = 'c'): Session {
   const deps = { clock, store: store as never, onFenced: lifecycle.fenced.bind(lifecycle) };
   const revision = stored?.revision ?? NO_REVISION;
   return new Session({
-    clientId: 'c',
+    clientId,
     lifetime,
     record: stored === undefined ? 'none' : 'kept',
     writer: (session) => new SessionRecordWriter(deps, session, { revision, subscriptionsAre: 'apart' }),
@@ -108,6 +117,7 @@ const willAfter = (willDelayInterval: number) => ({
   properties: { willDelayInterval },
 });
 const storedWill = (delaySeconds: number) => ({ will: willAfter(delaySeconds), username: undefined, epoch: 1 });
+const slowFor = (ms: number) => new Promise<void>((resolve) => clock.setTimer(ms, resolve));
 
 interface Client {
   readonly expirySeconds?: number;
@@ -204,6 +214,53 @@ describe('A CONNECT', () => {
     expect(count('write')).toBe(1 + writes);
   });
 
+  it('stores the will of a clean session', async () => {
+    await connect(newSession('transient'), { expirySeconds: 0, willDelay: 0 });
+    expect(stored?.record.will).toBeDefined();
+  });
+
+  it('stores a will that is overdue when its client reconnects', async () => {
+    const session = loaded('restored', { will: storedWill(0) });
+    failures.will = new Error('disk full');
+    await lifecycle.startTimers();
+    await lifecycle.detach(await connect(session), LOST);
+    expect(stored?.record.lateWills).toHaveLength(1);
+  });
+
+  it('wins against an expiry that falls due while it waits', async () => {
+    const session = await offline();
+    const connected = registry.withLock('c', () => slowFor(101_000).then(() => connect(session)));
+    await pass(102);
+    await connected;
+    expect([session.phase, lifecycle.expired]).toEqual(['connected', 0]);
+  });
+
+  it('waits for a DISCONNECT that the old connection has buffered', async () => {
+    const link = await connect(newSession(), { willDelay: 0 });
+    Object.assign(link.port, { isBehind: true });
+    link.publishNow = () => void lifecycle.detach(link, DISCONNECT);
+    await registry.withLock('c', () => lifecycle.takeOver(link.session, RESUME));
+    expect([link.session.phase, count('will')]).toEqual(['offline', 0]);
+  });
+
+  it('that claims a received session but cannot rewind it leaves it with timers', async () => {
+    const session = loaded('receive', { rewind: { atMs: 0, pending: new Map([[0, 0]]) } });
+    failures.rewind = UNAVAILABLE;
+    await expect(connect(session)).rejects.toBe(UNAVAILABLE);
+    await expectExpiryIn(100, session);
+  });
+
+  it('with a clean start waits until the old session is cleaned up, and survives a failure of that', async () => {
+    const session = await offline();
+    slowStorage = slowFor(2000);
+    failures.cleanup = UNAVAILABLE;
+    const discarded = lifecycle.discard(session).then(call('discarded'));
+    await pass(1);
+    expect(count('discarded')).toBe(0);
+    await pass(1);
+    await discarded;
+  });
+
   it('applies a pending rewind', async () => {
     const session = await offline();
     session.rewind = { atMs: 0, pending: new Map([[0, 0]]) };
@@ -226,6 +283,7 @@ describe('A CONNECT', () => {
     await pass(40);
     failures.meta = UNAVAILABLE;
     await expect(connect(session, { expirySeconds: 999 })).rejects.toBe(UNAVAILABLE);
+    expect(lifecycle.isStoredAsConnected('c')).toBe(false); // or the next CONNECT would skip its write
     failures = {};
     await pass(10);
     expect(count('will')).toBe(1);
@@ -237,6 +295,7 @@ describe('A CONNECT', () => {
     cluster.mayBeEvicted = true;
     await expect(connect(session)).rejects.toBe(FENCED);
     expect([session.phase, lifecycle.isStoredAsConnected('c')]).toEqual(['offline', true]);
+    expect(calls.at(-1)).toBe('state of c with 0 packets');
   });
 
   it('takes over the old connection, and discards the session only for a clean start', async () => {
@@ -257,7 +316,32 @@ describe('A CONNECT', () => {
 
   it('does not resume a clean session that it takes over', async () => {
     const { session } = await connect(newSession('transient'), { expirySeconds: 0 });
+    expect(isOver(session)).toBe(false);
     expect(await lifecycle.takeOver(session, RESUME)).toBeUndefined();
+  });
+
+  it.each(['stored', 'waiting'])(
+    'replaces a clean session during a metadata outage, its will being %s',
+    async (will) => {
+      const link = await connect(newSession('transient'), { expirySeconds: 0, willDelay: 0 });
+      failures = will === 'stored' ? { meta: UNAVAILABLE } : { meta: UNAVAILABLE, will: new Error('disk full') };
+      await lifecycle.detach(link, LOST);
+      expect(link.session.phase).toBe(will === 'stored' ? 'ended' : 'ending');
+      await lifecycle.takeOver(link.session, RESUME);
+      expect(link.session.phase).toBe('ended');
+    },
+  );
+
+  it('that fails to discard a session still clears the will from its record once it is stored', async () => {
+    const session = await offline({ willDelay: 50 });
+    failures = { meta: UNAVAILABLE, will: new Error('disk full') };
+    await expect(lifecycle.discard(session)).rejects.toBe(UNAVAILABLE);
+    await pass(1);
+    delete failures.meta;
+    await pass(10);
+    failures = {};
+    await pass(5);
+    expect([count('will'), stored?.record.will]).toEqual([1, undefined]);
   });
 
   it('keeps a session whose record it cannot delete, and releases one that a peer owns', async () => {
@@ -290,6 +374,15 @@ describe('A disconnect', () => {
     expect(stored?.record.expirySeconds).toBe(5);
   });
 
+  it('starts an expiry interval of several hours', async () => {
+    await expectExpiryIn(10_000, await offline({ expirySeconds: 10_000 }));
+  });
+
+  it('is recorded early if an operator changes the session', async () => {
+    await lifecycle.saveOffline(await offline());
+    expect([stored?.record.offlineSinceMs, lifecycle.isStoredAsConnected('c')]).toEqual([clock.wallTime(), false]);
+  });
+
   it('before the first CONNACK ends the session without its will', async () => {
     const session = await offline({ hasConnack: false, willDelay: 0 });
     expect([session.phase, stored, count('will')]).toEqual(['ended', undefined, 0]);
@@ -315,9 +408,29 @@ describe('An expired session', () => {
     await pass(expirySeconds + 1);
     expect([session.phase, stored?.record.expirySeconds, count('detached')]).toEqual(['ending', 0, 1]);
     expect(stored?.record.offlineSinceMs).toBeDefined();
+    expect(count('delivery ended')).toBe(expirySeconds === 0 ? 1 : 0); // a clean session frees its queue at once
     failures = {};
     await pass(5);
     expect([session.phase, count('will'), count('deleted')]).toEqual(['ended', 1, 1]);
+  });
+
+  it('is kept until the wills of its earlier connections are stored', async () => {
+    failures.will = new Error('disk full');
+    const session = loaded('restored', { expirySeconds: 1, lateWills: [storedWill(0)] });
+    await lifecycle.startTimers();
+    await pass(2);
+    expect([session.phase, stored?.record.lateWills?.length]).toEqual(['ending', 1]);
+    failures = {};
+    await pass(5);
+    expect([session.phase, count('will')]).toEqual(['ended', 1]);
+  });
+
+  it('is removed although its record can never be deleted', async () => {
+    const session = await offline();
+    await pass(99);
+    failures.meta = new MetaError('UNAVAILABLE', 'unreadable', { next: 'never' });
+    await pass(1);
+    expect(session.phase).toBe('ended');
   });
 
   it('is kept until its record is deleted, and counted once', async () => {
@@ -394,6 +507,16 @@ describe('A handover', () => {
     expect(stored).toMatchObject({ record: { holder: { broker: THIS_BROKER } }, revision: 11 });
   });
 
+  it.each<TransferOutcome>([{ is: 'unknown' }, { is: 'returned', epoch: 1 }])(
+    'that ends as $is does not overwrite a claim that the peer has not given up',
+    async (outcome) => {
+      const session = await offline();
+      stored = { record: { ...session.record(), holder: { broker: PEER, since: session.epoch } }, revision: 9 };
+      await registry.withLock('c', () => lifecycle.handOver(session, PEER, async () => outcome));
+      expect([session.phase, stored?.revision]).toEqual(['ended', 9]);
+    },
+  );
+
   it('releases a session that it cannot take back', async () => {
     const session = await offline();
     failures.meta = FENCED;
@@ -413,6 +536,25 @@ describe('A handover', () => {
     await pass(1);
     expect([count('will'), stored?.record.will, count('cursors resumed')]).toEqual([1, undefined, 1]);
     await expectExpiryIn(3, session);
+  });
+});
+
+describe('A rejected record write', () => {
+  it('releases an offline session once, and never a connected or a newer session', async () => {
+    const link = await connect(newSession());
+    const { session } = link;
+    lifecycle.fenced(session);
+    await lifecycle.detach(link, LOST);
+    lifecycle.fenced(newSession());
+    await pass(0);
+    expect(session.phase).toBe('offline');
+    await registry.withLock('c', async () => {
+      await pass(0);
+      lifecycle.fenced(session);
+      lifecycle.fenced(session);
+    });
+    await pass(0);
+    expect(count('released, peers may not know')).toBe(1);
   });
 });
 
@@ -470,6 +612,11 @@ describe('A received session', () => {
 });
 
 describe('At startup', () => {
+  it('a standalone broker takes over a session of a former cluster', async () => {
+    await lifecycle.claimAsStandalone(loaded('restored', { holder: { broker: PEER, since: 1 } }));
+    expect(stored?.record.holder).toEqual({ broker: STANDALONE_EPOCH, since: 1 });
+  });
+
   it('a client that was connected counts as disconnected from now', async () => {
     const session = loaded('restored');
     await lifecycle.startTimers();
@@ -487,7 +634,35 @@ describe('At startup', () => {
   });
 });
 
+it('sets the timers of each restored session once, and rewrites no record that is current', async () => {
+  const record = loaded('restored', { will: storedWill(50), offlineSinceMs: clock.wallTime() }).record();
+  for (let i = 0; i < 300; i++) lifecycle.restored(newSession('durable', `c${i}`), record);
+  await lifecycle.startTimers();
+  expect([registry.size, calls]).toEqual([301, []]);
+});
+
 describe('At shutdown', () => {
+  it('failed writes are not retried, and a will that is stored late causes no write', async () => {
+    const link = await connect(newSession(), { willDelay: 0 });
+    slowStorage = slowFor(2000);
+    failures.meta = UNAVAILABLE;
+    const closed = Promise.all([lifecycle.detach(link, LOST), lifecycle.close()]);
+    await pass(1);
+    await closed;
+    failures = {};
+    await pass(60);
+    expect([count('write'), count('will')]).toEqual([1, 1]);
+  });
+
+  it('a CONNECT that is refused late gets its own error', async () => {
+    const session = await offline();
+    cluster.mayBeEvicted = true;
+    const refused = connect(session);
+    const closed = lifecycle.close();
+    await expect(refused).rejects.toBe(FENCED);
+    await closed;
+  });
+
   it('a client is disconnected and recorded as offline, and its session gets no timers', async () => {
     const { session } = await connect(newSession(), { willDelay: 50 });
     await lifecycle.close();

@@ -36,7 +36,7 @@ import { ExpiryTimers, remainingMs, setOfflineExpiries, warnIfClockIsBehind } fr
 import { isOutcomeUnknown } from '../session/meta-write-batcher.js';
 import type { Qos2SessionLog } from '../session/qos2-session-log.js';
 import type { LinkToClient, Session, SessionPhase } from '../session/session.js';
-import { holderFor, type SessionRecord } from '../session/session-record.js';
+import { holderFor, type SessionRecord, STANDALONE_EPOCH } from '../session/session-record.js';
 import { isFenced, isTransient, type SessionToWrite } from '../session/session-record-writer.js';
 import type { StaleRecordCleanup } from '../session/stale-record-cleanup.js';
 import type { WillPublisher } from '../will/will-publisher.js';
@@ -159,6 +159,12 @@ export class SessionLifecycle {
   restored(session: Session, record: SessionRecord): void {
     session.restoreFrom(record);
     this.#move(session, 'restore');
+  }
+
+  /** Takes over a restored session that a broker of a former cluster owned. Errors: MetaError. */
+  claimAsStandalone(session: Session): Promise<void> {
+    session.holder = session.holder && { broker: STANDALONE_EPOCH, since: session.holder.since };
+    return session.writer.save();
   }
 
   /** Sets the timers of all restored sessions. Takes the client locks. */

@@ -64,7 +64,7 @@ export class SessionRecovery {
     const { lifecycle, checkpoints, snapshot, onProgress } = this.#deps;
     if (inherited !== undefined) await this.#restore(inherited, { recovered, checkpoint: await checkpoints.loadOwn() });
     if (places === 'lowered') await snapshot();
-    await this.#takeFromMany();
+    await this.#claimFromFormerCluster();
     await lifecycle.startTimers(onProgress);
   }
 
@@ -120,18 +120,14 @@ export class SessionRecovery {
    * Moves the sessions of a former multi-broker cluster to this broker's log. This broker is now the only one, so it
    * owns them all.
    */
-  async #takeFromMany(): Promise<void> {
+  async #claimFromFormerCluster(): Promise<void> {
     const taken: Session[] = [];
     for (const session of this.#deps.registry.values())
       if (session.holder !== undefined && session.holder.broker !== STANDALONE_EPOCH) taken.push(session);
     for (let i = 0; i < taken.length; i += RESTORE_BATCH_SIZE) {
       this.#deps.onProgress?.(`taking over the sessions of other brokers, ${i} of ${taken.length} so far`);
-      await Promise.all(
-        taken.slice(i, i + RESTORE_BATCH_SIZE).map(async (session) => {
-          session.holder = session.holder && { ...session.holder, broker: STANDALONE_EPOCH };
-          await session.writer.save();
-        }),
-      );
+      const batch = taken.slice(i, i + RESTORE_BATCH_SIZE);
+      await Promise.all(batch.map((session) => this.#deps.lifecycle.claimAsStandalone(session)));
     }
   }
 }

@@ -113,9 +113,7 @@ export class Qos2SessionLog {
       onFailed: (step: PendingStep, error: unknown) => this.#onFailed(step, error),
     };
     const { storage, clock } = deps;
-    this.#log = new ShardAppender({ storage, clock, handler, priority: RECLAIM.priority }, [
-      { id: from.id, end: from.end },
-    ]);
+    this.#log = new ShardAppender({ storage, clock, handler, priority: 'reclaim' }, [{ id: from.id, end: from.end }]);
   }
 
   /** Appends a step and calls `outcome.then` once it is stored. If the write fails, the client is disconnected. */
