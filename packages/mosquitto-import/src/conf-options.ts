@@ -2,11 +2,28 @@
 
 /** Options of the listener that precedes them. */
 export const LISTENER_OPTIONS: ReadonlySet<string> = new Set([
-  ...['protocol', 'socket_domain', 'bind_interface', 'max_connections', 'mount_point', 'use_username_as_clientid'],
-  ...['certfile', 'keyfile', 'cafile', 'capath', 'crlfile', 'tls_version', 'tls_keyform', 'psk_hint'],
-  ...['ciphers', 'ciphers_tls1.3'],
-  ...['require_certificate', 'use_identity_as_username', 'use_subject_as_username'],
-  ...['enable_proxy_protocol', 'websockets_origin', 'accept_protocol_versions'],
+  'protocol',
+  'socket_domain',
+  'bind_interface',
+  'max_connections',
+  'mount_point',
+  'use_username_as_clientid',
+  'certfile',
+  'keyfile',
+  'cafile',
+  'capath',
+  'crlfile',
+  'tls_version',
+  'tls_keyform',
+  'psk_hint',
+  'ciphers',
+  'ciphers_tls1.3',
+  'require_certificate',
+  'use_identity_as_username',
+  'use_subject_as_username',
+  'enable_proxy_protocol',
+  'websockets_origin',
+  'accept_protocol_versions',
 ]);
 
 /** Options that belong to a listener if `per_listener_settings` is true, and otherwise to all listeners. */
@@ -18,21 +35,47 @@ export const SECURITY_OPTIONS: ReadonlySet<string> = new Set([
 ]);
 
 export const SERVER_OPTIONS: ReadonlySet<string> = new Set([
-  ...['clientid_prefixes', 'pid_file', 'check_retain_source'],
-  ...['persistence', 'persistence_location', 'persistence_file', 'persistent_client_expiration'],
-  ...['max_inflight_messages', 'max_keepalive', 'max_packet_size', 'message_size_limit', 'global_max_connections'],
+  'clientid_prefixes',
+  'pid_file',
+  'check_retain_source',
+  'persistence',
+  'persistence_location',
+  'persistence_file',
+  'persistent_client_expiration',
+  'max_inflight_messages',
+  'max_keepalive',
+  'max_packet_size',
+  'message_size_limit',
+  'global_max_connections',
 ]);
 
 export const BOOLEAN_OPTIONS: ReadonlySet<string> = new Set([
-  ...['allow_anonymous', 'listener_allow_anonymous', 'per_listener_settings', 'persistence', 'check_retain_source'],
-  ...['require_certificate', 'use_identity_as_username', 'use_subject_as_username', 'use_username_as_clientid'],
+  'allow_anonymous',
+  'listener_allow_anonymous',
+  'per_listener_settings',
+  'persistence',
+  'check_retain_source',
+  'require_certificate',
+  'use_identity_as_username',
+  'use_subject_as_username',
+  'use_username_as_clientid',
 ]);
 
 /** Options whose presence shows that the file is for Mosquitto 2.1. */
 export const OPTIONS_SINCE_2_1: ReadonlySet<string> = new Set([
-  ...['global_plugin', 'plugin_load', 'plugin_use', 'listener_allow_anonymous', 'listener_auto_id_prefix'],
-  ...['accept_protocol_versions', 'enable_control_api', 'enable_proxy_protocol', 'packet_buffer_size'],
-  ...['global_max_clients', 'global_max_connections', 'websockets_origin', 'retain_expiry_interval'],
+  'global_plugin',
+  'plugin_load',
+  'plugin_use',
+  'listener_allow_anonymous',
+  'listener_auto_id_prefix',
+  'accept_protocol_versions',
+  'enable_control_api',
+  'enable_proxy_protocol',
+  'packet_buffer_size',
+  'global_max_clients',
+  'global_max_connections',
+  'websockets_origin',
+  'retain_expiry_interval',
 ]);
 
 /** What RobustMQ does instead of an option. `equivalent` matches the values that need no remark. */

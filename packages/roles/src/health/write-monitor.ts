@@ -14,8 +14,17 @@ const REFUSAL_HOLD_MS = 5_000;
 
 /** Codes of StorageError and MetaError that describe the backend, not the individual request. */
 const BACKEND_ERRORS: ReadonlySet<string> = new Set([
-  ...['DISK_FULL', 'ENGINE_UNFIT', 'FAILED', 'REFUSED', 'UNAVAILABLE', 'UNKNOWN_OUTCOME'],
-  ...['DAMAGED', 'DEADLINE', 'NO_SPACE', 'OUTCOME_UNKNOWN', 'UNAUTHENTICATED'],
+  'DISK_FULL',
+  'ENGINE_UNFIT',
+  'FAILED',
+  'REFUSED',
+  'UNAVAILABLE',
+  'UNKNOWN_OUTCOME',
+  'DAMAGED',
+  'DEADLINE',
+  'NO_SPACE',
+  'OUTCOME_UNKNOWN',
+  'UNAUTHENTICATED',
 ]);
 
 export type WriteFailure =

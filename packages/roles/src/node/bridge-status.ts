@@ -57,7 +57,8 @@ export function describeBridge(
 ): string {
   const next = `retry in ${formatDuration(nextMs)}`;
   return [
-    ...[name, ...(node === undefined ? [] : [`node ${node}`])],
+    name,
+    ...(node === undefined ? [] : [`node ${node}`]),
     state === 'held' ? `held, ${next}` : state === 'waiting' ? next : state,
     `lag ${formatDuration(behindMs)}`,
     ...(refused === 0 ? [] : [`${refused} rejected`]),
