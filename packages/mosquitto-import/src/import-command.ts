@@ -67,7 +67,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
     const loaded =
       report.of('errors').length > 0
         ? undefined
-        : await validate(converted, conversion, { ...deps, staging, dataPath });
+        : await validate(converted, conversion, { load: deps.load, check: deps.check, staging, dataPath });
     if (loaded === undefined) throw refusal();
     if (converted.database !== undefined) await checkDataDirectoryEmpty(loaded.config);
     using database = openDatabase(converted, loaded, conversion, flags.hostname);
@@ -118,7 +118,12 @@ function parseVersion(text: string | undefined): MosquittoVersion | undefined {
 async function validate(
   { bridges }: Converted,
   { settings, report }: Conversion,
-  { load, check, staging, dataPath }: ImportDeps & { readonly staging: string; readonly dataPath: string },
+  {
+    load,
+    check,
+    staging,
+    dataPath,
+  }: Pick<ImportDeps, 'load' | 'check'> & { readonly staging: string; readonly dataPath: string },
 ): Promise<LoadedConfig | undefined> {
   const config = join(staging, '.settings.toml');
   const stage = (tables?: readonly string[]): LoadedConfig => {

@@ -6,7 +6,10 @@ import type { AppIdentity } from '@robustmq/roles';
 import { type Command, command } from '../cli-parser/command-table-parser.js';
 import { CONFIG_FLAGS } from './config-flags.js';
 
-export function importCommand(app: AppIdentity, deps: Omit<ImportDeps, 'check'>): Command<Promise<ExitCode>> {
+export function importCommand(
+  app: AppIdentity,
+  { load, print, stop }: Required<Omit<ImportDeps, 'check'>>,
+): Command<Promise<ExitCode>> {
   return command({
     typed: 'import <file>',
     about: 'import the settings, users, sessions and messages of a Mosquitto broker',
@@ -27,7 +30,7 @@ export function importCommand(app: AppIdentity, deps: Omit<ImportDeps, 'check'>)
     run: async (flags) => {
       const { checkConfig } = await import('@robustmq/roles');
       const { importMosquitto } = await import('@robustmq/mosquitto-import');
-      return importMosquitto(flags, { ...deps, check: (loaded, warn) => checkConfig({ app, loaded }, warn) });
+      return importMosquitto(flags, { load, print, stop, check: (loaded, warn) => checkConfig({ app, loaded }, warn) });
     },
   });
 }

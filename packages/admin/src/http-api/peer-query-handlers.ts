@@ -1,11 +1,11 @@
 // Handles dashboard queries about this node, whichever node received the browser's request.
 
+import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { runningBroker } from '@robustmq/roles';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { EarlierEventKind } from '../api-schemas/index.js';
-import { retryBridge } from '../operations/retry-bridge.js';
 import { closestMatch } from './closest-match.js';
 import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
@@ -250,4 +250,24 @@ async function topics(
     ...(input.isSampled ? { uncountedSample: [...found.uncountedSample] } : {}),
     more: Array.from(found.more, ([branch, count]) => ({ branch: branch ?? null, count })),
   };
+}
+
+interface RetriedBridge {
+  /** The names of the bridges that this node runs now. */
+  readonly running: string[];
+  readonly letters?: number;
+  readonly unrouted?: number;
+  readonly hasMore?: boolean;
+}
+
+/** Does nothing unless this node runs the bridge. Errors: MetaError, StorageError. */
+async function retryBridge(
+  bridges: readonly Bridge[],
+  { name, resend }: { readonly name: string; readonly resend: boolean },
+): Promise<RetriedBridge> {
+  const running = bridges.filter(({ state }) => state.kind !== 'elsewhere');
+  const bridge = running.find((one) => one.name === name);
+  const count = resend ? await bridge?.resendDeadLetters() : undefined;
+  bridge?.retryNow();
+  return { running: running.map((one) => one.name), ...count };
 }

@@ -10,6 +10,7 @@ import type { Readable } from 'node:stream';
 import { type GiveUpReport, giveUpNodes, listJournalNodes, lookAtGivingUp } from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
+import { clusterIdAt } from '@robustmq/meta-raft/client';
 import {
   type Config,
   EXIT_CODES,
@@ -21,6 +22,7 @@ import {
   openDataDirectory,
   RuntimeError,
 } from '@robustmq/node-runtime';
+import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import {
   applyRecovery,
   forgetHolders,
@@ -42,7 +44,6 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
-import { alreadyRecoveredNodes } from './detect-recovered-peers.js';
 import { findLostNodes, nothingToRecover, type Survey } from './select-lost-nodes.js';
 
 export interface RecoverFlags {
@@ -327,4 +328,23 @@ function numbersIn(text: string): number[] {
   if (words.length === 0 || !words.every((word) => /^[1-9]\d*$/.test(word)))
     throw new RuntimeError('USAGE', `--lost expects node ids such as 2,3, not "${text}"`);
   return [...new Set(words.map(Number))].sort((a, b) => a - b);
+}
+
+/**
+ * Returns the nodes that have already recovered without this one, detected by their new cluster id. Nodes that do not
+ * report an id are excluded.
+ */
+async function alreadyRecoveredNodes(
+  { grpc }: Config,
+  { clusterId, lost }: RepairPlan,
+  addresses: ReadonlyMap<number, string>,
+): Promise<readonly number[]> {
+  const tls = await loadRpcTls(grpc.tls);
+  const members = [...addresses].filter(([node]) => lost.includes(node)); // other nodes may have no metadata
+  const request = members.map(async ([node, address]) => {
+    const there = { address, secret: grpc.secret, credentials: tls?.client };
+    const id = await clusterIdAt(there, { clock: systemClock });
+    return id === undefined || id === clusterId ? [] : [node];
+  });
+  return (await Promise.all(request)).flat();
 }

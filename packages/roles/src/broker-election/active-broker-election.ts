@@ -72,16 +72,16 @@ export class BrokerClaim implements AsyncDisposable {
 
   /** Stands by until this node may run a broker. Errors: BROKER_TAKEN when the signal aborts. */
   static async take(options: BrokerClaimOptions, deps: BrokerClaimDeps, signal: AbortSignal): Promise<BrokerClaim> {
-    const { join, probe, clock } = deps;
+    const { meta, sessions, join, probe, clock, onDead } = deps;
     const { disk, ...own } = options;
     const holder: Holder = join ? { ...own, forAll: true } : own;
     const monitor = new ActiveBrokerMonitor(probe, clock);
     let claim: BrokerClaim | undefined;
     try {
-      const attempt = () => attemptClaim({ holder, disk }, { ...deps, monitor, signal });
-      const grant = await standBy(attempt, { ...deps, retryMs: RETRY_MS, signal }).finally(() => monitor.close());
+      const attempt = () => attemptClaim({ holder, disk }, { meta, sessions, clock, onDead, monitor, signal });
+      const grant = await standBy(attempt, deps, { retryMs: RETRY_MS, signal }).finally(() => monitor.close());
       claim = new BrokerClaim(holder, grant, deps);
-      if (join) await standBy(() => join.check(signal), { ...deps, retryMs: PEER_RETRY_MS, signal });
+      if (join) await standBy(() => join.check(signal), deps, { retryMs: PEER_RETRY_MS, signal });
       return claim;
     } catch (error) {
       await (claim ?? join)?.[Symbol.asyncDispose]();
@@ -243,7 +243,8 @@ export class BrokerClaim implements AsyncDisposable {
  */
 async function standBy<Result extends Grant | undefined>(
   attempt: () => Promise<Result | StandbyReason>,
-  { clock, log, onStandby, retryMs, signal }: BrokerClaimDeps & { retryMs: number; signal: AbortSignal },
+  { clock, log, onStandby }: BrokerClaimDeps,
+  { retryMs, signal }: { retryMs: number; signal: AbortSignal },
 ): Promise<Result> {
   let logged: string | undefined;
   while (!signal.aborted) {

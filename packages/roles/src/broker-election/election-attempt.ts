@@ -41,7 +41,7 @@ export interface AttemptDeps {
   readonly sessions: MetaClient;
   readonly clock: Clock;
   /** Called with the node id of a holder whose process is dead. It may be called more than once. */
-  readonly onDead?: (node: number) => void;
+  readonly onDead?: ((node: number) => void) | undefined;
 }
 
 export interface StandbyReason {

@@ -2,7 +2,7 @@
 //
 //   backup/running   {"host":"a","pid":17,"sinceMs":1766…}   the lock of the running backup, attached to its lease
 //   backup/last      BackupStatus
-//   backup/id        eight hexadecimal digits, not JSON (backup/cluster-id.ts)
+//   backup/id        eight hexadecimal digits, not JSON (backup/src/backups/cluster-id.ts)
 
 import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import * as z from 'zod';

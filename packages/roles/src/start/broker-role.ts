@@ -87,20 +87,21 @@ export async function claimBroker(
     disk: config.storage.type === 'level' || otherStorages(config).has('level') ? 'own' : 'shared',
   } as const;
   const liveness = new PeerLiveness({ credentials: tls?.client, clock });
-  const deps = {
-    meta: meta.client,
-    sessions: meta.clientOf('mqtt'),
-    clock,
-    log: log.child({ part: 'broker' }),
-    probe: (holder: HolderAddress) => liveness.ask(holder),
-    onDead: (dead: number) => void revokeLeaseOfDeadNode(meta.client, dead),
-    onStandby: (reason: StandbyReason) => standby.enter(reason),
-  };
   try {
     const open = () => allowsManyBrokers(node, meta.client);
     const isShared = await retryUntilReady(node, 'the metadata', { signal, open });
     const join = isShared ? await ClusterJoin.open(node, meta.client) : undefined;
-    const claim = await BrokerClaim.take(options, { ...deps, join }, signal);
+    const deps = {
+      meta: meta.client,
+      sessions: meta.clientOf('mqtt'),
+      clock,
+      log: log.child({ part: 'broker' }),
+      join,
+      probe: (holder: HolderAddress) => liveness.ask(holder),
+      onDead: (dead: number) => void revokeLeaseOfDeadNode(meta.client, dead),
+      onStandby: (reason: StandbyReason) => standby.enter(reason),
+    };
+    const claim = await BrokerClaim.take(options, deps, signal);
     standby.leave();
     return claim;
   } finally {
@@ -123,12 +124,14 @@ export async function startBrokerRole(
   { instance, claim, meta, storages }: BrokerRoleDeps,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
-  const { config, clock, log } = node;
+  const { app, loaded, config, clock, log } = node;
   const { prng, metrics, checks, addresses } = instance;
   const logger = log.child({ part: 'broker' });
   const listening = await startListenerProcesses(config, { clock, logger, metrics }); // they start while sessions are recovered
   const hasPeers = claim.join !== undefined || (await isMultiNode(config, meta.client).catch(() => true));
   const deps = {
+    claim,
+    isImpaired: impairmentOf(node),
     steps: node.steps,
     onProgress: node.steps.progress,
     onWarnings: await reportWarnings(node, checks),
@@ -147,11 +150,10 @@ export async function startBrokerRole(
   } as const;
   const initialConfig = node.reread.config ?? config;
   const options = brokerOptions(
-    { ...node, config: withReloaded(config, initialConfig) },
+    { app, loaded, log, config: withReloaded(config, initialConfig) },
     await hasBridgeQueues(config, meta.client),
   );
-  const starting = startClaimedBroker(options, { ...deps, claim, isImpaired: impairmentOf(node) }, signal);
-  const broker = await starting.catch(async (error: unknown) => {
+  const broker = await startClaimedBroker(options, deps, signal).catch(async (error: unknown) => {
     await listening?.close();
     throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
   });
@@ -174,14 +176,7 @@ export async function startBrokerRole(
   checks.bind('listeners', () => healthOf(broker, node, listening?.numbers));
   const apply = reconfigurer(node, broker, { claim, meta });
   instance.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
-  const { config: last = config } = node.reread;
-  if (last !== initialConfig)
-    await apply(last).catch((error: unknown) => {
-      if (node.reread.config === last) node.reread.config = initialConfig; // or the next instance could not start
-      logger.error(
-        `settings that were reloaded while the broker was starting were not applied: ${errorMessage(error)}`,
-      );
-    });
+  await applyMissedReload(node, initialConfig, apply);
   const bridges = await startBridgeRole(node, { instance, broker, meta: meta.client });
   instance.bridges = bridges;
   const closable = claim.join ? addClusterControls(node, instance, broker) : broker;
@@ -192,6 +187,22 @@ export async function startBrokerRole(
       await closable[Symbol.asyncDispose]();
     },
   };
+}
+
+/** Applies the settings that were reloaded while the broker was starting with `initial`. */
+async function applyMissedReload(
+  { config, reread, log }: Node,
+  initial: Config,
+  apply: (next: Config) => Promise<void>,
+): Promise<void> {
+  const { config: last = config } = reread;
+  if (last === initial) return;
+  await apply(last).catch((error: unknown) => {
+    if (reread.config === last) reread.config = initial; // or the next instance could not start
+    log
+      .child({ part: 'broker' })
+      .error(`settings that were reloaded while the broker was starting were not applied: ${errorMessage(error)}`);
+  });
 }
 
 /** Returns a function that applies reloaded settings. In a cluster, it also follows the bridges that peers add. */
@@ -304,7 +315,12 @@ function withReloaded(config: Config, { mqtt: next }: Config): Config {
  * CONFIG_INVALID.
  */
 async function validateReloaded(node: Node, next: Config): Promise<void> {
-  const options = brokerOptions({ ...node, config: withReloaded(node.config, next), log: nullLogger });
+  const options = brokerOptions({
+    app: node.app,
+    loaded: node.loaded,
+    config: withReloaded(node.config, next),
+    log: nullLogger,
+  });
   const { auth: { acl = {} } = {}, limits = {}, engine: { streams = [], watch = [] } = {} } = options;
   const problems = await checkBroker(
     { auth: { acl }, limits, engine: { streams, watch } },

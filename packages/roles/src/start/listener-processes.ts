@@ -11,14 +11,21 @@ import { processCount, thisMachine } from './choose-process-count.js';
 /** Returns undefined for a single-process server, without loading the multi-process code. Errors: CONFIG_INVALID. */
 export async function startListenerProcesses(
   { mqtt }: Config,
-  deps: { readonly clock: Clock; readonly logger: Logger; readonly metrics: MetricsRegistry },
+  { clock, logger, metrics }: { readonly clock: Clock; readonly logger: Logger; readonly metrics: MetricsRegistry },
 ): Promise<ListenerProcesses | undefined> {
   const { processes, here, why } = processCount(mqtt.processes, thisMachine());
-  if (why !== undefined) deps.logger.warn(why);
+  if (why !== undefined) logger.warn(why);
   if (processes === 1) return undefined;
   const { ListenerProcesses: Processes, registerProcessMetrics } = await import('@robustmq/mqtt-broker/processes');
   const { startProcess: start } = await import('./spawn-listener-process.js');
-  const started = new Processes({ ...deps, count: processes - 1, socketsMax: socketsWithin(), here, start });
-  registerProcessMetrics(deps.metrics, () => started.numbers);
+  const started = new Processes({
+    clock,
+    logger,
+    count: processes - 1,
+    socketsMax: socketsWithin(),
+    here,
+    start,
+  });
+  registerProcessMetrics(metrics, () => started.numbers);
   return started;
 }

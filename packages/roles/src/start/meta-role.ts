@@ -165,16 +165,16 @@ export function explainUnreachable({ node_id: here, grpc, meta }: Config): strin
 /** Waits until a metadata node or etcd responds, up to the step's deadline. */
 export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<MetaRole> {
   const { config, clock, prng, log } = node;
-  const deps = { clock, logger: log.child({ part: 'meta' }) };
+  const logger = log.child({ part: 'meta' });
   const onMembers = (members: KnownMembers) => void persistMembers(node, members);
   const onMembership = (members: { readonly voters: readonly number[]; readonly learners: readonly number[] }) => {
     node.facts.members = () => members;
   };
-  const client = await metaClientFor(config, { ...deps, onMembers, onMembership, prng: prng.fork('meta') });
+  const client = await metaClientFor(config, { clock, logger, onMembers, onMembership, prng: prng.fork('meta') });
   const others = new Map<GroupName, MetaClient>();
   for (const group of config.meta.groups) {
     if (group === 'metadata') continue;
-    others.set(group, await metaClientFor(config, { ...deps, prng: prng.fork(`meta ${group}`) }, group));
+    others.set(group, await metaClientFor(config, { clock, logger, prng: prng.fork(`meta ${group}`) }, group));
   }
   try {
     using _missing = watchMissingPeers(node);
@@ -190,7 +190,8 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     return read.ok ? written : read;
   };
   node.health.bind('metadata', cachedProbe(check, clock));
-  const restores = config.meta.backend === 'etcd' ? new EtcdRestoreDetector({ ...deps, meta: client }) : undefined;
+  const restores =
+    config.meta.backend === 'etcd' ? new EtcdRestoreDetector({ clock, logger, meta: client }) : undefined;
   // If etcd is restored from a snapshot, stop a node that runs a journal. The restored metadata may lack the journal's
   // segments, and the journal cannot be restarted within the process.
   const first = restores?.next;

@@ -1,12 +1,12 @@
 // Handles requests about the local broker. Any node can merge these responses into a cluster-wide view.
 
+import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
 import { clientCount, runningBroker } from '../node/broker-instance.js';
 import type { LocalHandlers } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { AWAITING_READINESS } from '../node/startup-step-names.js';
-import { connectedClients } from './list-connected-clients.js';
 
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
@@ -50,4 +50,22 @@ export async function summaryOf({ health, steps, facts }: Parameters<typeof loca
     unheard: [...(broker?.cluster?.silent ?? [])],
     runs: broker !== undefined,
   };
+}
+
+/** The maximum number of clients listed. Further clients are only counted. */
+const LISTED_MAX = 1_000;
+const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
+
+/** Returns the connected clients whose id, user name or address contains the text. */
+function connectedClients(broker: Pick<RunningBroker, 'redirectClients'>, matching: string): ConnectedClients {
+  const clients: ConnectedClients['clients'][number][] = [];
+  let total = 0;
+  broker.redirectClients(({ clientId, username, peer, version }) => {
+    const address = peer.address.includes(':') ? `[${peer.address}]:${peer.port}` : `${peer.address}:${peer.port}`;
+    if (![clientId, username ?? '', address].some((text) => text.includes(matching))) return undefined;
+    total++;
+    if (clients.length < LISTED_MAX) clients.push({ clientId, username, address, mqtt: VERSIONS[version] });
+    return undefined; // do not redirect the client
+  });
+  return { total, clients };
 }
