@@ -202,6 +202,7 @@ module.exports = {
     ]),
     layer('roles', [...SERVICES, 'bridges'], 'starting a node needs no administration, backup or import'),
     ...order('roles', [
+      'terminal',
       'broker-election',
       'data-directory',
       'rpc-clients',

@@ -34,9 +34,7 @@ export {
 export { ClusterHealth, offlineVoters, REPLICATION_ADVICE, type Redundancy } from './node/cluster-health.js';
 export type { Reload } from './node/config-reload.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
-export { commandOf } from './node/format-shell-command.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';
-export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './node/interruption.js';
 export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
 export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
 export {
@@ -70,7 +68,6 @@ export {
   type MetadataStatus,
   quorumOf,
 } from './node/status-descriptions.js';
-export { type Row, rows } from './node/text-table.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';
 export { metaDirectoryError } from './recovery/meta-directory-error.js';
@@ -93,3 +90,6 @@ export { reportReady, startGrpc, startRegistration } from './start/node-startup.
 export { localHandlers, summaryOf } from './start/peer-request-handlers.js';
 export { withAllTakenPorts } from './start/port-conflicts.js';
 export { hasDashboard } from './start/startup-banner.js';
+export { commandOf } from './terminal/format-shell-command.js';
+export { interrupted, NOTHING_CHANGED, prompt, unlessInterrupted } from './terminal/interruption.js';
+export { type Row, rows } from './terminal/text-table.js';

@@ -8,9 +8,9 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { loadConfig } from '@robustmq/node-runtime';
 import { countReplicas, replicationFactorForNewShards } from '../src/node/actual-replica-count.js';
-import { commandOf, suggestedCommand } from '../src/node/format-shell-command.js';
 import { exampleCommands } from '../src/start/banner-example-commands.js';
 import { bannerLogLines, terminalBanner } from '../src/start/startup-banner.js';
+import { commandOf, suggestedCommand } from '../src/terminal/format-shell-command.js';
 
 const app = { name: 'robust-server', version: '1.2.3' };
 const environment = { settings: {}, noColor: true, debug: false };

@@ -4,7 +4,7 @@
 import { createLogger, type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nodeDisk } from '@robustmq/wal';
-import { suggestedOfflineCommand } from '../node/format-shell-command.js';
+import { suggestedOfflineCommand } from '../terminal/format-shell-command.js';
 import { type DirectoryDamage, repairDirectory } from './repair-directory.js';
 
 /** Error codes that indicate corrupt data. */

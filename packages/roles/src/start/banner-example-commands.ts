@@ -11,7 +11,7 @@ import {
   parseAddress,
 } from '@robustmq/node-runtime';
 import { addressKeyOf } from '../node/describe-listeners.js';
-import { programOnPath } from '../node/format-shell-command.js';
+import { programOnPath } from '../terminal/format-shell-command.js';
 
 /**
  * Returns a subscribe and a publish command. Returns none if access rules exist, because the rules might deny the

@@ -36,9 +36,9 @@ import { IMPAIRING_CHECKS, impairmentOf } from '../health/degraded-broker-check.
 import { cachedReplicaCounter } from '../node/actual-replica-count.js';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
-import { suggestedCommand } from '../node/format-shell-command.js';
 import type { Node } from '../node/node.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
+import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
 import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
 import { BrokerDrain } from './broker-drain.js';

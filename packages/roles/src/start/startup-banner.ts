@@ -4,11 +4,11 @@
 import { relative } from 'node:path';
 import type { ReplicaStatus } from '../node/actual-replica-count.js';
 import { listenersOf } from '../node/describe-listeners.js';
-import { suggestedCommand } from '../node/format-shell-command.js';
 import type { Node } from '../node/node.js';
 import { describeBrokers, describeClients, describeStorage, type ServingBrokers } from '../node/status-descriptions.js';
-import { type Row, rows } from '../node/text-table.js';
 import { localAddress } from '../rpc-clients/bind-to-connect-address.js';
+import { suggestedCommand } from '../terminal/format-shell-command.js';
+import { type Row, rows } from '../terminal/text-table.js';
 
 export interface ShownNode extends Pick<Node, 'app' | 'loaded' | 'config'> {
   readonly addresses: ReadonlyMap<string, string>;
