@@ -81,7 +81,8 @@ export class Health {
    * name until end() removes them.
    */
   part(): Pick<Health, 'bind' | 'spare'> & { end(): void } {
-    const part = { checks: new Map<string, Check>(), exemptions: [] as Exemption[] };
+    const exemptions: Exemption[] = [];
+    const part = { checks: new Map<string, Check>(), exemptions };
     this.#parts.add(part);
     return {
       bind: (name, check) => void part.checks.set(name, check),
