@@ -588,8 +588,9 @@ export class Broker implements AsyncDisposable {
   }
 
   #packetBytes(): OpenListenerDeps['packetBytes'] {
-    const { packetBytesMax: ofClients, packetBytesMaxBeforeConnect: ofStrangers } = this.#connectionDeps.limits.decoder;
-    return { ofClients, ofStrangers };
+    const { packetBytesMax: afterConnect, packetBytesMaxBeforeConnect: beforeConnect } =
+      this.#connectionDeps.limits.decoder;
+    return { afterConnect, beforeConnect };
   }
 
   #countRejected(limit: LimitName, address: string): void {

@@ -4,9 +4,18 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { listenerPolicy } from './access/auth-setup.js';
+import { nullLogger } from '@robustmq/stdx/logger';
+import { nullMetrics } from '@robustmq/stdx/metrics';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { type AclRule, parseConfiguredRule } from './access/acl-rule.js';
+import { ruleWarnings } from './access/acl-rule-warnings.js';
+import type { AuthOptions } from './access/auth-options.js';
+import { listenerPolicy, orderOf, warnOfUncheckedUsers } from './access/auth-setup.js';
+import { HttpAuthenticator } from './access/http-authenticator.js';
+import { HttpAuthorizer } from './access/http-authorizer.js';
+import { JwtAuthenticator } from './access/jwt-authenticator.js';
+import { configuredUsers } from './access/password-authenticator.js';
 import { readPasswordFile } from './access/password-file.js';
-import { checkAuth } from './access/validate-auth-options.js';
 import { holdersOf, streamSetOf } from './log/message-shards.js';
 import { checkStreamChange, resolveStreamPolicies } from './log/stream-config-parser.js';
 import { checkStorages } from './log/stream-shard-assignment.js';
@@ -69,4 +78,43 @@ async function checkListener(listener: ListenerOptions, deps: CheckBrokerDeps): 
   if (listener.kind === 'ws' || listener.kind === 'wss') new TrustedAddressSet(listener.trustedProxies ?? []);
   if (listener.kind === 'tcp' || listener.kind === 'ws') return;
   (await TlsCredentials.load(listener.tls, deps)).close();
+}
+
+/**
+ * Validates the options without starting a broker. Returns a message for each error that openAccess() would throw, and
+ * logs the warnings. Reads files, but does not contact HTTP services.
+ */
+async function checkAuth(
+  options: AuthOptions,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+): Promise<readonly string[]> {
+  const { users = {}, passwordFile, jwt, http, acl } = options;
+  const rules: AclRule[] = [];
+  const checks: (() => unknown)[] = [
+    ...(acl?.rules ?? []).map((rule) => () => rules.push(parseConfiguredRule(rule))),
+    ...(acl?.shareRules ?? []).map((rule) => () => parseConfiguredRule(rule)),
+    ...Object.entries(users).map(
+      ([name, hash]) =>
+        () =>
+          configuredUsers({ [name]: hash }),
+    ),
+    () => passwordFile !== undefined && readPasswordFile(passwordFile),
+    () => jwt && JwtAuthenticator.open(jwt, clock),
+    () => http && new HttpAuthenticator(http, clock),
+    () =>
+      acl?.http &&
+      new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics, refusals: new LimitedLog(clock, nullLogger) }),
+    () => orderOf(options.order, options),
+  ];
+  warnOfUncheckedUsers(options, logger);
+  const problems: string[] = [];
+  for (const check of checks) {
+    try {
+      await check();
+    } catch (error) {
+      problems.push(errorMessage(error));
+    }
+  }
+  for (const warning of ruleWarnings(rules)) logger.warn(warning);
+  return problems;
 }

@@ -181,7 +181,7 @@ export function engineStats(sources: StatsSources): EngineStats {
     queuedBytes: queueBudget.bytes,
     publishersHeld: pauseCounts(queueBudget.kinds),
     messagesReceived: publishPath.received,
-    messagesFromClients: publishPath.received - publishPath.readings,
+    messagesFromClients: publishPath.received - publishPath.sysMessages,
     payloadBytesReceived: publishPath.receivedBytes,
     messagesDelivered: stats.delivered,
     payloadBytesDelivered: stats.deliveredBytes,

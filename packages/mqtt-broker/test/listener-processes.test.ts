@@ -42,7 +42,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     clock,
     logger,
     connectTimeoutMs: 60_000,
-    packetBytes: { ofClients: 100, ofStrangers: 100 },
+    packetBytes: { afterConnect: 100, beforeConnect: 100 },
     sockets: new OpenSocketLimiter(9, () => {}),
     refusals: { say: () => {} },
     limitReporter: { report: () => {} },

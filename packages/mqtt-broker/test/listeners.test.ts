@@ -243,7 +243,12 @@ describe('TLS', () => {
     await once(holder.listen(0, '127.0.0.1'), 'listening');
     const { port } = holder.address() as AddressInfo;
     const clock = new ManualClock();
-    const deps = { clock, logger: nullLogger, connectTimeoutMs: 1000, packetBytes: { ofClients: 1, ofStrangers: 1 } };
+    const deps = {
+      clock,
+      logger: nullLogger,
+      connectTimeoutMs: 1000,
+      packetBytes: { afterConnect: 1, beforeConnect: 1 },
+    };
     await expect(openListener({ kind, ...loopback, port, tls }, deps as never)).rejects.toThrow(/another port/);
     expect(clock.pendingTimers).toBe(0);
     await new Promise((resolve) => holder.close(resolve));

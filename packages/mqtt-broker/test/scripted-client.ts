@@ -1,4 +1,4 @@
-// The client side of a SessionPort. It exchanges decoded packets over the real outbox and codec.
+// The client side of a SessionPort. It exchanges decoded packets over the real write buffer and codec.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { ConnectionWriteBuffer } from '../src/delivery/connection-write-buffer.js';

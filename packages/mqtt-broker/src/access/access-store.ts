@@ -17,8 +17,8 @@ import { ruleWarnings } from './acl-rule-warnings.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, verifyPassword } from './password-hash.js';
 import { PasswordHashQueue } from './password-hash-queue.js';
+import type { UserRole } from './user-record.js';
 import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
-import type { UserRole } from './user-role.js';
 
 export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
 const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
@@ -201,14 +201,14 @@ export const sortedByName = (sets: RuleSets): readonly AclRule[] =>
  * so that they do not block clients.
  */
 export async function watchRules(
-  { tenant, ...deps }: WatchDeps,
+  { meta, tenant, clock, logger, onProgress }: WatchDeps,
   onRules: (rules: readonly AclRule[], sets: RuleSets) => void,
 ): Promise<{ close(): void }> {
   const byName = new Map<string, readonly AclRule[]>();
   const read = async (changes: Changes): Promise<void> => {
     for (const [name, value] of changes) {
       if (value === undefined) byName.delete(name);
-      else byName.set(name, await readRules(value, { name, before: byName.get(name) ?? [], ...deps }));
+      else byName.set(name, await readRules(value, { name, before: byName.get(name) ?? [], clock, logger }));
     }
     onRules(sortedByName(byName), byName);
   };
@@ -216,7 +216,7 @@ export async function watchRules(
   const onChange = (changes: Changes): void => {
     active = active.then(() => read(changes)); // serializes the changes
   };
-  const watched = await PrefixWatcher.open(aclPrefix(tenant), { ...deps, onChange });
+  const watched = await PrefixWatcher.open(aclPrefix(tenant), { meta, clock, logger, onChange, onProgress });
   await active;
   return watched;
 }

@@ -105,11 +105,12 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const { order, acl: aclOptions = {} } = options;
   const { rules = [], http } = aclOptions;
   const acl = new Acl(rules.map(parseConfiguredRule), aclOptions);
-  const refusals = new LimitedLog(deps.clock, deps.logger);
-  warnOfUncheckedUsers(options, deps.logger);
-  const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger: deps.logger };
+  const { meta, tenant, clock, logger, metrics, onProgress } = deps;
+  const refusals = new LimitedLog(clock, logger);
+  warnOfUncheckedUsers(options, logger);
+  const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger };
   const authorizer =
-    http === undefined ? acl : both(acl, new HttpAuthorizer(withTimeout(http, inTime), { ...deps, refusals }));
+    http === undefined ? acl : both(acl, new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics, refusals }));
   let sets: RuleSets = new Map();
   const rulesWith: Access['rulesWith'] = (name, lines) => {
     const before = sets.get(name) ?? [];
@@ -125,7 +126,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const rulesChanged = (): void => {
     const logged = new Set(warnings);
     warnings = ruleWarnings(acl.rules);
-    for (const warning of warnings) if (!logged.has(warning)) deps.logger.warn(warning);
+    for (const warning of warnings) if (!logged.has(warning)) logger.warn(warning);
     for (const listener of listeners) listener();
   };
   const files: Opening['files'] = [];
@@ -140,13 +141,13 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   };
   try {
     closers.push(
-      await watchRules(deps, (found, byName) => {
+      await watchRules({ meta, tenant, clock, logger, onProgress }, (found, byName) => {
         sets = byName;
         acl.set(found);
         rulesChanged();
       }),
     );
-    const removedUsers = new RemovedUserTracker(deps.clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
+    const removedUsers = new RemovedUserTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
     const opening: Opening = { options, deps, closers, files, removedUsers, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
     return {
@@ -298,7 +299,7 @@ async function openJwt(jwt: JwtOptions, { deps, closers, files }: Opening): Prom
 }
 
 async function openPasswordFile(path: string, { deps, closers, files }: Opening): Promise<PasswordFile> {
-  const file = await PasswordFile.open(path, deps);
+  const file = await PasswordFile.open(path, { clock: deps.clock, logger: deps.logger });
   closers.push(file);
   files.push(file.watched);
   return file;
@@ -314,7 +315,8 @@ async function openUsers(opening: Opening): Promise<OpenedMethod> {
   } = opening;
   const files = passwordFile === undefined ? [] : [await openPasswordFile(passwordFile, opening)];
   const sources: UserSource[] = [configuredUsers(users), ...files];
-  const kept = await StoredUserAuthenticator.open(deps);
+  const { meta, tenant, clock, logger, onProgress } = deps;
+  const kept = await StoredUserAuthenticator.open({ meta, tenant, clock, logger, onProgress });
   closers.push(kept);
   // Users in the configuration or the password file take precedence over users in the metadata.
   const isExternal = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);

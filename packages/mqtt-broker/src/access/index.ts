@@ -20,4 +20,4 @@ export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
 export type { JwtOptions } from './jwt-authenticator.js';
 export { parsePasswordFile, readPasswordFile } from './password-file.js';
-export { USER_ROLES, type UserRole } from './user-role.js';
+export { USER_ROLES, type UserRole } from './user-record.js';

@@ -41,7 +41,8 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   static async open(deps: WatchDeps): Promise<StoredUserAuthenticator> {
     const users = new StoredUserAuthenticator(deps);
     const onChange = (changes: Changes): void => users.#change(changes);
-    users.#watched = await PrefixWatcher.open(usersPrefix(deps.tenant), { ...deps, onChange });
+    const { meta, tenant, clock, logger, onProgress } = deps;
+    users.#watched = await PrefixWatcher.open(usersPrefix(tenant), { meta, clock, logger, onChange, onProgress });
     return users;
   }
 

@@ -11,7 +11,13 @@ import { hashPassword, type PasswordHash, parsePasswordHash } from './password-h
 import { newPasswords } from './password-hash-queue.js';
 import { saslPrep } from './sasl-prep.js';
 import { formatScramVerifier, parseScramVerifier, type ScramVerifier, scramVerifierOf } from './scram-verifier.js';
-import { USER_ROLES, type UserRole } from './user-role.js';
+
+/**
+ * Dashboard roles. Each includes the previous ones: `view` shows names and statistics, `read` shows payloads, `operate`
+ * controls the broker, and `admin` manages access. A node treats an unknown stored role as no role.
+ */
+export const USER_ROLES = ['view', 'read', 'operate', 'admin'] as const;
+export type UserRole = (typeof USER_ROLES)[number];
 
 export interface UserRecord {
   /** Undefined if the hash is unparsable, in which case no password matches. */

@@ -377,7 +377,11 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
         { error: asError(error).message },
         naming(pluginOf.get(this.published), 'the published handler failed'),
       );
-    return settleWithTimeout(published, { ...this.#deps, timeoutMs: this.#timeoutMs / 2 }, { read: () => {}, failed });
+    return settleWithTimeout(
+      published,
+      { clock: this.#deps.clock, timeoutMs: this.#timeoutMs / 2 },
+      { read: () => {}, failed },
+    );
   }
 
   // Implementation of ClientOwner.

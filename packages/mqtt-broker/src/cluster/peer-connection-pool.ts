@@ -86,10 +86,20 @@ export class PeerConnectionPool {
         broker.state === 'joining' ? silenceFromMs : Math.min(nowMs, silenceFromMs),
       );
       if (this.#peers.has(broker.epoch)) continue;
-      const { network, onFrame } = this.#deps;
+      const { clock, logger, network, self, secret, unconfirmedBytesMax, backlogs, tickets } = this.#deps;
+      const { localSessions, isImpaired, onDropped, onFrame } = this.#deps;
       const peer = new PeerConnection(broker, {
-        ...this.#deps,
+        clock,
+        logger,
         network,
+        self,
+        secret,
+        unconfirmedBytesMax,
+        backlogs,
+        tickets,
+        localSessions,
+        isImpaired,
+        onDropped,
         onFrame,
         failures: this.#failures,
         onReachabilityChange: () => this.#check(),

@@ -140,6 +140,7 @@ interface Resources {
   readonly storageLock: { release(): void };
   clockSteps?: { close(): Promise<void> };
   cluster?: ClusterFacade;
+  outboundMemory?: OutboundMemoryPool;
   access?: Access;
   bans?: BanEnforcer;
   engine?: Engine;
@@ -195,6 +196,7 @@ async function openBroker(
   resources.cluster = cluster;
   const ownership = cluster.ownershipCheck();
   const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
+  resources.outboundMemory = outboundMemory;
 
   const [access, bans] = await bothOpen(
     openAccess(options.auth, {
@@ -276,9 +278,9 @@ async function openBroker(
 
 /** The shutdown order of a broker. Broker.close() calls it once the listeners and connections are closed. */
 async function closeBroker(resources: Resources): Promise<void> {
-  const { connectionDeps, pubSub, access, bans, engine, cluster, storageLock, clockSteps } = resources;
+  const { connectionDeps, outboundMemory, pubSub, access, bans, engine, cluster, storageLock, clockSteps } = resources;
   connectionDeps?.timerWheel.close();
-  connectionDeps?.flushScheduler.outboundMemory.close();
+  outboundMemory?.close();
   connectionDeps?.inboundMemory.close();
   pubSub?.close();
   access?.close();

@@ -60,7 +60,7 @@ export interface ConnectingOwner extends ExtendedConnection {
   onAttached(steps: ConnectSteps, link: LinkToSession): void;
   /** Closes the connection without sending CONNACK or any other packet. */
   closeWithoutConnack(cause: string): void;
-  /** Called once CONNACK is in the outbox. */
+  /** Called once CONNACK is in the write buffer. */
   onConnackSent(sessionPresent: boolean, negotiated: NegotiatedConnack): void;
   /** Delivers the client's queued messages and creates its automatic subscriptions. */
   startSession(link: LinkToSession): void;

@@ -10,9 +10,9 @@ import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js'
 import type { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/policy-permissions.js';
 import type { RemovedUserTracker } from '../access/removed-user-tracker.js';
+import type { WriteBufferLimits } from '../delivery/connection-write-buffer.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
-import type { WriteBufferLimits } from '../delivery/write-buffer-types.js';
 import type { SessionEngine } from '../engine-api/engine-contract.js';
 import type { ClientRateLimits } from '../limits/client-rate-limiter.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';

@@ -10,35 +10,59 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { ClientIdentity } from '../access/authorizer.js';
 import type { Ban } from '../access/ban-record-codec.js';
+import type { WriteBufferOwner } from '../delivery/connection-write-buffer.js';
 import { ConnectionWriteBuffer } from '../delivery/connection-write-buffer.js';
 import { OutboundAliases } from '../delivery/outbound-aliases.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
-import type { WriteBufferOwner } from '../delivery/write-buffer-types.js';
 import type { DetachReason, LinkToSession } from '../engine-api/engine-contract.js';
 import type { LimitRefusal } from '../limits/connect-limiter.js';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
+import { connectTimedOut } from '../limits/refused-connection-log.js';
 import { Deadline, TimerWheel } from '../limits/timer-wheel.js';
-import { PLAIN_PROFILE, type WireProfile, wireProfile } from '../protocol/encode.js';
+import { encodeConnack, encodeDisconnect, PLAIN_PROFILE, type WireProfile, wireProfile } from '../protocol/encode.js';
 import { MqttError } from '../protocol/errors.js';
 import { LARGE_BYTES } from '../protocol/frame-reader.js';
 import type { AuthPacket, ConnectPacket, DisconnectPacket, Properties, ProtocolVersion } from '../protocol/packets.js';
-import { ReasonCode } from '../protocol/reason-codes.js';
+import {
+  isPacketError,
+  isTransientRefusal,
+  ReasonCode,
+  reasonForConnack,
+  reasonForDisconnect,
+} from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '../transport/transport.js';
+import type { TrackedClient } from './aedes-extension-point.js';
 import { type AuthenticatedIdentity, trackConnected } from './aedes-extension-point.js';
 import { type AuthStateOwner, ClientAuthState, noMethod, offered } from './client-auth-state.js';
 import { type End, endByDisconnect } from './close-cause.js';
 import { type NegotiatedConnack, requestedExpiry } from './connack-negotiation.js';
 import { type ConnectingOwner, ConnectSteps } from './connect-steps.js';
-import { type ConnectPhase, reportConnectTimeout } from './connect-timeout.js';
-import { type ConnectionDeps, countUp } from './connection-deps.js';
-import { AWAITING, CLOSED, CLOSING, type ConnectionState } from './connection-state.js';
-import { lastPacket } from './encode-disconnect-reason.js';
+import { type ConnectionCounters, type ConnectionDeps, countUp } from './connection-deps.js';
 import { Hold, PacketHandler, type PacketHandlerOwner } from './packet-handler.js';
 import { type Redirect, reasonOfRedirect } from './server-redirect.js';
+
+const TIMEOUTS = {
+  'awaiting-connect': { reason: ReasonCode.keepAliveTimeout, cause: 'CONNECT did not arrive in time' },
+  authenticating: { reason: ReasonCode.notAuthorized, cause: 'the authentication timed out' },
+  connecting: { reason: ReasonCode.serverUnavailable, cause: 'the admission of the client timed out' },
+} as const;
+
+/** The phases of a connection, and the data of each phase. */
+type ConnectionState =
+  | { readonly phase: 'awaiting-connect' }
+  | ConnectSteps // authenticating, connecting
+  | { readonly phase: 'attached'; tracked: TrackedClient | undefined; readonly link: LinkToSession }
+  | { readonly phase: 'closing' }
+  | { readonly phase: 'closed' };
+
+const AWAITING: ConnectionState = { phase: 'awaiting-connect' };
+const CLOSING: ConnectionState = { phase: 'closing' };
+const CLOSED: ConnectionState = { phase: 'closed' };
 
 /** The CONNECT timeout for a client that arrives over a connection limit, and so will be refused. */
 const OVER_LIMIT_MS = 2_000;
@@ -203,7 +227,7 @@ export class Connection
     this.#endWithPacket(reason, { kind: 'server', detach: { kind: 'lost', cause }, log: 'said' });
   }
 
-  // Called by the transport, the outbox and the wheel.
+  // Called by the transport, the write buffer and the timer wheel.
 
   onBytes(chunk: Buffer): void {
     this.#lastSeen = this.#deps.timerWheel.tick;
@@ -574,7 +598,7 @@ export class Connection
     else this.#transport.end();
   }
 
-  /** Shuts down everything except the socket. The outbox has `lingerMs` to flush. */
+  /** Shuts down everything except the socket. The write buffer has `lingerMs` to flush. */
   #end(end: End): void {
     if (this.#state.phase === 'attached') this.#state.link.publishNow(); // a DISCONNECT may follow the pending publish
     const state = this.#state;
@@ -607,4 +631,58 @@ export class Connection
       this.#deps.logger.error({ clientId, error: errorMessage(error) }, 'the end of a session could not be stored');
     });
   }
+}
+
+interface Ending {
+  readonly reason: ReasonCode;
+  readonly reasonString: string | undefined;
+  readonly serverReference: string | undefined;
+}
+
+interface Receiver {
+  readonly phase: ConnectionState['phase'];
+  /** Undefined before CONNECT. */
+  readonly version: ProtocolVersion | undefined;
+  readonly profile: WireProfile;
+}
+
+/** Returns DISCONNECT for an admitted client and CONNACK for any other, or undefined if no packet should be sent. */
+function lastPacket(
+  { reason, ...said }: Ending,
+  { phase, version, profile }: Receiver,
+  counters: ConnectionCounters,
+): Buffer | undefined {
+  const properties = propertiesOf(said);
+  if (phase === 'attached')
+    return encodeDisconnect({ reasonCode: reasonForDisconnect(reason), properties }, profile, 'server');
+  if (version === undefined) return undefined;
+  const reasonCode = reasonForConnack(reason);
+  countUp(counters.connectRefused, reasonCode);
+  if (isTransientRefusal(reasonCode)) return undefined;
+  if (version !== 5 && isPacketError(reason)) return undefined; // [MQTT311-3.1.4-1]
+  return encodeConnack({ reasonCode, properties, sessionPresent: false }, profile); // [MQTT-3.2.2-6]
+}
+
+function propertiesOf({ reasonString, serverReference }: Omit<Ending, 'reason'>): Properties | undefined {
+  if (reasonString === undefined && serverReference === undefined) return undefined;
+  return {
+    ...(reasonString === undefined ? {} : { reasonString }),
+    ...(serverReference === undefined ? {} : { serverReference }), // MQTT5 §3.2.2.3.16, §3.14.2.2.5
+  };
+}
+
+/** The phases of a connection before CONNACK. */
+type ConnectPhase = keyof typeof TIMEOUTS;
+
+/** Logs that a phase has timed out, and returns the reason for closing the connection. */
+function reportConnectTimeout(
+  phase: ConnectPhase,
+  { clientId, peer: { address }, isOverLimit }: ClientIdentity & { readonly isOverLimit: boolean },
+  { refusals, limits }: Pick<ConnectionDeps, 'refusals' | 'limits'>,
+): { readonly reason: ReasonCode; readonly cause: string } {
+  const timeout = TIMEOUTS[phase];
+  if (isOverLimit) return timeout; // the connection limit was already logged
+  if (phase === 'awaiting-connect') refusals.say({ address }, connectTimedOut('its CONNECT'));
+  else refusals.say({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
+  return timeout;
 }

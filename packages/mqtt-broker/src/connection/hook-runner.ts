@@ -160,8 +160,8 @@ export class HookRunner {
   }
 
   /**
-   * Closes the outbox before the delivery completes. The message is then not sent, stays in flight, and is redelivered
-   * later.
+   * Closes the write buffer before the delivery completes. The message is then not sent, stays in flight, and is
+   * redelivered later.
    */
   #leaveInFlight(client: Recipient): true {
     client.writeBuffer.flush();

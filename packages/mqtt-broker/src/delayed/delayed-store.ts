@@ -99,7 +99,8 @@ export class DelayedStore {
     this.#deps = deps;
     this.id = position.shard;
     this.#keyPrefix = `${position.end}-`;
-    this.#shard = new CompactedShardCache(deps, position, {
+    const { storage, clock, logger, losses, newBacklog, onProgress } = deps;
+    this.#shard = new CompactedShardCache({ storage, clock, logger, losses, newBacklog, onProgress }, position, {
       recordsAre: 'delayed messages',
       unusedKey: '$fence',
       successorOf,

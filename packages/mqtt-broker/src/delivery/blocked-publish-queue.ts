@@ -31,7 +31,7 @@ export class BlockedPublishQueue implements Holder {
   readonly #flushScheduler: FlushScheduler;
   readonly #memory: OutboundMemoryPool;
   readonly giveUp: Holder['giveUp'];
-  /** Unbounded here, because the outbox enforces a byte limit. */
+  /** Unbounded here, because the write buffer enforces a byte limit. */
   readonly #entries = new BoundedQueue<DeferredPublish>(Number.MAX_SAFE_INTEGER);
   /** The newest block, and the end of its used range within the slab. */
   #tail: Block | undefined;

@@ -5,11 +5,11 @@ import fc from 'fast-check';
 import { encodePublishFrame } from '../protocol/publish-frame.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
+import type { WriteBufferOwner } from './connection-write-buffer.js';
 import { BY_REFERENCE_BYTES, ConnectionWriteBuffer } from './connection-write-buffer.js';
 import { FanOutFrameBuffer } from './fan-out-frame-buffer.js';
 import { FlushScheduler } from './flush-scheduler.js';
 import { BLOCK_BYTES, OutboundMemoryPool } from './outbound-memory-pool.js';
-import type { WriteBufferOwner } from './write-buffer-types.js';
 
 class RecordingTransport implements ClientTransport {
   readonly kind = 'memory';
@@ -71,7 +71,7 @@ const frameOf = (text: string) => ({ source: Buffer.from(text), start: 0, headBy
 
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
-describe('Outbox', () => {
+describe('ConnectionWriteBuffer', () => {
   it('continues after a small write was deferred because the node was out of memory', async () => {
     let taken = () => {};
     const socket = new Duplex({
@@ -362,7 +362,7 @@ describe('FanOutFrameBuffer', () => {
         const flushScheduler = new FlushScheduler(new ManualClock());
         const limits = { highWaterBytes: 1e9, bytesMax: 1e9, ...NO_BURST };
         const transports = [0, 1, 2].map(() => new RecordingTransport());
-        const outboxes = transports.map(
+        const writeBuffers = transports.map(
           (transport) => new ConnectionWriteBuffer(transport, { flushScheduler, limits, owner: new RecordingOwner() }),
         );
         const memberships = [
@@ -370,13 +370,13 @@ describe('FanOutFrameBuffer', () => {
           [0, 2],
         ];
         const batches = memberships.map(
-          (of) => new FanOutFrameBuffer(flushScheduler, { members: outboxes.filter((_, i) => of.includes(i)) }),
+          (of) => new FanOutFrameBuffer(flushScheduler, { members: writeBuffers.filter((_, i) => of.includes(i)) }),
         );
         const expected: Buffer[][] = [[], [], []];
         for (const [n, { kind, to, size }] of steps.entries()) {
           const bytes = Buffer.alloc(size, `${n},`);
           if (kind === 'own') {
-            outboxes[to]?.write(bytes);
+            writeBuffers[to]?.write(bytes);
             expected[to]?.push(bytes);
           } else if (kind === 'shared') {
             batches[to]?.append({ source: bytes, start: 0, headBytes: size });

@@ -15,6 +15,7 @@
 //     queue counts against the memory budget and pins no other buffers.
 
 import { assert } from '@robustmq/stdx/assert';
+import type { TracedClient } from '../diagnostics/packet-traces.js';
 import { packetName } from '../protocol/packets.js';
 import { DUP, PublishFrame } from '../protocol/publish-frame.js';
 import type { ClientTransport } from '../transport/transport.js';
@@ -23,9 +24,30 @@ import { copyFrame } from './copy-frame.js';
 import type { BatchMember, JoinedBatch } from './fan-out-frame-buffer.js';
 import { type Flushable, type FlushScheduler, SHARED_FRAME_BYTES } from './flush-scheduler.js';
 import { InflightByteLimiter } from './inflight-byte-limiter.js';
+import type { BurstLimits } from './qos0-burst-limit.js';
 import { type BurstRefusal, Qos0BurstLimit } from './qos0-burst-limit.js';
 import { COUNTED_BYTES_MIN, UnsentByteQueue } from './unsent-byte-queue.js';
-import type { WriteBufferLimits, WriteBufferOwner } from './write-buffer-types.js';
+
+export interface WriteBufferLimits extends BurstLimits {
+  /** The write buffer is congested when more bytes than this are waiting for the kernel. */
+  readonly highWaterBytes: number;
+  /** The client is disconnected when more bytes than this are unsent. */
+  readonly bytesMax: number;
+}
+
+export interface WriteBufferOwner extends TracedClient {
+  /** Called when a congested write buffer has drained. */
+  onWritable(): void;
+  onCongested(): void;
+  /** Called when too many responses are unsent. The owner stops reading from the client until onResponsesSent(). */
+  onResponsesPileUp(): void;
+  onResponsesSent(): void;
+  /**
+   * Called when more than `bytesMax` bytes are unsent. Also called when the node exceeds its memory limit, for the
+   * client that has been blocked the longest. The owner closes the connection.
+   */
+  onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void;
+}
 
 /** From this size, copying costs more than adding another buffer to the write. */
 export const BY_REFERENCE_BYTES = 4096;
@@ -70,7 +92,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
   #isCongested = false;
   /** Undefined while no PUBLISH is deferred. */
   #deferred: BlockedPublishQueue | undefined;
-  /** Set from the first QoS 0 message during congestion until the outbox is writable again. */
+  /** Set from the first QoS 0 message during congestion until the write buffer is writable again. */
   #burst: Qos0BurstLimit | undefined;
   /** 0 if pacing is disabled. */
   #keepAliveMs = 0;
@@ -85,7 +107,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
   #onEvicted: ((bytes: number) => void) | undefined;
   /** Number of messages written, excluding retransmissions. */
   messages = 0;
-  /** The shared batch's message count when this outbox joined it. */
+  /** The shared batch's message count when this write buffer joined it. */
   #sharedMessages = 0;
 
   constructor(
@@ -106,7 +128,9 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
     return this.#owner.clientId;
   }
 
-  /** Becomes true when the pending bytes exceed the client's limit, and stays true until the outbox has drained. */
+  /**
+   * Becomes true when the pending bytes exceed the client's limit, and stays true until the write buffer has drained.
+   */
   get congested(): boolean {
     // Recheck, because the client's memory share shrinks as other clients use memory.
     if (this.#unsent !== undefined && !this.#isCongested) this.#checkShare(this.#waitingBytes);
@@ -161,7 +185,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
     this.#resume();
   }
 
-  /** Must be called when the queue that feeds this outbox is nearly full. */
+  /** Must be called when the queue that feeds this write buffer is nearly full. */
   expedite(): void {
     this.#pace?.expedite();
   }
@@ -363,8 +387,8 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
   }
 
   /**
-   * Includes a FanOutFrameBuffer in this client's output, starting at byte `from`. This lasts until the outbox writes
-   * bytes of its own.
+   * Includes a FanOutFrameBuffer in this client's output, starting at byte `from`. This lasts until the write buffer
+   * writes bytes of its own.
    */
   joinShared(batch: JoinedBatch, from: number): void {
     if (this.#state === 'closed') return;

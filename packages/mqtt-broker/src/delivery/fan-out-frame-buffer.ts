@@ -1,9 +1,9 @@
 // Buffers frames once for many clients that receive identical bytes.
 //
 // A QoS 0 message is the same frame for all its subscribers. A FanOutFrameBuffer holds the frames of one event-loop
-// iteration for a fixed set of outboxes. Each frame is copied once, and each outbox writes a view of the same memory.
-// When an outbox writes bytes of its own, it leaves the batch and rejoins at the next frame. This preserves the order
-// on each connection (connection-write-buffer.ts).
+// iteration for a fixed set of write buffers. Each frame is copied once, and each write buffer writes a view of the
+// same memory. When a write buffer writes bytes of its own, it leaves the batch and rejoins at the next frame. This
+// preserves the order on each connection (connection-write-buffer.ts).
 //
 //   - A member is either joined (its newest segment is open on this batch) or listed in #apart or #skipped.
 //   - Memory exposed through a view is never overwritten. After a flush, the batch appends after that memory.
@@ -20,7 +20,7 @@ const FIRST_BYTES = 4 * 1024;
  */
 const BYTES_MAX = 256 * 1024;
 
-/** The outbox interface that a batch uses. */
+/** The write buffer interface that a batch uses. */
 export interface BatchMember {
   readonly closed: boolean;
   readonly isDeferring: boolean;
@@ -92,8 +92,8 @@ export class FanOutFrameBuffer<Member extends BatchMember> {
   }
 
   /** Called when a member closes its segment, because it writes bytes of its own, is flushed or is closed. */
-  left(outbox: Member): void {
-    this.#apart.push(outbox);
+  left(member: Member): void {
+    this.#apart.push(member);
     this.#joined--;
     assert(this.#joined >= 0, 'the member count must not be negative');
   }
@@ -101,20 +101,20 @@ export class FanOutFrameBuffer<Member extends BatchMember> {
   #rejoin(): void {
     const apart = this.#apart;
     this.#apart = [];
-    for (const outbox of apart) {
-      if (outbox.closed) continue;
-      if (outbox.isDeferring) this.#skipped.push(outbox);
+    for (const member of apart) {
+      if (member.closed) continue;
+      if (member.isDeferring) this.#skipped.push(member);
       else {
         this.#joined++;
-        outbox.joinShared(this, this.#length);
+        member.joinShared(this, this.#length);
       }
     }
   }
 
   #ensureCapacity(length: number): void {
-    // No outbox is joined after a flush, so retry the outboxes that were skipped.
+    // No write buffer is joined after a flush, so retry the write buffers that were skipped.
     if (this.#joined === 0 && this.#skipped.length > 0) {
-      for (const outbox of this.#skipped) this.#apart.push(outbox);
+      for (const member of this.#skipped) this.#apart.push(member);
       this.#skipped = [];
     }
     if (this.#buffer.length - this.#length >= length) return;
@@ -124,7 +124,7 @@ export class FanOutFrameBuffer<Member extends BatchMember> {
       return;
     }
     if (this.#length + length > BYTES_MAX) {
-      this.#flushScheduler.flushAll(); // all joined outboxes are scheduled, so all leave
+      this.#flushScheduler.flushAll(); // all joined writeBuffers are scheduled, so all leave
       this.#ensureCapacity(length);
       return;
     }

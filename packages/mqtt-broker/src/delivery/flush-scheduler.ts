@@ -1,11 +1,11 @@
 // Coalesces writes into one per socket and event-loop iteration.
 //
-// Outboxes that were written to are flushed together in the check phase (setImmediate), after all readable sockets have
-// been read.
+// Write buffers that were written to are flushed together in the check phase (setImmediate), after all readable sockets
+// have been read.
 //
-// Small frames are buffered in slabs shared by all outboxes, so an idle connection holds no buffer.
+// Small frames are buffered in slabs shared by all write buffers, so an idle connection holds no buffer.
 //
-//   - Only the outbox that reserved a range writes to it, and the range is immutable once flushed.
+//   - Only the write buffer that reserved a range writes to it, and the range is immutable once flushed.
 //   - A slab is never reused, because sockets hold views of it until the kernel has accepted their bytes.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -45,9 +45,9 @@ export class FlushScheduler {
   #deferred: { readonly frame: FrameLocation; readonly copy: Buffer } | undefined;
   /** Packet traces of the clients that are being traced. */
   readonly traces: PacketTraces;
-  /** Bytes passed to transports by all outboxes. */
+  /** Bytes passed to transports by all write buffers. */
   bytesWritten = 0;
-  /** Non-PUBLISH packets written by all outboxes. */
+  /** Non-PUBLISH packets written by all write buffers. */
   packetsWritten = 0;
 
   constructor(
@@ -60,7 +60,7 @@ export class FlushScheduler {
     this.traces = traces;
   }
 
-  /** Schedules a flush at the end of this event-loop iteration. Call at most once per outbox and flush. */
+  /** Schedules a flush at the end of this event-loop iteration. Call at most once per write buffer and flush. */
   schedule(flushable: Flushable): void {
     this.#dirty.push(flushable);
     if (this.#scheduled === 'yes') return;
@@ -68,7 +68,7 @@ export class FlushScheduler {
     this.clock.setImmediate(this.#flushAll);
   }
 
-  /** Flushes all scheduled outboxes. Runs automatically, but tests and shutdown call it directly. */
+  /** Flushes all scheduled write buffers. Runs automatically, but tests and shutdown call it directly. */
   flushAll(): void {
     this.#scheduled = 'no';
     this.#large = undefined;

@@ -1,12 +1,24 @@
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { ProtocolCheck } from '../limits/protocol-checks.js';
 import type { StoredAt } from '../log/message-position.js';
+import type { SubscriptionRequest } from '../protocol/packets.js';
 import type { PublishFrame } from '../protocol/publish-frame.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
-import type { ClientObserver } from './client-event-callbacks.js';
 import type { ConnectionWriteBuffer } from './connection-write-buffer.js';
 import type { DeliveredMessage, DeliveryChange } from './in-process-message-types.js';
 import type { OutboundAliases } from './outbound-aliases.js';
+
+/** Callbacks for the protocol events of one connected client. No method may throw. */
+export interface ClientObserver {
+  onPing(): void;
+  /** Called when a QoS 1 or 2 message is first sent. Not called for QoS 2 in persistent sessions. */
+  onSent(message: DeliveredMessage, packetId: number): void;
+  /** Called on PUBACK (QoS 1) or PUBCOMP (QoS 2). */
+  onAcknowledged(packetId: number, qos: 1 | 2): void;
+  /** Called after SUBACK is sent. `codes[i]` is the result of `requests[i]`: the granted QoS or a failure code. */
+  onSubscribed(requests: readonly SubscriptionRequest[], codes: readonly ReasonCode[]): void;
+  onUnsubscribed(topicFilters: readonly string[]): void;
+}
 
 /** The interface through which a session uses its current connection. */
 export interface SessionPort extends ClientIdentity {

@@ -11,7 +11,7 @@
 //   - The connection resolves inbound topic aliases, checks sizes and rates, and authorizes requests. It calls the link
 //     in packet order even if authorization is asynchronous. It also forwards rejected packets, with the reason,
 //     because their acks must stay in order. [MQTT-4.6.0-2]
-//   - The engine writes all responses and deliveries to the port's outbox, in order.
+//   - The engine writes all responses and deliveries to the port's write buffer, in order.
 
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
@@ -75,11 +75,11 @@ export interface PublishDecisions {
 }
 
 /**
- * The session interface that a connection calls. All responses (PUBACK, SUBACK, …) go to the port's outbox in protocol
- * order. A rejection that closes the connection goes through port.disconnect().
+ * The session interface that a connection calls. All responses (PUBACK, SUBACK, …) go to the port's write buffer in
+ * protocol order. A rejection that closes the connection goes through port.disconnect().
  */
 export interface LinkToSession {
-  /** Resends in-flight messages and starts delivery. Call it once CONNACK is in the outbox. */
+  /** Resends in-flight messages and starts delivery. Call it once CONNACK is in the write buffer. */
   start(): void;
   /**
    * The payload may be a view of the read buffer, so the session copies any data that it retains. The topic name is
@@ -101,7 +101,7 @@ export interface LinkToSession {
    * acknowledged, but is not stored. Nothing is sent before start().
    */
   send(message: LocalMessage): void;
-  /** Resumes delivery after the outbox has drained below its high-water mark. */
+  /** Resumes delivery after the write buffer has drained below its high-water mark. */
   onWritable(): void;
   /** Called when the client has closed. Packets already received are still processed, but nothing more is sent. */
   onLeaving(): void;

@@ -43,7 +43,7 @@ export interface ShardMirror<C> {
 export interface CompactedShardCacheDeps extends ShardTailerDeps {
   readonly clock: Clock;
   /** See ShardAppenderDeps. */
-  readonly newBacklog?: () => Backlog;
+  readonly newBacklog?: (() => Backlog) | undefined;
   /** See StartBrokerDeps. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
@@ -98,7 +98,8 @@ export class CompactedShardCache<C> {
       onOverdue: ({ change }: Own<C>) => mirror.onOverdue?.(change),
     };
     const fence = { key: options.unusedKey, payload: Buffer.alloc(0) };
-    this.#log = new ShardAppender({ ...deps, handler, fence, successorOf: options.successorOf }, [
+    const { storage, clock, newBacklog } = deps;
+    this.#log = new ShardAppender({ storage, clock, newBacklog, handler, fence, successorOf: options.successorOf }, [
       { id: this.id, end: location.end },
     ]);
   }
@@ -119,7 +120,8 @@ export class CompactedShardCache<C> {
   /** Starts tailing the writes of peers, including those made since this broker opened the shard. */
   share(): void {
     const location = { id: this.id, holds: this.#options.recordsAre, end: this.#location.end };
-    this.#reader ??= new ShardTailer(this.#deps, location, (records) => this.#onRead(records));
+    const { storage, clock, logger, losses } = this.#deps;
+    this.#reader ??= new ShardTailer({ storage, clock, logger, losses }, location, (records) => this.#onRead(records));
   }
 
   /** Stops tailing the writes of peers. */

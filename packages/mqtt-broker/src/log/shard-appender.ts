@@ -103,7 +103,7 @@ export interface ShardAppenderDeps<P> {
   /** Passed to storage with each non-idempotent append. */
   readonly priority?: AppendOptions['priority'];
   /** Creates the backlog of one storage. Default: unlimited. */
-  readonly newBacklog?: () => Backlog;
+  readonly newBacklog?: (() => Backlog) | undefined;
 }
 
 interface AppendedShard {

@@ -33,7 +33,7 @@ async function until(isTrue: () => boolean) {
   }
 }
 
-/** Writes until the transport signals backpressure, as an outbox does. */
+/** Writes until the transport signals backpressure, as a write buffer does. */
 function writeUntilBehind(transport: ClientTransport, chunk: Buffer): number {
   let written = 0;
   for (; transport.pendingBytes === 0; written += chunk.length) transport.write(chunk);

@@ -1,20 +1,23 @@
 // Handles a retransmitted QoS 2 packet without publishing its message a second time. [MQTT-4.3.3-10]
 //
-// For a `restored` packet, two steps may be missing. The message may not have been retained (retain-qos2-duplicate.ts),
-// and the broker that stored the message may have stopped before forwarding it. Both steps are repeated before the
-// acknowledgement. If either fails, the client is disconnected.
+// For a `restored` packet, two steps may be missing. The message may not have been retained, and the broker that stored
+// it may have stopped before forwarding it. Both steps are repeated before the acknowledgement. If either fails, the
+// client is disconnected.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
+import { type Offset, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import type { PendingAck } from '../delivery/pending-ack.js';
 import { NO_POSITION } from '../delivery/qos2-log-position-codec.js';
 import type { StoredAt } from '../log/message-position.js';
 import { reasonOfFailure } from '../log/storage-reason-code.js';
+import { StoredMessage } from '../log/stored-message.js';
+import type { Message } from '../protocol/message.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { type RetainedDuplicateDeps, retainDuplicate } from '../retained/retain-qos2-duplicate.js';
+import type { RetainedStore } from '../retained/retained-store.js';
 import type { IncomingPacket } from '../session/incoming-packets.js';
 import type { LinkToClient } from '../session/session.js';
 import { PendingPublish } from './pending-publish.js';
@@ -55,8 +58,9 @@ export class DuplicateQos2Publish {
     Promise.all(steps).then(
       (done) => {
         const now = link.session.incoming.get(packet.packetId);
-        const reached = done.includes('some') ? 'some' : 'all';
-        if (now?.kind === 'restored') link.session.incoming.set(packet.packetId, { ...now, kind: 'received', reached });
+        const peersReached = done.includes('some') ? 'some' : 'all';
+        if (now?.kind === 'restored')
+          link.session.incoming.set(packet.packetId, { ...now, kind: 'received', peersReached });
         ack.answer = ReasonCode.success;
         link.acks.release();
       },
@@ -115,4 +119,38 @@ export class DuplicateQos2Publish {
  */
 function isOfMessages({ shard }: StoredAt): boolean {
   return shard !== DELAYED_SHARD && shard !== NO_POSITION.shard;
+}
+
+interface RetainedDuplicateDeps {
+  readonly retained: RetainedStore;
+  readonly storage: ShardStorage;
+}
+
+/**
+ * Retains a stored message that may not have been retained yet, unless another client has since replaced or removed the
+ * topic's retained message. Resolves when the packet may be acknowledged. Errors: StorageError.
+ */
+async function retainDuplicate(
+  { retained, storage }: RetainedDuplicateDeps,
+  repeated: Message,
+  at: StoredAt & { readonly id: ShardId },
+): Promise<void> {
+  const stored = await readStored(storage, at);
+  // The publish time comes from the stored message or, if that was deleted, from `at`. Earlier versions did not record
+  // it in `at`. The time is then 0, so that any state of the topic counts as newer.
+  await retained.storeOlder(stored ?? repeated, stored?.publishedAtMs ?? at.publishedAtMs ?? 0);
+}
+
+async function readStored(
+  storage: ShardStorage,
+  { id, offset }: { readonly id: ShardId; readonly offset: number },
+): Promise<StoredMessage | undefined> {
+  try {
+    const from = offset as Offset; // positions hold valid offsets
+    const [record] = (await storage.read(id, { from, maxRecords: 1, maxBytes: 1 })).records;
+    return record?.offset === offset ? new StoredMessage(record.payload) : undefined;
+  } catch (error) {
+    if (error instanceof StorageError && error.code === 'OFFSET_OUT_OF_RANGE') return undefined;
+    throw error;
+  }
 }

@@ -34,7 +34,7 @@ export class PendingPublish implements PendingAck {
   waits = 0;
   at: StoredAt | undefined;
   /** `some`: a peer was unreachable. That peer receives the message later, or never if this broker stops first. */
-  reached: 'all' | 'some' = 'all';
+  peersReached: 'all' | 'some' = 'all';
   failure: unknown;
 
   constructor(

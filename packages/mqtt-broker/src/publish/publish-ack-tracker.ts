@@ -61,7 +61,7 @@ export class PublishAckTracker {
       'a message that was not stored must not be acknowledged',
     );
     const next = message.qos === 2 ? settleIncoming(publication) : 'answer';
-    const mayBeResent = next === 'repeat' || (message.qos === 2 && publication.reached === 'some');
+    const mayBeResent = next === 'repeat' || (message.qos === 2 && publication.peersReached === 'some');
     // The message was already delivered on this broker. Record its id, so that a resend is not delivered here again.
     if (mayBeResent && publication.at !== undefined) this.#once.remember(idOfPosition(publication.at));
     if (failure !== undefined) waiter?.reject(failure);
@@ -81,7 +81,7 @@ export class PublishAckTracker {
  * resends it.
  */
 function settleIncoming(publication: PendingPublish): 'answer' | 'repeat' {
-  const { session, packetId, answer, at, reached, failure } = publication;
+  const { session, packetId, answer, at, peersReached, failure } = publication;
   if (session === undefined) return 'answer';
   const isDurable = session.lifetime === 'durable';
   if (!session.incoming.isStoring(publication)) {
@@ -89,7 +89,7 @@ function settleIncoming(publication: PendingPublish): 'answer' | 'repeat' {
     return 'answer';
   }
   if (answer === undefined || answer < ReasonCode.unspecifiedError) {
-    session.incoming.set(packetId, { kind: 'received', at, reached });
+    session.incoming.set(packetId, { kind: 'received', at, peersReached });
     return 'answer';
   }
   if (isDurable && at !== undefined) {

@@ -118,7 +118,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   awaitingPeers = 0;
   received = 0;
   /** Number of received messages that the broker published itself under $SYS. */
-  readings = 0;
+  sysMessages = 0;
   /** Payload bytes received from clients. */
   receivedBytes = 0;
   stored = 0;
@@ -263,7 +263,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /** Publishes a message from the broker itself or from the embedding application. */
   publishLocal(message: LocalMessage): Promise<void> {
     this.received++;
-    if (message.topicName.startsWith('$SYS/')) this.readings++;
+    if (message.topicName.startsWith('$SYS/')) this.sysMessages++;
     this.#deps.ownership.refresh();
     const nowMs = this.#deps.clock.wallTime();
     const { topicName, payload, qos, retain, properties, messageExpiryInterval } = message;
@@ -301,9 +301,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
    * Redelivers a stored message to the receivers that do not read the log and have not received it yet. Resolves after
    * delivery, with `some` if a peer was unreachable.
    */
-  redispatch(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['reached']> {
+  redispatch(message: OutgoingMessage, place: StoredAt): Promise<PendingPublish['peersReached']> {
     return new Promise((settle, reject) => {
-      const resolve = () => settle(publication.reached);
+      const resolve = () => settle(publication.peersReached);
       const publication = new PendingPublish(message, { waiter: { resolve, reject }, producerId: idOfPosition(place) });
       publication.at = place;
       if (this.log.isBusy(place.shard)) this.#enqueueAfterPending(place.shard, publication);
@@ -479,7 +479,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.settlement.begin(publication);
     this.awaitingPeers++;
     const onSettled = (outcome: FrameOutcome) => {
-      if (outcome === 'unheard') publication.reached = 'some';
+      if (outcome === 'unheard') publication.peersReached = 'some';
       this.awaitingPeers--;
       assert(this.awaitingPeers >= 0, 'the confirmation count must not be negative');
       this.settlement.end(publication);

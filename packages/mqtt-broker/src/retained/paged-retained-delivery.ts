@@ -32,7 +32,7 @@ const VISITS_PER_ITERATION = 8192;
 const VISITS_PER_CLOCK_CHECK = 512;
 assert(VISITS_PER_CLOCK_CHECK < VISITS_PER_ITERATION, 'the clock must be checked within an iteration');
 
-/** Message bytes written to outboxes per event-loop iteration. One message may exceed the limit. */
+/** Message bytes written to write buffers per event-loop iteration. One message may exceed the limit. */
 const BYTES_PER_ITERATION = 1024 * 1024;
 
 /** Time limit per event-loop iteration. Needed because code that is not yet optimized runs thirty times slower. */
@@ -89,7 +89,7 @@ export class PagedRetainedDelivery {
     this.#deps = deps;
   }
 
-  /** Starts sending the retained messages that match the subscription. SUBACK must already be in the outbox. */
+  /** Starts sending the retained messages that match the subscription. SUBACK must already be in the write buffer. */
   begin(session: Session, subscription: ActiveSubscription): void {
     const { identifier, qos } = subscription.record;
     const { filter: topicFilter } = subscription.target;

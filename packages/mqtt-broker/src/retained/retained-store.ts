@@ -36,11 +36,13 @@ import { isTight } from '../protocol/publish-frame.js';
 import { deleteOldest } from './evict-oldest-map-entry.js';
 import { ExpirySweep } from './expiry-sweep.js';
 import { type ExpiredRemoval, PendingTombstones } from './pending-tombstones.js';
-import { sizeOf } from './retained-memory-estimate.js';
 import { type RetainedMatch, RetainedTrie } from './retained-trie.js';
 import { type FirstTopicsQuery, firstTopics } from './sorted-topic-listing.js';
 import { removalRecord, TombstoneTimestamps, timeOfRemoval } from './tombstone-timestamps.js';
 import { UnappliedPeerRetained } from './unapplied-peer-retained.js';
+
+/** Memory that an unshared topic level uses in the trie, in bytes. */
+const LEVEL_BYTES = 64;
 
 /** Maximum time that a subscriber waits for pending changes. Several hundred times the append latency. */
 const SUBSCRIBERS_WAIT_MS = 1000;
@@ -117,7 +119,8 @@ export class RetainedStore {
 
   private constructor(deps: RetainedStoreDeps, place: ShardDescription) {
     this.#deps = deps;
-    this.#shard = new CompactedShardCache(deps, place, {
+    const { storage, clock, logger, losses, newBacklog, onProgress } = deps;
+    this.#shard = new CompactedShardCache({ storage, clock, logger, losses, newBacklog, onProgress }, place, {
       recordsAre: 'retained messages',
       unusedKey: '#fence', // not a valid topic name
       ownRecords: 'when kept',
@@ -564,4 +567,11 @@ function storeCallbacksOf(change: Change, onOverdue: StoreCallbacks['onOverdue']
     settle = { resolve, reject };
   });
   return { ...change, ...settle, done, onOverdue };
+}
+
+/** Returns the memory that a retained message and its topic use, in bytes. */
+function sizeOf(topicName: string, bytes: Buffer): number {
+  let size = topicName.length + bytes.length;
+  for (let at = topicName.indexOf('/'); at >= 0; at = topicName.indexOf('/', at + 1)) size += LEVEL_BYTES;
+  return size;
 }

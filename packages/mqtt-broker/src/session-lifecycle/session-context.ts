@@ -11,8 +11,10 @@ import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
 import type { DurableInflightDeps } from '../delivery/durable-inflight.js';
 import type { OfflineIndex } from '../delivery/offline-index.js';
-import type { PersistentSessionDeliveryDeps } from '../delivery/persistent-delivery-deps.js';
-import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
+import type {
+  PersistentSessionDelivery,
+  PersistentSessionDeliveryDeps,
+} from '../delivery/persistent-session-delivery.js';
 import type { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { CachedPageReader } from '../log/cached-page-reader.js';

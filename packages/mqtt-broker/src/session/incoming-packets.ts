@@ -23,7 +23,7 @@ import type { PublishPacket } from '../protocol/packets.js';
  */
 export type IncomingPacket =
   | { readonly kind: 'storing'; readonly ack: PendingAck }
-  | { readonly kind: 'received'; readonly at: StoredAt | undefined; readonly reached?: 'all' | 'some' }
+  | { readonly kind: 'received'; readonly at: StoredAt | undefined; readonly peersReached?: 'all' | 'some' }
   | { readonly kind: 'restored'; readonly at: StoredAt }
   | { readonly kind: 'releasing'; readonly at: StoredAt };
 

@@ -54,8 +54,8 @@ export class SilenceWatch {
     this.#select(this.#rules);
     const peers = () =>
       cluster.listed.flatMap(({ epoch, state }) => (state !== 'joining' && cluster.peerOf(epoch)) || []);
-    const { clock, logger, events, connectMsOf } = this.#deps;
-    const store = new AlarmStore(this.#deps);
+    const { storage, clock, logger, tenant, retained, publish, events, connectMsOf } = this.#deps;
+    const store = new AlarmStore({ storage, clock, logger, tenant, retained, publish });
     const isConnected = (client: string) => connectMsOf(client) !== undefined;
     this.#monitor = new SilenceMonitor(
       { clock, logger, events, store, peers, isConnected, nextSecond: () => liveTopics.nextSecond() },

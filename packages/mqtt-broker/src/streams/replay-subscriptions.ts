@@ -215,7 +215,7 @@ export class ReplaySubscriptions {
       throw new StorageError('UNAVAILABLE', 'the replay cursor could not be stored');
   }
 
-  /** Starts delivery. Called once SUBACK is in the outbox. */
+  /** Starts delivery. Called once SUBACK is in the write buffer. */
   granted(session: Session, record: SubscriptionRecord): void {
     const replay = this.#bySession.get(session)?.get(record.topicFilter);
     if (replay?.record !== record) return; // a newer replay awaits its own SUBACK

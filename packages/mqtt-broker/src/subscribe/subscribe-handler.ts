@@ -5,6 +5,7 @@
 // everything published before the SUBSCRIBE.
 
 import { assert } from '@robustmq/stdx/assert';
+import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -21,8 +22,8 @@ import { NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
-import { encodeSuback } from '../protocol/encode.js';
-import type { SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
+import { encodeSuback, encodeUnsuback } from '../protocol/encode.js';
+import type { QoS, SubscribePacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 import { reasonText } from '../protocol/reason-text.js';
 import { parseTopicFilter, type SubscriptionTarget } from '../protocol/topic-filter.js';
@@ -34,10 +35,13 @@ import type { SubscriptionRecord } from '../session/subscription-record.js';
 import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { isExclusive, subscriptionInEitherForm } from './exclusive-prefix.js';
-import { besideOwn, type IdentifiedRequest } from './merge-auto-subscription.js';
-import { earlierOf } from './qos-downgrade.js';
 import type { RetainedOnSubscribe } from './retained-on-subscribe.js';
-import { sendMqtt31Suback, sendUnsuback, withSubackTimeout } from './subscribe-acks.js';
+
+/** Limit on the downgrades remembered per subscription. */
+const EARLIER_MAX = 8;
+
+/** Long enough to remove an unreachable broker from the broker list and take over its shared subscriptions. */
+const SUBACK_MS_MAX = 25_000;
 
 export interface SubscribeHandlerDeps {
   readonly options: ResolvedEngineOptions;
@@ -619,4 +623,82 @@ export class SubscribeHandler {
 
 function refused(reasonCode: ReasonCode): Refused {
   return { reasonCode, why: reasonText(reasonCode) ?? 'refused' };
+}
+
+interface IdentifiedRequest extends SubscriptionRequest {
+  readonly identifier: number | undefined;
+}
+
+/**
+ * Merges an automatic subscription with the client's own subscription to the same filter. Both apply, as with
+ * overlapping filters.
+ */
+function besideOwn(request: SubscriptionRequest, { subscriptions }: Session): IdentifiedRequest {
+  const own = subscriptions.get(request.topicFilter)?.record;
+  if (own === undefined) return { ...request, identifier: undefined };
+  return {
+    ...request,
+    qos: Math.max(request.qos, own.qos) as QoS, // one of the two
+    noLocal: request.noLocal && own.noLocal,
+    retainAsPublished: request.retainAsPublished || own.retainAsPublished,
+    identifier: own.identifier,
+  };
+}
+
+/**
+ * Returns the earlier grants of a subscription. Queued messages keep their QoS when the client downgrades to QoS 0.
+ * [MQTT-3.8.4-4] `ends` are the log end offsets. They also cover messages from peers that this broker has not
+ * dispatched yet.
+ */
+function earlierOf(
+  { durable }: Session,
+  known: SubscriptionRecord | undefined,
+  qos: QoS,
+  ends: ReadonlyMap<number, number>,
+): SubscriptionRecord['earlier'] {
+  const isLowered = known !== undefined && known.qos > 0 && qos === 0;
+  if (durable === undefined || (!isLowered && known?.earlier === undefined)) return undefined;
+  const until = durable.waitingBelow(ends);
+  if (until.size === 0) return undefined;
+  const earlier = known?.earlier ?? [];
+  if (!isLowered) return earlier;
+  // At the limit, the last remembered grant is extended to the current log end. It then also covers a period in which
+  // the subscription had QoS 0. Messages from that period may be delivered twice, but none is lost.
+  const since = earlier.length < EARLIER_MAX ? known.since : at(earlier, EARLIER_MAX - 1).since;
+  return [...earlier.slice(0, EARLIER_MAX - 1), { qos: known.qos, since, until }];
+}
+
+/** Sends an MQTT 3.1 SUBACK. It has no failure code, so it reports a QoS even for a rejected filter (§3.8). */
+function sendMqtt31Suback(
+  { port, profile }: LinkToClient,
+  { packetId, subscriptions }: SubscribePacket,
+  codes: readonly ReasonCode[],
+): void {
+  const reasonCodes = subscriptions.map(({ qos }, i) => {
+    const code = at(codes, i);
+    return isFailure(code) ? qos : code;
+  });
+  const suback = encodeSuback({ packetId, reasonCodes }, profile);
+  if (suback) port.writeBuffer.write(suback);
+}
+
+function sendUnsuback(
+  { port, profile }: LinkToClient,
+  { packetId }: UnsubscribePacket,
+  reasonCodes: readonly ReasonCode[],
+): void {
+  const unsuback = encodeUnsuback({ packetId, reasonCodes }, profile);
+  if (unsuback) port.writeBuffer.write(unsuback);
+}
+
+/** Waits for the steps that a SUBACK depends on. Rejects if a step fails, or on timeout. */
+function withSubackTimeout(clock: Clock, steps: readonly Promise<void>[]): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.setTimer(SUBACK_MS_MAX, () =>
+      reject(new Error(`storage or another broker has not confirmed it within ${SUBACK_MS_MAX / 1000} s`)),
+    );
+    Promise.all(steps)
+      .then(resolve, reject)
+      .finally(() => timer.cancel());
+  });
 }

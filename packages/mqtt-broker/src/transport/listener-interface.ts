@@ -48,7 +48,7 @@ export interface OpenListenerDeps {
   /** TLS session ticket keys shared by those processes. */
   readonly ticketKeys?: Buffer | undefined;
   /** Maximum packet size in bytes for accepted clients and for unauthenticated clients. */
-  readonly packetBytes: { readonly ofClients: number; readonly ofStrangers: number };
+  readonly packetBytes: { readonly afterConnect: number; readonly beforeConnect: number };
 }
 
 export interface Address {

@@ -2,12 +2,11 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
-import { peerCertificateOf } from './peer-certificate.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
 import { StreamTransport } from './stream-transport.js';
 import { logHandshakeFailure, logUntrusted } from './tls-handshake-errors.js';
-import type { PeerAddress } from './transport.js';
+import type { PeerAddress, PeerCertificate } from './transport.js';
 
 /** Binds and listens, with TLS if `credentials` is set. Errors: ADDRESS_IN_USE. */
 export async function listenTcp(deps: ListenDeps, accept: Accept): Promise<Listener> {
@@ -124,4 +123,33 @@ export function boundPort(server: Server, asked: number): number {
 
 export function hostOfUrl(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
+}
+
+/**
+ * Returns the names in the client's certificate, or undefined if it presented none. Returns `untrusted` if the
+ * certificate is expired, revoked, or not signed by a configured CA.
+ */
+function peerCertificateOf(socket: TLSSocket): PeerCertificate | 'untrusted' | undefined {
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined) return undefined;
+  if (!socket.authorized) return 'untrusted';
+  const names = socket.getPeerCertificate();
+  const commonName: unknown = names.subject?.CN; // an array if there are several; then none is used
+  return {
+    commonName: typeof commonName === 'string' ? commonName : undefined,
+    alternativeNames: alternativeNames(certificate.subjectAltName),
+    fingerprint: certificate.fingerprint256,
+  };
+}
+
+/**
+ * Parses Node's format `DNS:a, URI:b`. Returns no names if any is quoted, because a quoted name has characters that are
+ * not allowed.
+ */
+function alternativeNames(text: string | undefined): readonly string[] {
+  if (text === undefined || text.includes('"')) return [];
+  return text.split(', ').flatMap((entry) => {
+    const colon = entry.indexOf(':');
+    return colon < 0 ? [] : [entry.slice(colon + 1)];
+  });
 }

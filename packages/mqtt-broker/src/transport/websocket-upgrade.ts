@@ -48,20 +48,20 @@ const READ_BYTES = 64 * 1024;
 
 /** Derives the WebSocket size limits from the packet size limits. */
 export function messageLimits({
-  packetBytes: { ofClients, ofStrangers },
+  packetBytes: { afterConnect, beforeConnect },
   limitReporter,
 }: Pick<OpenListenerDeps, 'packetBytes' | 'limitReporter'>): Pick<
   UpgradeOptions,
   'messageBytesMax' | 'unauthenticatedBytesMax' | 'onTooLarge'
 > {
-  const messageBytesMax = Math.min(ofClients * PACKETS_PER_MESSAGE, ofClients + BEYOND_PACKET_BYTES);
+  const messageBytesMax = Math.min(afterConnect * PACKETS_PER_MESSAGE, afterConnect + BEYOND_PACKET_BYTES);
   return {
     messageBytesMax,
-    unauthenticatedBytesMax: ofStrangers + READ_BYTES,
+    unauthenticatedBytesMax: beforeConnect + READ_BYTES,
     onTooLarge: ({ address }) =>
       limitReporter.report('packet_bytes', {
         address,
-        why: `more than ${ofStrangers} bytes before CONNACK, or a WebSocket message of more than ${messageBytesMax}`,
+        why: `more than ${beforeConnect} bytes before CONNACK, or a WebSocket message of more than ${messageBytesMax}`,
       }),
   };
 }

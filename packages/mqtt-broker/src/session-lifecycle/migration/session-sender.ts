@@ -113,7 +113,7 @@ export async function pack(
     sentBelow: durable.sentBelow(),
     handshakes: stateOf(session)?.kept ?? [],
     received: Array.from(incoming.entries()).flatMap(([packetId, packet]) =>
-      packet.kind === 'received' && packet.reached !== 'some' ? [packetId] : [],
+      packet.kind === 'received' && packet.peersReached !== 'some' ? [packetId] : [],
     ),
     contents: [...incoming.contents],
   };
