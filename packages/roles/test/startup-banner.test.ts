@@ -159,12 +159,17 @@ describe('The replicas of messages', () => {
 
   it.each([
     [3, 3, [1, 2, 3], '3 replicas on disk, on nodes 1, 2 and 3: acknowledged messages survive the loss of 1 node'],
-    [1, 3, [2], '1 replica on disk, on node 2. The target is 3, which needs 2 more journal nodes with free space'],
+    [
+      1,
+      3,
+      [2],
+      '1 replica on disk, on node 2. The target is 3, which needs 2 more journal nodes, running and with free space',
+    ],
     [
       2,
       3,
       [1, 2],
-      '2 replicas on disk, on nodes 1 and 2. The target is 3, which needs 1 more journal node with free space',
+      '2 replicas on disk, on nodes 1 and 2. The target is 3, which needs 1 more journal node, running and with free space',
     ],
     [2, 3, [1, 2, 4], '2 replicas on disk, on nodes 1, 2 and 4: the target is 3, and replication is in progress'],
     [

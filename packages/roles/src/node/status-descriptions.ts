@@ -51,7 +51,7 @@ function describeReplicas({ least, planned, nodes, brokers }: ReplicaCount, conf
   const wanted = Math.max(plannedCopies(configured, brokers), planned);
   const lacking = wanted - nodes.length;
   if (lacking > 0)
-    return `${where}. The target is ${wanted}, which needs ${lacking} more journal node${lacking === 1 ? '' : 's'} with free space`;
+    return `${where}. The target is ${wanted}, which needs ${lacking} more journal node${lacking === 1 ? '' : 's'}, running and with free space`;
   if (least < planned) return `${where}: the target is ${wanted}, and replication is in progress`;
   if (least < wanted)
     return `${where}: the target is ${wanted}, but some shards ${planned === 1 ? 'stay on one node until it restarts' : `keep the ${planned} they were created with`}`;
