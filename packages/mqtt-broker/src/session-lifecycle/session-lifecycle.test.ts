@@ -591,23 +591,23 @@ describe('A received session', () => {
     expect(count('claimed')).toBe(0);
   });
 
-  it('is returned if a peer has written its record', async () => {
+  it('is not owned if a peer has written its record', async () => {
     const session = loaded('receive');
     failures.meta = FENCED;
-    expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['returned', 'ended']);
-    expect(await lifecycle.resolveOwner(session)).toBe('returned');
+    expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['not owned', 'ended']);
+    expect(await lifecycle.resolveOwner(session)).toBe('not owned');
   });
 
-  it('is taken if its client has connected meanwhile', async () => {
+  it('is owned if its client has connected meanwhile', async () => {
     const { session } = await connect(loaded('receive'));
-    expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['taken', 'connected']);
+    expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['owned', 'connected']);
   });
 
   it('keeps its messages if the broker stops before the owner is known', async () => {
     const session = loaded('receive');
     failures.meta = UNAVAILABLE;
     await lifecycle.close();
-    expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['returned', 'unconfirmed']);
+    expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['not owned', 'unconfirmed']);
   });
 });
 

@@ -8,9 +8,10 @@
 //   migrating    The session is being handed over to a peer.
 //   unconfirmed  This broker has the session in memory, but a peer may own it. The owner is whichever broker can write
 //                the record.
-//   ending       The session has expired, but its will is not stored or its record is not deleted yet. This broker does
-//                not resume it. A peer may still find the record and adopt the session, with all queued messages.
-//   ended        The session is deleted, or a peer owns it.
+//   ending       The session has expired, but its will is not stored or its record is not deleted yet. The expiry timer
+//                then retries the deletion. This broker does not resume the session. A peer may still find the record
+//                and adopt the session, with all queued messages.
+//   ended        The session is deleted, or released to a peer.
 //
 // Every transition runs under the client lock, so that a client id has one live connection. [MQTT-3.1.4-3] A method
 // expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and `migrating` never
@@ -65,10 +66,12 @@ const TRANSITIONS = {
   own: { from: ['unconfirmed', 'connecting', 'migrating'], to: 'offline' },
   /** A CONNECT or a handover has failed, and the record may name a peer. */
   doubt: { from: ['connecting', 'migrating'], to: 'unconfirmed' },
-  /** The expiry interval has passed, or is 0. Repeated until the session can be removed. */
+  /** The expiry interval has passed, or is 0. Repeated until the session can be deleted. */
   expire: { from: ['offline', 'ending'], to: 'ending' },
-  /** The session has expired, is replaced by a new one, belongs to a peer, or its first CONNECT has failed. */
-  remove: { from: ['ending', 'offline', 'unconfirmed', 'migrating', 'connecting'], to: 'ended' },
+  /** The session has expired, a new one replaces it, or its first CONNECT has failed. Its stored state is deleted. */
+  delete: { from: ['ending', 'offline', 'unconfirmed', 'connecting'], to: 'ended' },
+  /** A peer owns the session. Its stored state remains. */
+  release: { from: ['migrating', 'offline', 'unconfirmed', 'ending'], to: 'ended' },
 } satisfies Record<string, { readonly from: readonly SessionPhase[]; readonly to: SessionPhase }>;
 
 /** Sessions taken offline concurrently at startup. After a crash, each connected client needs a metadata write. */
@@ -98,7 +101,7 @@ interface SessionLifecycleDeps {
   readonly pendingWrites: PendingWrites;
 }
 
-/** The peer's response to a transfer. `unsent` and `fenced` mean that the session could not be sent. */
+/** The peer's response: `taken` if it owns the session. `unsent` and `fenced` mean that nothing could be sent. */
 export type TransferOutcome = HandoverOutcome | { readonly is: 'unsent' | 'fenced' };
 
 /** What a failed CONNECT must restore. */
@@ -279,7 +282,7 @@ export class SessionLifecycle {
       if (session.rewind?.pending !== undefined) await this.#deps.rewinder.complete(session);
     } catch (error) {
       if (before === undefined) {
-        this.#move(session, 'remove');
+        this.#move(session, 'delete');
         // The cleanup retries the deletion. The client gets the original error.
         if (isOutcomeUnknown(error)) this.#deps.recordCleanup.remove(session.writer).catch(() => {});
       } else {
@@ -439,10 +442,10 @@ export class SessionLifecycle {
   }
 
   /**
-   * Finds the owner of an unconfirmed session by writing its record until the outcome is known. Returns `taken` if it
+   * Finds the owner of an unconfirmed session by writing its record until the outcome is known. Returns `owned` if it
    * is this broker. Takes the client lock for each attempt, so that the client can connect in between. Never rejects.
    */
-  async resolveOwner(session: Session): Promise<'taken' | 'returned'> {
+  async resolveOwner(session: Session): Promise<'owned' | 'not owned'> {
     for (;;) {
       const outcome = await this.#registry.withLock(session.clientId, () => this.#tryToClaim(session));
       if (outcome !== 'unknown') return outcome;
@@ -450,10 +453,10 @@ export class SessionLifecycle {
     }
   }
 
-  async #tryToClaim(session: Session): Promise<'taken' | 'returned' | 'unknown'> {
+  async #tryToClaim(session: Session): Promise<'owned' | 'not owned' | 'unknown'> {
     // A peer, possibly the sender, wrote the record first. Without a record, the session has simply ended.
-    if (session.phase === 'ended') return session.hasRecord ? 'returned' : 'taken';
-    if (session.phase !== 'unconfirmed') return 'taken'; // its client has connected meanwhile
+    if (session.phase === 'ended') return session.hasRecord ? 'not owned' : 'owned';
+    if (session.phase !== 'unconfirmed') return 'owned'; // its client has connected meanwhile
     const { will } = session;
     try {
       await session.writer.save();
@@ -461,12 +464,12 @@ export class SessionLifecycle {
       if (!isTransient(error)) this.release(session);
       else if (!this.#isClosed) return 'unknown';
       // At shutdown the record may name this broker, so the messages are kept until a peer adopts the session.
-      return 'returned';
+      return 'not owned';
     }
     this.#own(session);
     await this.#resumeTimers(session);
     if (session.will !== will) await this.#writeRecord(session);
-    return 'taken';
+    return 'owned';
   }
 
   #own(session: Session): void {
@@ -490,7 +493,7 @@ export class SessionLifecycle {
 
   /** Removes a session that a peer owns. Its stored state remains. */
   release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
-    this.#move(session, 'remove');
+    this.#move(session, 'release');
     this.#offlineWrites.withdraw(session);
     session.delivery.end();
     this.#deps.routing.onReleased(session, peers);
@@ -575,7 +578,7 @@ export class SessionLifecycle {
 
   /** Removes a session and deletes its remaining stored state. */
   async #erase(session: Session, link: LinkToClient | undefined): Promise<void> {
-    this.#move(session, 'remove');
+    this.#move(session, 'delete');
     session.delivery.end();
     try {
       const removed = this.#deps.routing.onEnded(session, link);

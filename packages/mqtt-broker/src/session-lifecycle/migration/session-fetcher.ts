@@ -93,7 +93,9 @@ export class SessionFetcher {
           settle: (outcome) => {
             // A write whose response was lost may have made this broker the owner, although the client was refused.
             if (outcome === 'returned')
-              void lifecycle.resolveOwner(session).then((owner) => settle(owner, session.epoch));
+              void lifecycle
+                .resolveOwner(session)
+                .then((owner) => settle(owner === 'owned' ? 'taken' : 'returned', session.epoch));
             else settle(outcome);
           },
         };
