@@ -148,11 +148,14 @@ export class ManualClock implements Clock {
   constructor(options: { readonly startMs?: number; readonly wallTimeMs?: number } = {}) {
     this.#nowMs = options.startMs ?? 0;
     this.#wallOriginMs = (options.wallTimeMs ?? Date.UTC(2026, 0, 1)) - this.#nowMs;
+    // ClockSteps reads the time at once, when the fields of a subclass that overrides now() do not exist yet.
+    let isConstructed = false;
     this.steps = new ClockSteps({
-      now: () => this.now(),
-      wallTime: () => this.wallTime(),
+      now: () => (isConstructed ? this.now() : this.#nowMs),
+      wallTime: () => (isConstructed ? this.wallTime() : Math.floor(this.#wallOriginMs + this.#nowMs)),
       suspendedMs: () => this.#suspendedMs,
     });
+    isConstructed = true;
   }
 
   now(): number {

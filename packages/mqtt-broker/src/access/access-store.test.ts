@@ -11,7 +11,6 @@ class SlowClock extends ManualClock {
   #looks = 0;
 
   override now(): number {
-    if (!(#looks in this)) return 0; // called by the constructor of ManualClock
     return super.now() + 0.1 * this.#looks++;
   }
 
