@@ -161,8 +161,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   ]);
   const { ids, streams, retired } = shards;
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
+  // It has no close(): lifecycle.close() awaits the last record writes.
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, { clock, logger });
-  const sessionLogs = new SessionLogManager({
+  const sessionLogManager = new SessionLogManager({
     storage,
     logger,
     tenant,
@@ -172,7 +173,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onProgress,
   });
   // No callback may refer to this: it would keep every recovered session record in memory.
-  const openedLog = await sessionLogs.open(cluster.epoch, sessionStore);
+  const recoveredState = await sessionLogManager.open(cluster.epoch, sessionStore);
   const registry = new SessionRegistry();
 
   // Reading the message shards
@@ -308,7 +309,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Sessions and their subscriptions
   const sessionLog = new Qos2SessionLog(
     { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
-    openedLog,
+    recoveredState,
   );
   const sessions = () => registry.values();
   const qos2Tracker = new Qos2SessionTracker();
@@ -319,8 +320,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
   });
   const logEnds = () => ({ ends: publishPath.settledEnds(), delayedEnd: delayedStore.end });
-  const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
-  const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogs.endsNow });
+  const groupHandoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
+  const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
   const scanned = new PortionedLoop<PersistentSessionDelivery>(clock, {
     items: () => registry.deliveries(),
     visit: (delivery) => delivery.onSearched(),
@@ -349,7 +350,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cursors,
     logSize,
     sessions,
-    groups: () => groups.owners(),
+    groups: () => groups.owners(), // created below
   });
   const forwarded = new ForwardedMessageDelivery({
     clock,
@@ -367,7 +368,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     shares,
     cursors,
     groupNames: new StoredGroupNames(cluster.fencedMeta(meta), tenant),
-    handoverRecord,
+    handoverRecord: groupHandoverRecord,
     checkpoints,
     forwarded,
     ends: () => dispatched.ends(),
@@ -401,7 +402,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     announcer: cluster.announcer,
     changedSubscriptions,
     exclusive,
-    onGranting: (port) => recheck.granting(port),
+    onGranting: (port) => recheck.granting(port), // created below
   });
   const recordCleanup = new StaleRecordCleanup(clock, logger);
   const pendingWrites = new PendingWrites(clock, logger);
@@ -457,7 +458,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     hasAbandonedAppend,
     logEnds,
   });
-  const takeover = new ClientIdTakeover({ clock, logger, events });
+  const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
   const lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -465,7 +466,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     registry,
     routing,
     wills,
-    takeover,
+    takeover: clientIdTakeover,
     rewinder,
     cursors,
     sessionLog,
@@ -532,7 +533,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     store: sessionStore,
     cursors,
     consumerOf: (clientId) => factory.consumerOf(clientId),
-    sessionLogs,
+    sessionLogs: sessionLogManager,
     lowWatermarks,
     onAdopted: scanBacklog,
     onReturned: () => {
@@ -550,7 +551,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     store: sessionStore,
     dispatched,
   });
-  // The coordinator creates a SessionPacketHandler for each connection, and all of them share this object.
+  // The coordinator creates a SessionPacketHandler for each connection, and all of them share this object. A handler
+  // ends in lifecycle.detach(), which its Connection triggers when it closes, or in a takeover or lifecycle.close().
   const packetHandlerDeps: SessionPacketHandlerDeps = {
     clock,
     stats,
@@ -596,7 +598,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     snapshot: () => sessionLog.snapshot(logEnds(), qos2Tracker.states()),
     onProgress,
   });
-  await recovery.run(openedLog);
+  // If this fails, closeEngine() must not run: it would persist a partial state. closeBroker() leaves the cluster.
+  await recovery.run(recoveredState).catch((error: unknown) => {
+    losses.close();
+    throw error;
+  });
   const snapshotIfDue = async (entriesMax?: number) => {
     if (hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
     await sessionLog.snapshotIfDue(logEnds(), () => qos2Tracker.states(), entriesMax);
@@ -690,18 +696,20 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     });
 
   // The shutdown order of the engine
-  const appendsFinished = () => Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]);
+  /** Stops the retries of in-flight appends, and resolves when the appends have finished. */
+  const finishAppendsWithoutRetry = () =>
+    Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]);
   const stopDelivery = async () => {
     streamChanges.close();
-    // This stops the retries of in-flight appends. During a storage outage, they would block the wills behind them.
-    void appendsFinished();
+    void finishAppendsWithoutRetry(); // during a storage outage, retries would block the wills behind them
     adoption.close();
     backlogScan.close();
+    // Shorten the metadata timeouts before the disconnects are recorded.
     sessionStore.expedite(clock, () =>
       logger.warn('client disconnects could not be recorded: the metadata does not respond'),
     );
-    await groups.close();
-    await lifecycle.close();
+    await groups.close(); // first, so that no message is dispatched to a member that is about to leave
+    await lifecycle.close(); // detaches the sessions and writes their records; it needs the components below
     forwarded.close();
     await exclusive.close();
     recordCleanup.close();
@@ -712,13 +720,13 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     await stopDelivery();
     await silence.close();
     await delayed.close();
-    await appendsFinished();
+    await finishAppendsWithoutRetry(); // after the last publishers, and before the snapshot records the log ends
     // Persist the sessions.
     await sessionLog.whenIdle();
     await snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
     await checkpoints.close();
-    await handoverRecord.leave(groups.owners());
-    await cursors.close();
+    await groupHandoverRecord.leave(groups.owners());
+    await cursors.close(); // commits the final cursors
     // Leave the cluster only after all state is stored.
     follower.close();
     retained.unfollow();

@@ -325,6 +325,7 @@ function createConnectionDeps(options: ResolvedBrokerOptions, deps: CreateConnec
   const { auth, listeners, limits, topics, permissionTimeoutMs: timeoutMs } = options;
   const { hooks } = hookDeps;
   const { events } = limitReporter;
+  // A Connection calls these while it handles CONNECT (connect-steps.ts) and AUTH. access.close() closes the methods.
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
   const configured = both(reservedTopicsAuthorizer, access.authorizer);
   const authorizer = hooks.authorizer ? both(configured, hooks.authorizer) : configured;
