@@ -8,7 +8,13 @@ import { fileURLToPath } from 'node:url';
 /** Tests that take more than about three seconds. All other tests in these directories run in `npm test`. */
 const LONG_TESTS = {
   'tools/tidy': ['test/repository', 'test/promised-names'],
-  'packages/storage-adapter': ['test/s3', 'test/postgres', 'test/redis', 'test/postgres-operators'],
+  'packages/storage-adapter': [
+    'test/s3',
+    'test/postgres',
+    'test/redis',
+    'test/postgres-operators',
+    'src/routed/routed-shard-storage',
+  ],
   'packages/journal-engine': [
     'test/crash',
     'test/remote-storage',
@@ -35,7 +41,7 @@ const LONG_TESTS = {
     'test/bit-flips',
     'test/lost-nodes',
   ],
-  'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink'],
+  'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink', 'test/mqtt-out'],
   'packages/meta-raft': [
     'test/bootstrap',
     'test/etcd',
@@ -53,6 +59,11 @@ const LONG_TESTS = {
   ],
   'packages/mqtt-broker': [
     'test/plugin-loops',
+    'test/traffic-diagnostics',
+    'test/restart-writes',
+    'test/access',
+    'test/stream-changes',
+    'test/removed-users',
     'test/index-checkpoints',
     'test/rewind-failures',
     'test/stream-change-duplicates',
@@ -96,7 +107,15 @@ const LONG_TESTS = {
   'packages/roles': ['test/shared-claim', 'test/broker-restart'],
   'packages/backup': ['test/backup-s3-store', 'test/apply-recovery'],
   'packages/mosquitto-import': ['test/import-differential'],
-  'packages/admin': ['test/dashboard-rewind'],
+  'packages/admin': [
+    'test/dashboard-live',
+    'test/dashboard-access',
+    'test/dashboard-login',
+    'test/dashboard-rewind',
+    'test/dashboard-openapi',
+    'test/access-commands',
+    'test/dashboard-clients',
+  ],
   'apps/robust-bench': ['test/load'],
 };
 
