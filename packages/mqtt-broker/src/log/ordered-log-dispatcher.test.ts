@@ -19,8 +19,8 @@ describe('A log with several writers', () => {
     follower.onGrown({ shard: 0, offset: 9 });
     for (const offset of [5, 6]) expect(follower.onStored({ shard: 0, offset })).toBe('now');
     const page = (offsets: readonly number[], next: number) =>
-      // message content is never read
-      reads.shift()?.({ messages: offsets.map((offset) => ({ offset })), next } as unknown as MessagePage);
+      // empty messages suffice
+      reads.shift()?.({ messages: offsets.map((offset) => ({ offset, message: {} })), next } as unknown as MessagePage);
     page([5], 6);
     await new Promise((resolve) => setImmediate(resolve));
     page([7, 8], 9);
