@@ -76,6 +76,23 @@ it('a copy may not list a node of the original in meta.peers, and a takeover nee
   await expect(separateCluster(configWith(), meta, TAKE_OVER)).rejects.toThrow(`node 2 responds at ${address}`);
 });
 
+it('a copy may not have the address of a running node of the original on another host', async () => {
+  await using node = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  await once(node, 'listening');
+  const { port } = node.address() as AddressInfo;
+  const copy = async (host: string, ...set: string[]) =>
+    separateCluster(configWith(...set), (await original(`${host}:${port}`)).meta, COPY);
+  const remote = 'LOCALHOST'; // reaches the server, but does not count as a loopback address
+  const refusal = `${remote}:${port}, where a node of the original cluster responds`;
+  await expect(copy(remote, `meta.peers.1=${remote}:${port}`)).rejects.toThrow(refusal);
+  await expect(copy(remote, `advertise_host=${remote}`, `grpc.bind=127.0.0.1:${port}`)).rejects.toThrow(refusal);
+  await copy(remote, `advertise_host=${remote}`, 'grpc.bind=127.0.0.1:0');
+  await copy('127.0.0.1', `meta.peers.1=127.0.0.1:${port}`, `grpc.bind=127.0.0.1:${port}`);
+  await once(node.close(), 'close');
+  await copy(remote, `meta.peers.1=${remote}:${port}`);
+  await once(node.listen(0, '127.0.0.1'), 'listening'); // disposal fails for a closed server
+});
+
 it('the longest PostgreSQL schema still gets its suffix', () => {
   const record = { firstOffset: 0, storageId: '0123456789abcdef', foreignBridges: [] };
   const { postgres } = storageNamespaces(configWith(`storage.postgres.schema=${'s'.repeat(63)}`), record);

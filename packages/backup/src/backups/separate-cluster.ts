@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { firstOffsetAt } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import { type Config, formatAddress, listNodes, otherStorages, RuntimeError } from '@robustmq/node-runtime';
+import { type Config, formatAddress, isLoopback, listNodes, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import {
   assertOwnBridges,
   BACKUP_KEYS,
@@ -57,6 +57,7 @@ export async function separateCluster(
   if (takeOver) await assertStopped(original);
   else {
     assertNoPeerAmong(original, config);
+    await assertOwnAddress(original, config);
     const bridges = await new BridgeMetadataStore(meta).disown();
     const foreignBridges = [...new Set([...record.foreignBridges, ...bridges])];
     record = { firstOffset: record.firstOffset, storageId: randomId(), foreignBridges };
@@ -100,6 +101,20 @@ function assertNoPeerAmong(original: ReadonlyMap<number, string>, config: Config
       throw refused(
         `meta.peers lists node ${node} at ${address}, an address of the original cluster. List only this node; or, if the original is lost, pass --take-over`,
       );
+}
+
+/**
+ * Settings that were copied from the original's machine still name that machine, so the copy would send its commands
+ * and appends there. A loopback address always means this machine.
+ */
+async function assertOwnAddress(original: ReadonlyMap<number, string>, config: Config): Promise<void> {
+  const own = [config.meta.peers.get(config.node_id), { host: config.advertise_host, port: config.grpc.bind.port }];
+  const addresses = own.flatMap((address) => (address && !isLoopback(address.host) ? formatAddress(address) : []));
+  const [running] = await reachableNodes(new Map([...original].filter(([, address]) => addresses.includes(address))));
+  if (running !== undefined)
+    throw refused(
+      `this node is configured with the address ${original.get(running)}, where a node of the original cluster responds. Give the copy its own address in meta.peers, advertise_host and grpc.bind`,
+    );
 }
 
 function peersOf({ node_id: self, meta }: Config): ReadonlyMap<number, string> {

@@ -23,7 +23,7 @@ export async function trialRestore(loaded: LoadedConfig, manifest: Manifest, dep
   try {
     const journal = { ...loaded.config.journal, data_dirs: [], replication_factor: 1 };
     const meta = { ...loaded.config.meta, peers: new Map() };
-    const config = { ...loaded.config, data_path: directory, journal, meta, bridges: {} };
+    const config = { ...loaded.config, data_path: directory, advertise_host: 'localhost', journal, meta, bridges: {} };
     const given = new Map([...loaded.given, ['journal.replication_factor', 1]]);
     const { counts } = await restoreBackup({ ...loaded, config, given }, manifest, deps);
     const found = await countStored(config, deps.clock);
