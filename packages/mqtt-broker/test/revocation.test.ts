@@ -131,6 +131,7 @@ it('A revocation list and a certificate that expire soon are logged once a day',
   const credentials = await TlsCredentials.load(tls, { clock, logger });
   const names = () => lines.splice(0).map(({ fields, message }) => `${fields['name']}: ${message.split(':')[0]}`);
   expect(names()).toEqual(['server: a certificate has expired']); // it is valid for a day
+  expect(credentials.files.expiry).toMatch(/^the certificate .*server\.pem expired on /);
   await clock.advance(2 * DAY_MS);
   await credentials.reload();
   await credentials.reload();

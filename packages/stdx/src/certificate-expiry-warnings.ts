@@ -77,6 +77,21 @@ export function watchExpiry(files: readonly FileInForce[], clock: Clock, logger:
   return { [Symbol.dispose]: () => timer.cancel() };
 }
 
+/**
+ * Describes the first server certificate that has expired or expires soon. Only the first certificate of each file
+ * counts, because a chain may include an expired one that clients do not need.
+ */
+export function describeExpiry(files: readonly FileInForce[], nowMs: number): string | undefined {
+  for (const { file, pem } of files) {
+    const [part] = partsOfPem(pem);
+    const state = part && stateOf(part, nowMs);
+    if (state === undefined) continue;
+    const day = new Date(part?.untilMs ?? 0).toISOString().slice(0, 10);
+    return `the certificate ${file} ${state === 'over' ? 'expired' : 'expires'} on ${day}`;
+  }
+  return undefined;
+}
+
 function stateOf({ fromMs, untilMs }: PemPart, nowMs: number): 'soon' | 'over' | undefined {
   if (untilMs === undefined) return undefined;
   if (nowMs >= untilMs) return 'over';

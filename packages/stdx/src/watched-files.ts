@@ -21,6 +21,8 @@ export interface WatchedFilesOptions<Value> {
   readonly read: () => Promise<FileContents>;
   /** Throws if the contents are invalid. */
   readonly parse: (contents: FileContents) => Value;
+  /** Returns a message if the value has expired or expires soon. */
+  readonly expiryOf?: (value: Value) => string | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -31,6 +33,8 @@ export type ReloadOutcome = 'replaced' | 'same' | 'refused';
 export interface FileStatus {
   /** Why the last reload failed. Undefined while the value matches the files. */
   readonly failure: string | undefined;
+  /** Set if a certificate in use has expired or expires soon. */
+  readonly expiry?: string | undefined;
   /** Returns the files that were reloaded since the previous call, also by polling. */
   takeReloaded(): string[];
 }
@@ -56,6 +60,10 @@ export class WatchedFiles<Value> implements FileStatus {
   /** Rejects with the error of `read` or `parse`. */
   static async load<Value>(options: WatchedFilesOptions<Value>): Promise<WatchedFiles<Value>> {
     return new WatchedFiles(options, await options.read());
+  }
+
+  get expiry(): string | undefined {
+    return this.#options.expiryOf?.(this.value);
   }
 
   /** Starts polling. */

@@ -10,7 +10,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, typ
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { ExpiryReport } from '@robustmq/stdx/expiry-report';
+import { describeExpiry, ExpiryReport } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import { mistakeInCertificates, mistakeInPair } from '@robustmq/stdx/pem-mistakes';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
@@ -81,10 +81,15 @@ export class TlsCredentials {
     if (asks && options.ca === undefined) {
       throw new MqttError('INVALID_OPTION', 'client certificates are requested, but ca is not set');
     }
-    const files = await WatchedFiles.load({
+    const files = await WatchedFiles.load<Loaded>({
       what: 'the TLS files of a listener',
       read: () => readAll(options),
       parse: (contents) => build(options, contents, deps.ticketKeys),
+      expiryOf: ({ contents, contexts }) =>
+        describeExpiry(
+          contexts.map(({ file }) => ({ file, pem: contents.get(file) ?? Buffer.alloc(0) })),
+          deps.clock.wallTime(),
+        ),
       clock: deps.clock,
       logger: deps.logger,
     });

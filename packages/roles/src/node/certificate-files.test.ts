@@ -3,19 +3,19 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import { loadConfig } from '@robustmq/node-runtime';
+import { createLogger, Health, loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { watchGrpcCertificates, watchHttpCertificate } from './certificate-files.js';
-import type { Reloadable } from './config-reload.js';
+import { type Reloadable, reloadOnSighup } from './config-reload.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'robustmq-certificates-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 const [cert, key] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
 
-function renew(): void {
+function renew(days = 30): void {
   const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node'.split(' ');
-  execFileSync('openssl', [...request, '-out', cert, '-keyout', key], { stdio: 'ignore' });
+  execFileSync('openssl', [...request, '-days', String(days), '-out', cert, '-keyout', key], { stdio: 'ignore' });
 }
 
 it('a renewed HTTP certificate is used, gRPC waits for a restart, and both report a missing key', async () => {
@@ -42,4 +42,31 @@ it('a renewed HTTP certificate is used, gRPC waits for a restart, and both repor
   renew();
   expect(await reload()).toEqual({ failures: [], reloaded: [cert, key], waiting: ['grpc.tls'] });
   expect(used).toEqual([readFileSync(cert)]);
+});
+
+it('a certificate that expires soon or has expired is a health problem until it is renewed', async () => {
+  renew(30);
+  const loaded = loadConfig({ set: [`http.tls.cert=${cert}`, `http.tls.key=${key}`] });
+  const { config } = loaded;
+  const clock = new ManualClock({ wallTimeMs: Date.now() });
+  const [health, log] = [new Health({ checks: [] }), { ...createLogger({ log: config.log }), info: () => {} }];
+  const reloadable: Reloadable[] = [];
+  const node = { config, clock, log, health, reloadable, context: { onHangUp: () => {} }, reread: {}, facts: {} };
+  using _http = await watchHttpCertificate(node, () => {});
+  const reload = reloadOnSighup(node, () => loaded);
+  const checkOnDay = async (day: number) => {
+    clock.setWallTime(Date.now() + day * 86_400_000);
+    return (await health.report()).checks['reload'];
+  };
+  const problem = (verb: string) => ({
+    ok: true,
+    degraded: true,
+    detail: expect.stringContaining(`${cert} ${verb} on `),
+  });
+  expect(await checkOnDay(20)).toEqual({ ok: true });
+  expect(await checkOnDay(27)).toEqual(problem('expires'));
+  expect(await checkOnDay(31)).toEqual(problem('expired'));
+  renew(365);
+  await reload('test');
+  expect(await checkOnDay(31)).toEqual({ ok: true });
 });

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Config } from '@robustmq/node-runtime';
 import { loadTlsFiles } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
-import { ExpiryReport } from '@robustmq/stdx/expiry-report';
+import { describeExpiry, ExpiryReport } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { TlsFiles, TlsPem } from '@robustmq/stdx/tls-files';
 import { WatchedFiles } from '@robustmq/stdx/watched-files';
@@ -54,10 +54,14 @@ export async function watchGrpcCertificates(node: WatchingNode): Promise<Disposa
   node.reloadable.push({
     settings: [],
     apply: async () => void (await files.reload()),
-    files: () => [{ failure: files.failure, takeReloaded: () => [] }],
+    files: () => [{ failure: files.failure, expiry: expiryOf(node, paths, inUse), takeReloaded: () => [] }],
     waiting: () => (isDeepStrictEqual(files.value, inUse) ? [] : ['grpc.tls']),
   });
   return { [Symbol.dispose]: () => files.close() };
+}
+
+function expiryOf({ clock }: WatchingNode, { cert: file }: TlsFiles, { cert: pem }: TlsPem): string | undefined {
+  return file && pem && describeExpiry([{ file, pem }], clock.wallTime());
 }
 
 async function loadWatched(node: WatchingNode, table: string, paths: () => TlsFiles): Promise<WatchedFiles<TlsPem>> {
@@ -74,6 +78,7 @@ async function loadWatched(node: WatchingNode, table: string, paths: () => TlsFi
       );
     },
     parse: () => pem,
+    expiryOf: (inUse) => expiryOf(node, paths(), inUse),
     clock: node.clock,
     logger: node.log,
   });

@@ -1,6 +1,6 @@
 // Reloads the configuration on SIGHUP or a dashboard request. The whole configuration is validated first; if it is
-// invalid, nothing changes and the error is logged. Changed settings that require a restart are listed. A failed reload
-// and a file that cannot be loaded are health problems until they are repaired.
+// invalid, nothing changes and the error is logged. Changed settings that require a restart are listed. A failed
+// reload, a file that cannot be loaded and an expiring certificate are health problems until they are repaired.
 
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import {
@@ -73,8 +73,11 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     const [failure, ...more] = fileFailures(node);
     if (failure !== undefined)
       return { ok: true, degraded: true, detail: `${[failure, ...more].join('; ')}. Repair this before a restart` };
-    if (refusal === undefined) return { ok: true };
-    return { ok: true, degraded: true, detail: `${refusal}. Correct the configuration, and reload it` };
+    if (refusal !== undefined)
+      return { ok: true, degraded: true, detail: `${refusal}. Correct the configuration, and reload it` };
+    const expiring = [...new Set(filesOf(node).flatMap(({ expiry }) => expiry ?? []))].join('; ');
+    if (expiring === '') return { ok: true };
+    return { ok: true, degraded: true, detail: `${expiring}. Renew it. A gRPC certificate also requires a restart` };
   });
   const readOnce = async (cause: string): Promise<Reloaded> => {
     const { config } = load(); // throws before anything has changed
