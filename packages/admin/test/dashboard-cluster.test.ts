@@ -1,8 +1,9 @@
 import { expect, it } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { ClusterFanOut, QueryTargets } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
-import { findEvents } from '../src/http-api/routes/client-routes.js';
+import { clientRoutes, findEvents } from '../src/http-api/routes/client-routes.js';
 
 /** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
@@ -46,4 +47,15 @@ it('events name the nodes that are offline, and those that started after the old
     begins: [{ node: 2, atMs: 2_000 }],
     missing: [{ node: 3, reason: expect.stringContaining('offline since 2026-12-23T09:54') }],
   });
+});
+
+it('a session is reported as deleted only if its node confirms that', async () => {
+  const forget = (isSlow: (question: string) => boolean) => {
+    const { clock, cluster } = clusterWith(isSlow, { client: { state: 'away' } });
+    const routes = clientRoutes({ cluster, clock, meta: () => createMemoryMeta({ clock }) });
+    const route = routes.find(({ method, path }) => method === 'DELETE' && path === '/client');
+    return route?.answer({ id: 'a', session: true } as never, {} as never, {} as never); // it reads only the query
+  };
+  expect(await forget(() => false)).toEqual({ say: 'a was offline. Its session and queued messages are deleted.' });
+  await expect(forget((question) => question === 'end client')).rejects.toThrow('Node 2, which has a, did not confirm');
 });

@@ -470,6 +470,16 @@ describe('output files', () => {
     expect(readdirSync(fixture.directory)).toEqual(before);
   });
 
+  it('writes nothing after Ctrl-C', async () => {
+    using fixture = fixtureOf(USERS);
+    const before = readdirSync(fixture.directory);
+    const stop = new AbortController();
+    const running = fixture.run({}, stop.signal);
+    stop.abort();
+    await expect(running).rejects.toMatchObject({ code: 'INTERRUPTED' });
+    expect(readdirSync(fixture.directory)).toEqual(before);
+  });
+
   it('does not overwrite a file with settings', async () => {
     using fixture = fixtureOf(USERS, { 'new.toml': 'log.level = "warn"\n' });
     await expect(fixture.run()).rejects.toThrow(/already has settings/);

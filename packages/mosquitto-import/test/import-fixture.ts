@@ -44,7 +44,7 @@ export class ImportFixture implements Disposable {
     writeFileSync(this.path(name), bytes, { mode: 0o600 });
   }
 
-  async run(flags: Partial<ImportFlags> = {}): Promise<void> {
+  async run(flags: Partial<ImportFlags> = {}, stop: AbortSignal = new AbortController().signal): Promise<void> {
     this.output = '';
     const defaults = { file: this.path('mosquitto.conf'), config: this.path('new.toml'), dataPath: this.path('new') };
     await importMosquitto(
@@ -52,6 +52,7 @@ export class ImportFixture implements Disposable {
       {
         load: ({ config, dataPath }) => loadConfig({ file: config, dataPath, environment: readEnvironment({}) }),
         check: (loaded, warn) => checkConfig({ app: APP, loaded }, warn),
+        stop,
         print: (line) => {
           this.output += `${line.replaceAll(`${this.directory}/`, '')}\n`;
         },

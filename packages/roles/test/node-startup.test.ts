@@ -1,12 +1,13 @@
-// Tests the last startup step, which waits until the node is ready.
+// Tests the registration of a node, and the last startup step, which waits until the node is ready.
 
 import { expect, it, jest } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { createMetrics, Health, loadConfig, type NodeRegistration, StartSteps } from '@robustmq/node-runtime';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { BrokerInstance } from '../src/node/broker-instance.js';
 import type { Node } from '../src/node/node.js';
-import { reportReady } from '../src/start/node-startup.js';
+import { reportReady, startRegistration } from '../src/start/node-startup.js';
 
 function createNode(): { readonly node: Node; readonly warnings: string[] } {
   const { config, ...loaded } = loadConfig({});
@@ -96,4 +97,41 @@ it('counts only the clients of the current broker instance', async () => {
   await clock.advanceAndSettle(1_000);
   expect(first).not.toHaveBeenCalled();
   expect(next).toHaveBeenCalled();
+});
+
+it('a failed standby is reported by the active broker and by another standby, with the count of the journal', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const journal = { underReplicated: 0, underReplicatedSegments: () => journal.underReplicated };
+  const start = async (id: number) => {
+    const [base, stop, connection] = [createNode().node, new AbortController(), meta.connect()];
+    const node = {
+      ...base,
+      clock,
+      config: { ...base.config, node_id: id },
+      roles: new Set(['broker']),
+      directory: { id: `disk-${id}` },
+      app: { name: 'broker-only', version: '1' },
+      context: { stopSignal: stop.signal },
+    } as unknown as Node; // no other member is used
+    await startRegistration(node, connection, {
+      signal: stop.signal,
+      journal: id === 1 ? (journal as never) : undefined,
+    });
+    if (id !== 1) node.health.standBy('node 1 is the broker');
+    const kill = () => {
+      stop.abort();
+      return connection.close();
+    };
+    return { health: node.health, kill };
+  };
+  const [active, standby, victim] = [await start(1), await start(2), await start(3)];
+  await victim.kill();
+  journal.underReplicated = 2;
+  for (let second = 0; second < 30; second++) await clock.advanceAndSettle(1_000);
+  const detail = 'node 3 is unreachable; 2 segments are under-replicated. Start or replace the missing node';
+  const checks = { cluster: { degraded: true, detail } };
+  expect(await active.health.report()).toMatchObject({ status: 'ready', checks });
+  expect(await standby.health.report()).toMatchObject({ status: 'standing by', checks });
+  await Promise.all([active.kill(), standby.kill()]);
 });

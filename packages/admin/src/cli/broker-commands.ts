@@ -134,7 +134,7 @@ const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
   const { missing } = await queryAllBrokers(loaded);
   warnOfMissingNodes(missing, remark);
   const config = await withRunningAddresses(loaded);
-  const outcome = await balanceClients({
+  return await balanceClients({
     clock: systemClock,
     overMs: config.mqtt.cluster.drain_seconds * 1000,
     print,
@@ -142,7 +142,6 @@ const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
     send: (counts) =>
       sendCommands(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
   });
-  return outcome === 'even' ? EXIT_CODES.ok : EXIT_CODES.runtime;
 };
 
 const forget: BrokerHandler = async (loaded, { node = 0 }, { print }) => {

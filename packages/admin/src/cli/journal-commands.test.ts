@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeNode, formatDrainResult } from './journal-commands.js';
+import { describeNode, formatDrainResult, reportDrain } from './journal-commands.js';
 
 it('does not advise waiting for files on a failed disk', () => {
   const drained = {
@@ -42,6 +42,8 @@ it('reports the effect of draining a node, even an offline one', () => {
     /^the drain cannot proceed: 2 shards have their only replica on node 6\. Set journal\.replication_factor = 2 /,
   );
   expect(formatDrainResult(6, [drained])).toContain('the drain starts when one joins');
+  const exitCode = (alone: number) => reportDrain(6, [...others, { ...drained, alone }], () => {});
+  expect([exitCode(0), exitCode(2)]).toEqual([0, 1]);
 });
 
 it('names the next step for a node that is no longer needed', () => {

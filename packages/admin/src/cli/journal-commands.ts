@@ -77,10 +77,19 @@ const listNodes: JournalHandler = async (config, { json }, print) => {
 
 const drain: JournalHandler = async (config, { node = 0 }, print) => {
   await setMode(config, node, 'drains');
-  const result = formatDrainResult(node, await withMetadata(config, listJournalNodes));
+  return reportDrain(node, await withMetadata(config, listJournalNodes), print);
+};
+
+/** Prints the effect of `journal drain`. The exit code is 1 if the drain cannot proceed. */
+export function reportDrain(
+  node: number,
+  nodes: readonly JournalNodeHoldings[],
+  print: (line: string) => unknown,
+): ExitCode {
+  const result = formatDrainResult(node, nodes);
   print(result);
   return result.startsWith(CANNOT_DRAIN) ? EXIT_CODES.runtime : EXIT_CODES.ok;
-};
+}
 
 const CANNOT_DRAIN = 'the drain cannot proceed';
 

@@ -15,6 +15,8 @@ import { timeOf } from './diagnostic-commands.js';
 export interface WatchTerminal extends AccessTerminal {
   /** Aborts when the command must stop. */
   readonly stop: AbortSignal;
+  /** Default: logInToApi. */
+  readonly logIn?: typeof logInToApi;
 }
 
 type Run = <Flags extends ConfigFlags>(
@@ -81,9 +83,9 @@ interface WatchFlags extends ConfigFlags {
 async function subscribe(
   loaded: LoadedConfig,
   { filter, json, count = Number.POSITIVE_INFINITY }: WatchFlags & { filter: string; count?: number | undefined },
-  { print, remark, stop }: WatchTerminal,
+  { print, remark, stop, logIn = logInToApi }: WatchTerminal,
 ): Promise<ExitCode> {
-  const api = await unlessInterrupted(stop, NOTHING_CHANGED, () => logInToApi(loaded));
+  const api = await unlessInterrupted(stop, NOTHING_CHANGED, () => logIn(loaded));
   const done = new AbortController();
   const query = new URLSearchParams({ of: 'messages', name: filter });
   let left = count;
@@ -142,9 +144,9 @@ interface TraceFlags {
 async function trace(
   loaded: LoadedConfig,
   { value, of = /[#+]/.test(value) ? 'topic' : 'client', payloads, json }: WatchFlags & TraceFlags,
-  { print, remark, stop }: WatchTerminal,
+  { print, remark, stop, logIn = logInToApi }: WatchTerminal,
 ): Promise<ExitCode> {
-  const api = await unlessInterrupted(stop, NOTHING_CHANGED, () => logInToApi(loaded));
+  const api = await unlessInterrupted(stop, NOTHING_CHANGED, () => logIn(loaded));
   const { id, untilMs } = await api.ask<Trace>({ method: 'POST', path: '/traces', body: { of, value, payloads } });
   remark(`waiting for packets of the ${of} ${value}; press Ctrl-C to stop`);
   const limit = limitedSignal({ afterMs: untilMs - systemClock.wallTime(), clock: systemClock });

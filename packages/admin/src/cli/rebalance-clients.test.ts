@@ -11,7 +11,7 @@ it('disconnects the clients that a node has above the average of the accepting n
   expect(aboveAverage([])).toEqual(new Map());
 });
 
-/** Rebalances clients that reconnect to `next` a second after they are disconnected. Returns the output. */
+/** Rebalances clients that reconnect to `next` a second after a disconnect. Returns output and exit code. */
 async function balanced(clients: readonly number[], next: (from: number) => number | undefined) {
   const clock = new ManualClock();
   const now = [...clients];
@@ -28,7 +28,8 @@ async function balanced(clients: readonly number[], next: (from: number) => numb
   const ask = async () => now.map((count, at) => broker(at + 1, count));
   let isOver = false;
   const deps = { clock, overMs: 10_000, ask, send, print: (line: string) => lines.push(line) };
-  const over = balanceClients(deps).then(() => {
+  const over = balanceClients(deps).then((code) => {
+    lines.push(`exit ${code}`);
     isOver = true;
   });
   while (!isOver) await clock.advanceAndSettle(250);
@@ -42,6 +43,7 @@ it('converges if all clients use the next address of the same list', async () =>
     'node 3 moves 5 clients to its peers',
     'node 3 moves 6 clients to its peers',
     'clients now: node 1 11, node 2 13, node 3 13',
+    'exit 0',
   ]);
 });
 
@@ -50,6 +52,7 @@ it('continues if the clients of one node have all moved to another node and over
     'node 3 moves 4 clients to its peers',
     'node 1 moves 4 clients to its peers',
     'clients now: node 1 6, node 2 4, node 3 6',
+    'exit 0',
   ]);
 });
 
@@ -58,6 +61,7 @@ it('reports clients that return to the node that disconnected them, and leaves t
     'node 1 moves 8 clients to its peers',
     'clients now: node 1 12, node 2 0, node 3 0',
     'clients choose their node when they reconnect. Check that they have the addresses of all nodes',
+    'exit 1',
   ]);
 });
 
@@ -65,6 +69,7 @@ it('stops waiting for clients that do not reconnect', async () => {
   expect(await balanced([2, 0], () => undefined)).toEqual([
     'node 1 moves 1 client to its peers',
     'clients now: node 1 1, node 2 0',
+    'exit 0',
   ]);
-  expect(await balanced([1, 1], () => undefined)).toEqual(['clients are already balanced']);
+  expect(await balanced([1, 1], () => undefined)).toEqual(['clients are already balanced', 'exit 0']);
 });

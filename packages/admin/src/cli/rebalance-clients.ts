@@ -4,6 +4,7 @@
 // receive all disconnected clients. That node's excess clients are then disconnected in another round. Rounds continue
 // until the distribution is even or stops improving.
 
+import { EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -34,14 +35,14 @@ export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, num
   return new Map(serving.flatMap(({ node, clients }) => (clients > share ? [[node, clients - share]] : [])));
 }
 
-/** Prints each round and the final distribution, and returns whether that is even. */
-export async function balanceClients(deps: ClientBalanceDeps): Promise<'even' | 'uneven'> {
+/** Prints each round and the final distribution. The exit code is 0 only if that is even. */
+export async function balanceClients(deps: ClientBalanceDeps): Promise<ExitCode> {
   const { ask, send, print } = deps;
   let brokers = await ask();
   let above = aboveAverage(brokers);
   if (above.size === 0) {
     print('clients are already balanced');
-    return 'even';
+    return EXIT_CODES.ok;
   }
   let outcome: 'even' | 'uneven' = 'uneven';
   for (let round = 0; round < brokers.length && outcome === 'uneven'; round++) {
@@ -55,9 +56,9 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<'even' | 
     else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all clients returned
   }
   print(`clients now: ${brokers.map(({ node, clients }) => `node ${node} ${clients}`).join(', ')}`);
-  if (outcome === 'uneven')
-    print('clients choose their node when they reconnect. Check that they have the addresses of all nodes');
-  return outcome;
+  if (outcome === 'even') return EXIT_CODES.ok;
+  print('clients choose their node when they reconnect. Check that they have the addresses of all nodes');
+  return EXIT_CODES.runtime;
 }
 
 /** Resolves when as many clients are connected as before, or the count stops rising. */

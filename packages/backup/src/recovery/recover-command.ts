@@ -74,7 +74,7 @@ export async function recoverCluster(
   flags: RecoverFlags,
   terminal: RecoverTerminal,
 ): Promise<ExitCode> {
-  const { print, input, stop } = terminal;
+  const { print, stop } = terminal;
   const running = await withRunningAddresses(loaded).catch((error: unknown) => {
     if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // a stopped single node
     throw error;
@@ -96,10 +96,8 @@ export async function recoverCluster(
   }
   const { survey, lost, report } = surveyed;
   for (const line of describe(survey, lost, report)) print(line);
-  if (wanted === undefined && !(await isConfirmed(lost, terminal))) {
-    print(`nothing was changed; to apply this plan, add --lost ${lost.join(',')}`);
-    return input.isTTY === true ? EXIT_CODES.runtime : EXIT_CODES.ok; // without a terminal, only the plan was requested
-  }
+  const answer = wanted === undefined ? await confirmPlan(lost, terminal) : 'confirmed';
+  if (answer !== 'confirmed') return answer;
   if (hasLeader) await declareLostOnLiveCluster(config, lost);
   else await requestLocalRecovery(config, { lost, addresses: onlyOf(survey.addresses, lost) }, terminal);
   for (const line of nextSteps(survey, lost)) print(line);
@@ -213,6 +211,14 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
   const goneOn = plan ? await alreadyRecoveredNodes(config, plan, onlyOf(addresses, [...answering])) : [];
   const runs = (await directoryHolder(config.data_path)) !== undefined || (await isHeldElsewhere(config.data_path));
   return { self, runs, voters, answering: [...answering], silent, addresses, goneOn, last: plan?.last };
+}
+
+/** Prompts for confirmation. Returns the exit code of the command if the plan is not confirmed. */
+export async function confirmPlan(lost: readonly number[], terminal: RecoverTerminal): Promise<'confirmed' | ExitCode> {
+  if (await isConfirmed(lost, terminal)) return 'confirmed';
+  terminal.print(`nothing was changed; to apply this plan, add --lost ${lost.join(',')}`);
+  // Without a terminal, only the plan was requested.
+  return terminal.input.isTTY === true ? EXIT_CODES.runtime : EXIT_CODES.ok;
 }
 
 async function isConfirmed(lost: readonly number[], { input, stop }: RecoverTerminal): Promise<boolean> {

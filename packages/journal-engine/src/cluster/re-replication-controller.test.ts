@@ -119,3 +119,29 @@ it('reassigns the writer of a shard while it is the auditor, but not after it wa
   expect(await takeOvers(3)).toEqual([]);
   expect(await takeOvers(3, 1)).toHaveLength(1);
 });
+
+it.each([
+  { name: 'all nodes are live', nodes: [1, 2, 3], live: [1, 2, 3], counts: [0, 0] },
+  { name: 'a node has failed', nodes: [1, 2, 3], live: [1, 3], counts: [1, 1] },
+  { name: 'the cluster has fewer nodes than the replication factor', nodes: [1], live: [1], counts: [1, 0] },
+])('counts the replicas that a segment lacks and could have if $name', async ({ nodes, live, counts }) => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const registry = new JournalMetadataStore(meta, 1);
+  const incarnation = 'a';
+  await registry.createShard(
+    { name: 's', config: { cleanup: 'keep' }, epoch: 1, logStart: 0, replication: 3, writer: { node: 1, token: 't' } },
+    { epoch: 1, state: 'open', base: 0, generation: 0, replicas: nodes.map((node) => ({ node, incarnation })) },
+  );
+  for (const node of nodes) await meta.put(JOURNAL_KEYS.node(node), encodeRecord({ incarnation }));
+  for (const node of live)
+    await meta.put(JOURNAL_KEYS.liveNode(node), encodeRecord({ incarnation, freeBytes: 1e12, leads: 0 }));
+  const directory = new NodeListCache(meta);
+  await directory.load();
+  const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1 };
+  const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
+  const auditor = new Auditor(options, deps);
+  await auditor.runRound();
+  await meta.close();
+  expect([auditor.underReplicated, auditor.belowAttainable]).toEqual(counts);
+});
