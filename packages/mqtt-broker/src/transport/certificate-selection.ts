@@ -13,9 +13,19 @@ export interface ServerCertificate {
 
 const keyTypeOf = ({ certificate }: ServerCertificate) => certificate.publicKey.asymmetricKeyType;
 
+/** Returns undefined if the extension is missing or empty. Node 24 throws for an empty one. */
+export function subjectAltNameOf(certificate: X509Certificate): string | undefined {
+  try {
+    return certificate.subjectAltName || undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns names such as `DNS:broker.example` and `IP Address:192.0.2.10`. */
-function namesOf({ certificate: { subjectAltName, subject } }: ServerCertificate): string[] {
-  return subjectAltName?.split(', ') ?? [`DNS:${/^CN=(.*)$/m.exec(subject)?.[1] ?? subject}`];
+function namesOf({ certificate }: ServerCertificate): string[] {
+  const { subject } = certificate;
+  return subjectAltNameOf(certificate)?.split(', ') ?? [`DNS:${/^CN=(.*)$/m.exec(subject)?.[1] ?? subject}`];
 }
 
 function isValidFor(one: ServerCertificate, name: string): boolean {

@@ -1,6 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import { assert } from '@robustmq/stdx/assert';
+import { subjectAltNameOf } from './certificate-selection.js';
 import { type Accept, type Address, bindError, type ListenDeps, type Listener } from './listener-interface.js';
 import { pskIdentityOf } from './pre-shared-keys.js';
 import type { SocketAcceptor } from './socket-acceptor.js';
@@ -137,7 +138,7 @@ function peerCertificateOf(socket: TLSSocket): PeerCertificate | 'untrusted' | u
   const commonName: unknown = names.subject?.CN; // an array if there are several; then none is used
   return {
     commonName: typeof commonName === 'string' ? commonName : undefined,
-    alternativeNames: alternativeNames(certificate.subjectAltName),
+    alternativeNames: alternativeNames(subjectAltNameOf(certificate)),
     fingerprint: certificate.fingerprint256,
   };
 }
