@@ -10,6 +10,7 @@ import type { DeliveryStats } from './delivery/delivery-stats.js';
 import type { QueueMemoryBudget } from './delivery/queue-memory-budget.js';
 import type { EngineStats, SessionEngine, StreamControl } from './engine-api/engine-contract.js';
 import { pauseCounts } from './limits/backlog.js';
+import type { RecordCounter } from './log/record-counter.js';
 import type { DataLossReporter } from './losses/data-loss-reporter.js';
 import { parseDelayedTopic } from './protocol/delayed-topic.js';
 import { MqttError } from './protocol/errors.js';
@@ -155,6 +156,7 @@ interface StatsSources {
   readonly publishPath: PublishPath;
   readonly stats: DeliveryStats;
   readonly cursors: CursorCommitter;
+  readonly counter: RecordCounter;
   readonly losses: DataLossReporter;
   readonly silence: SilenceWatch;
 }
@@ -163,7 +165,7 @@ export function engineStats(sources: StatsSources): EngineStats {
   const { registry, lifecycle, index, groups, replays, retained, delayedStore, delayed } = sources;
   const { queueBudget, publishPath, stats, cursors, losses, silence } = sources;
   const { foreign } = groups; // remote share group members, which their own brokers count
-  const messagesKept = cursors.storedMessages;
+  const messagesKept = cursors.countStored(sources.counter);
   return {
     sessions: registry.size,
     sessionsOnline: lifecycle.online,

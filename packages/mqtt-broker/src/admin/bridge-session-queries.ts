@@ -6,6 +6,7 @@ import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
+import type { RecordCounter } from '../log/record-counter.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
@@ -22,6 +23,7 @@ export interface BridgeSessionQueriesDeps {
   readonly retained: RetainedStore;
   readonly streams: StreamShards;
   readonly knownEndOf: (shard: number) => number;
+  readonly counter: RecordCounter;
 }
 
 const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
@@ -85,9 +87,17 @@ export class BridgeSessionQueries implements BridgeSessions {
 
   /** Returns an upper bound on the session's queued and in-flight messages. Errors: StorageError. */
   async queuedFor(clientId: string): Promise<number> {
-    const { waiting, inflight = 0 } = this.#deps.sessions.get(clientId)?.delivery ?? {};
     const all = (await this.subscriptionsOf(clientId)) ?? [];
-    const replayed = all.reduce((sum, { replay }) => sum + (replay ? Math.max(0, replay.end - replay.cursor) : 0), 0);
+    this.#countQueued(clientId, all); // starts the search for offset gaps
+    await this.#deps.counter.settled();
+    return this.#countQueued(clientId, all);
+  }
+
+  #countQueued(clientId: string, all: readonly BridgeSubscription[]): number {
+    const { sessions, counter } = this.#deps;
+    const { waiting, inflight = 0 } = sessions.get(clientId)?.delivery ?? {};
+    let replayed = 0;
+    for (const { replay } of all) if (replay) replayed += counter.count(replay.shard, replay.cursor, replay.end);
     const hasPlain = all.some(({ replay, state }) => replay === undefined && state !== 'drained');
     return replayed + (hasPlain ? (waiting?.messages ?? 0) + inflight : 0);
   }

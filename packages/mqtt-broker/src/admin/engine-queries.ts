@@ -129,11 +129,12 @@ export class EngineQueries {
   readonly bridges: BridgeSessionQueries;
 
   constructor(deps: EngineQueriesDeps) {
-    const { clock, limitReporter, replays, retained, sessions, streams, knownEndOf } = deps;
+    const { clock, limitReporter, replays, retained, sessions, streams, knownEndOf, counter } = deps;
     this.#deps = deps;
     this.portions = new SharedPortions(clock);
     this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
-    this.bridges = new BridgeSessionQueries({ sessions, replays, clock, retained, streams, knownEndOf }, this.portions);
+    const bridgeDeps = { sessions, replays, clock, retained, streams, knownEndOf, counter };
+    this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);
     const { events } = limitReporter;
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
   }

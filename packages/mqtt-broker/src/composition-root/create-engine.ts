@@ -671,6 +671,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retained,
     streams,
     knownEndOf,
+    counter: reader.counter,
     liveTopics,
     silence,
     dispatcher,
@@ -691,6 +692,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       publishPath,
       stats,
       cursors,
+      counter: reader.counter,
       losses,
       silence,
     });

@@ -180,7 +180,7 @@ export class PersistentSessionDelivery
   }
 
   get waiting(): SessionDelivery['waiting'] {
-    return { messages: this.#positions.waiting(), isFull: false };
+    return { messages: this.#positions.waiting(this.#deps.reader.counter), isFull: false };
   }
 
   oldestWaiting(): Promise<number | undefined> {

@@ -23,6 +23,7 @@ import type { LimitViolationReporter } from '../limits/limit-violation-reporter.
 import { expiryNow, OutgoingMessage } from '../protocol/outgoing-message.js';
 import { type MessagePage, type MessageRange, pageFrom, type ReadMessage } from './message-page.js';
 import { ReadCoalescer } from './read-coalescer.js';
+import { RecordCounter } from './record-counter.js';
 import { StoredMessage } from './stored-message.js';
 
 /** Default page size limit, regardless of the record count. It bounds the memory of a reading session. */
@@ -51,6 +52,7 @@ export class CachedPageReader {
   #smallPages: readonly CachedPage[] = [];
   readonly #reads: ReadCoalescer[] = [];
   readonly #failures: LimitedLog;
+  readonly counter: RecordCounter;
   bytesRead = 0;
 
   constructor(
@@ -71,6 +73,8 @@ export class CachedPageReader {
     this.#limitReporter = deps.limitReporter;
     this.#onLost = deps.onLost;
     this.#shards = shards;
+    const onFailed = (error: unknown) => this.onFailed('statistics', error);
+    this.counter = new RecordCounter({ storage: deps.storage, onFailed }, shards);
   }
 
   /**

@@ -9,6 +9,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { StoredAt } from './message-position.js';
 import { type OffsetRange, OffsetRanges } from './offset-ranges.js';
+import type { RecordCounter } from './record-counter.js';
 
 /** One reader's view of the offline index. */
 export interface OfflineIndexView {
@@ -154,13 +155,14 @@ export class UnreadOffsetTracker {
   }
 
   /** Returns the number of records in the unread ranges. Some of them may not match the reader. */
-  waiting(): number {
+  waiting(counter: RecordCounter): number {
     let records = 0;
-    for (const ranges of this.#unread?.values() ?? []) for (const { from, to } of ranges.values()) records += to - from;
+    for (const [shard, ranges] of this.#unread ?? [])
+      for (const { from, to } of ranges.values()) records += counter.count(shard, from, to);
     for (const [shard, offset] of this.#sinceByShard().entries()) {
       let end = offset; // ranges of several filters may overlap
       for (const { from, to } of this.#deps.places.valuesFrom({ shard, offset }, this.#scan)) {
-        records += Math.max(0, to - Math.max(from, end));
+        records += counter.count(shard, Math.max(from, end), to);
         end = Math.max(end, to);
       }
     }

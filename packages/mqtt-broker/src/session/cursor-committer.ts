@@ -25,6 +25,7 @@ import { inPortions } from '@robustmq/stdx/time-sliced-loop';
 import type { GroupOffset, Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { CursorOwner, CursorOwners } from '../log/cursor-owner-interface.js';
+import type { RecordCounter } from '../log/record-counter.js';
 import type { SessionRecord } from './session-record.js';
 
 /** A log that peers also read. It is trimmed only below the low watermarks of all brokers. */
@@ -125,9 +126,14 @@ export class CursorCommitter {
     this.#trimmedTo = [...deps.shards.starts];
   }
 
-  /** Number of stored, untrimmed messages: those queued for a session, and those delivered since the last trim. */
+  /** An upper bound on countStored(), which includes offset gaps. */
   get storedMessages(): number {
     return this.#trimmedTo.reduce((sum, from, shard) => sum + this.#deps.endOf(shard) - from, 0);
+  }
+
+  /** Counts the stored, untrimmed messages: those queued for a session, and those delivered since the last trim. */
+  countStored(counter: RecordCounter): number {
+    return this.#trimmedTo.reduce((sum, from, shard) => sum + counter.count(shard, from, this.#deps.endOf(shard)), 0);
   }
 
   addShard(start: number): void {

@@ -1,0 +1,40 @@
+import { expect, it } from '@jest/globals';
+import type { Offset, ShardStorage } from '@robustmq/storage-adapter';
+import { TestBroker } from '../src/testing/index.js';
+
+const RESTORED_END = 1.8e15 as Offset;
+
+/** Moves the end of each message shard and stream that has records, as a restore does. */
+function addGaps(storage: ShardStorage): void {
+  const [describeShard, read] = [storage.describeShard.bind(storage), storage.read.bind(storage)];
+  const hasGap = (shard: string, end: number) => end > 0 && /\/(messages|streams)\b/.test(shard);
+  storage.describeShard = async (shard) => {
+    const found = await describeShard(shard);
+    return hasGap(shard, found.end) ? { ...found, end: RESTORED_END } : found;
+  };
+  storage.read = async (shard, options) => {
+    const { end } = await describeShard(shard);
+    if (!hasGap(shard, end) || options.from < end) return await read(shard, options);
+    return { ...(await read(shard, { ...options, from: end })), next: RESTORED_END };
+  };
+}
+
+it('Message counts exclude the offsets that a restore skipped [alone: counts records]', async () => {
+  await using broker = await TestBroker.start({ sysIntervalMs: 10_000, engine: { streams: ['logs logs/#'] } });
+  const session = { clientId: 'offline', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const client = await broker.connect(session);
+  await client.subscribe('a', { qos: 1 });
+  await client.subscribe('$replay/earliest/logs/#', { qos: 1 });
+  client.disconnect();
+  await broker.advance('1s');
+  for (const topicName of ['a', 'a', 'a', 'logs/1', 'logs/2'])
+    await broker.broker.publish({ topicName, payload: Buffer.from('x'), qos: 1, retain: false });
+  addGaps(broker.storage);
+  await broker.restart();
+  await broker.advance('1s');
+  expect(await broker.broker.insight.bridges.queuedFor('offline')).toBe(5);
+  const counts: string[] = [];
+  broker.broker.subscribe('$SYS/broker/store/messages/count', ({ payload }) => void counts.push(payload.toString()));
+  await broker.advance('10s');
+  expect(counts.at(-1)).toBe('5');
+});
