@@ -21,6 +21,8 @@ import {
 
 /** Enough for 200,000 files. */
 const MANIFEST_BYTES_MAX = 64 * MiB;
+/** How many files are inspected although neither their name nor their size suggests a manifest. */
+const OTHER_FILES_MAX = 100;
 
 export interface ListedBackup {
   readonly name: string;
@@ -200,21 +202,33 @@ interface RenamedManifest {
   readonly files?: readonly string[];
 }
 
-/** Finds the manifests that a user has renamed or copied, among the files that have `.json` in their names. */
+/**
+ * Finds the manifests that a user has renamed or copied. A file is read if it has `.json` in its name or the size of a
+ * manifest. Of other files, only the beginning is inspected, and a read error is ignored.
+ */
 async function findRenamed(store: BackupStore, entries: readonly StoreEntry[]): Promise<RenamedManifest[]> {
   const found: RenamedManifest[] = [];
+  const manifestSizes = new Set(entries.filter(({ name }) => MANIFEST_NAME.test(name)).map(({ bytes }) => bytes));
+  let otherFiles = 0;
   for (const { name: file, bytes } of entries) {
-    if (writerOf(file) !== undefined || !/\.json/i.test(file) || bytes > MANIFEST_BYTES_MAX) continue;
+    if (writerOf(file) !== undefined || bytes > MANIFEST_BYTES_MAX) continue;
+    const isLikely = /\.json/i.test(file) || manifestSizes.has(bytes);
     try {
+      if (!isLikely && (++otherFiles > OTHER_FILES_MAX || !(await beginsAsManifest(store, file)))) continue;
       const content = await text(store.get(file));
       const name = snapshotWriterIn(content);
       if (name !== undefined) found.push({ file, name, files: filesNamedIn(content) });
     } catch (error) {
       if (!(error instanceof RuntimeError) || error.code !== 'BACKUP_FAILED') throw error;
-      found.push({ file });
+      if (isLikely) found.push({ file });
     }
   }
   return found;
+}
+
+async function beginsAsManifest(store: BackupStore, file: string): Promise<boolean> {
+  for await (const chunk of store.get(file)) return snapshotWriterIn(chunk.toString()) !== undefined;
+  return false;
 }
 
 /** Returns the backups that have only a renamed manifest, each with advice. */

@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
 import { MemoryBackupStore } from '../testing/memory-backup-store.js';
 import { omissionsOf } from './backup-output.js';
-import { listBackups, openBackup } from './catalog.js';
+import { listBackups, openBackup, prune } from './catalog.js';
 import { checkBackup } from './check-backup.js';
 import { type BackupDeps, type BackupOptions, createBackup } from './create-backup.js';
 import { encodeManifest, filesOf, type Manifest } from './manifest.js';
@@ -274,6 +274,7 @@ describe('several backups in one store', () => {
     ['renamed', 'before upgrade.json.bak', true],
     ['compressed or moved away', undefined, true],
     ['copied', 'before-upgrade.json', false],
+    ['copied to a name without .json', 'before-upgrade', false],
   ])('keep their files if their manifest is %s', async (_, newName, isRemoved) => {
     const { cluster } = await withClosedSegment();
     const { files } = cluster.store;
@@ -288,6 +289,33 @@ describe('several backups in one store', () => {
     expect(retained).toEqual(newName === undefined ? [expect.stringContaining(`manifest of ${name} is missing`)] : []);
     files.set(`${name}.json`, manifest);
     expect(await cluster.check(name)).toMatchObject({ messages: 4 });
+  });
+
+  it.each(['readable', 'unreadable'])('keep their files for a %s copy among many other files', async (kind) => {
+    const cluster = await Cluster.with('a');
+    const { store } = cluster;
+    const { name } = (await cluster.backup()).manifest;
+    const manifest = store.files.get(`${name}.json`) ?? Buffer.alloc(0);
+    for (let i = 0; i < 500; i++) store.files.set(`dump-${i}`, Buffer.alloc(5000));
+    store.files.set('pinned', manifest);
+    const get = store.get.bind(store);
+    const dumpsRead: string[] = [];
+    store.get = async function* (file) {
+      if (file === 'dump-0' || (file === 'pinned' && kind === 'unreadable'))
+        throw new RuntimeError('BACKUP_FAILED', 'permission denied');
+      for await (const chunk of get(file)) {
+        if (file.startsWith('dump-')) dumpsRead.push(file);
+        yield chunk;
+      }
+    };
+    await cluster.backup({ keep: 1 });
+    dumpsRead.length = 0;
+    const { retained } = await prune(store, { run: name, confirm: () => Promise.resolve() });
+    expect(retained.join()).not.toContain('dump-0');
+    expect(dumpsRead).toHaveLength(99);
+    await cluster.backup({ keep: 1 });
+    store.files.set(`${name}.json`, manifest);
+    expect(await cluster.check(name)).toMatchObject({ messages: 1 });
   });
 
   it('lose their files when both the manifest and the metadata snapshot are deleted', async () => {
