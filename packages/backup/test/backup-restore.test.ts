@@ -38,6 +38,7 @@ import { DirectoryStore } from '../src/backups/directory-store.js';
 import { listCommand } from '../src/backups/read-commands.js';
 import { restoreBackup } from '../src/backups/restore-backup.js';
 import { differingSettings } from '../src/backups/settings-difference.js';
+import { restoreCluster } from '../src/recovery/restore-command.js';
 
 const FORMAT_1 = fileURLToPath(new URL('backup-format-1', import.meta.url));
 const EIGHT_DAYS_MS = 8 * 86_400_000;
@@ -171,6 +172,14 @@ describe('a restore', () => {
   ])('is rejected with %s', async (setting, message) => {
     await expect(restore(FORMAT_1, setting)).rejects.toThrow(message);
   });
+});
+
+it('refuses a snapshot whose Raft groups differ from meta.groups', async () => {
+  const from = join(directory, 'metadata.snapshot');
+  await cp(join(FORMAT_1, (await openBackup(new DirectoryStore(FORMAT_1))).metadata.name), from);
+  const terminal = { print: () => {}, remark: () => {}, stop: signal };
+  const restoring = restoreCluster(configWith('meta.groups=metadata,offset'), { from }, terminal);
+  await expect(restoring).rejects.toThrow('Set meta.groups');
 });
 
 (process.getuid?.() === 0 ? describe : describe.skip)('as root', () => {

@@ -42,7 +42,8 @@ export async function restoreCluster(
           filter: async (file) => !(await lstat(file)).isSocket(),
         });
       const old = journal.map((directory, at) => ({ segments: join(directory, 'segments'), wal: walCopyOf(at) }));
-      const source = { snapshot: { file: from }, messages: { from: old }, takeOver, clock };
+      const snapshot = { file: from, groups: loaded.config.meta.groups };
+      const source = { snapshot, messages: { from: old }, takeOver, clock };
       return await restoreNode(loaded, directories, source);
     } finally {
       for (const at of journal.keys()) await rm(walCopyOf(at), { recursive: true, force: true });
