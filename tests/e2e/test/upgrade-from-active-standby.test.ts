@@ -35,7 +35,7 @@ const STARTS_MAX = 4;
 
 /**
  * Starts the nodes until one of them exits for good, kills the others and returns that one. While the journal still
- * takes over the shards of a node that is down, the earlier broker may give up before it has read a session.
+ * takes over shards, the earlier broker may give up before it has read a session.
  */
 async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<ServerProcess> {
   for (let starts = 1; ; starts++) {
@@ -112,14 +112,14 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
     for (const node of NODES) await connect(cluster.urlOf(node), { reconnectPeriod: 0 });
     expect((await load.end()).faults).toEqual([]);
 
-    // From here on, the earlier server refuses to start and changes nothing.
+    // From here on, the earlier server refuses to start and changes nothing. All nodes start, because its broker gives
+    // up before it reads a session if a shard waits for a node that is down.
     await Promise.all(NODES.map((node) => cluster.end(node, 'SIGTERM')));
-    const majority = NODES.slice(1);
-    const refusing = await firstToRefuse(() => majority.map(startEarlier));
+    const refusing = await firstToRefuse(() => NODES.map(startEarlier));
     expect(refusing.text).toMatch(/the session of client "dashboard" cannot be read from meta/);
     expect(await refusing.exited).toEqual({ code: 1, signal: null });
-    await Promise.all(majority.map((node) => cluster.run(node)));
-    const back = await resume(cluster.urlOf(majority[0] ?? 0));
+    await Promise.all(NODES.map((node) => cluster.run(node)));
+    const back = await resume(cluster.urlOf(2));
     const found = await back.until((got) => waiting.every((text) => got.includes(text)));
     expect(new Set(found).size).toBe(found.length);
   },
