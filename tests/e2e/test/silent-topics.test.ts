@@ -90,7 +90,7 @@ itWith('mosquitto', 'forwarding alarms to Mosquitto')(
     await output(dataPath, 'backup', 'create', '--to', join(directory, 'backup'));
     expect(await server.end()).toBe(0);
     await rm(dataPath, { recursive: true });
-    await output(dataPath, 'restore', '--from', join(directory, 'backup'));
+    await output(dataPath, 'restore', '--take-over', '--from', join(directory, 'backup'));
     const restarted = await start();
     publishRegularly(await device(restarted.url, 'gateway'), DOOR);
     await until(async () => (await silentAt(dataPath)).silent > 0);

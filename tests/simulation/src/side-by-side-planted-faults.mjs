@@ -86,7 +86,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [
       [
         "for (const forwarding of forwardings) this.#end(forwarding, 'returned');",
-        "for (const forwarding of forwardings) this.#end(forwarding, 'settled');",
+        "for (const forwarding of forwardings) this.#end(forwarding, 'done');",
       ],
     ],
   },
