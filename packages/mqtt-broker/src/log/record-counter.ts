@@ -67,7 +67,7 @@ export class RecordCounter {
     this.#results.set(shard, { logStart, end, gaps: [...known.gaps.filter(({ to }) => to > logStart), ...found] });
   }
 
-  /** Gaps are far longer than the records between them, so the middle of a range with gaps lies in one. */
+  /** Gaps are far longer than the records between them, so the middle of a range with gaps is in a gap. */
   async #gapsIn(id: ShardId, from: number, to: number): Promise<OffsetRange[]> {
     if (to - from < SEARCH_OFFSETS_MIN) return [];
     const middle = from + Math.floor((to - from) / 2);

@@ -205,7 +205,7 @@ export class SubscribeHandler {
     link.port.observer?.onUnsubscribed(topicFilters);
   }
 
-  /** Maps the filters that the client has sent to those that a hook or plug-in has put in their place. */
+  /** Maps the filters that the client has sent to the replacements from a hook or plug-in. */
   #effectiveFilters({ subscriptions }: Session, { packetId, topicFilters }: UnsubscribePacket): readonly string[] {
     if (!this.#hasReplacedFilters) return topicFilters;
     const replaced = new Map<string | undefined, string>();
