@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import type { ClusterFanOut, QueryTargets } from '@robustmq/roles';
+import type { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
 import { clientRoutes, findEvents } from '../src/http-api/routes/client-routes.js';
@@ -9,15 +9,14 @@ import { clientRoutes, findEvents } from '../src/http-api/routes/client-routes.j
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
-  const ask = async (question: string, _input: unknown, { without }: QueryTargets) => {
-    if (without.includes(2)) return { answers: [], missing: [] };
+  const ask = async (_node: unknown, question: string) => {
     asked.push(question);
-    if (!isSlow(question)) return { answers: [{ ...answer, node: 2 }], missing: [] };
+    if (!isSlow(question)) return answer;
     clock.advance('2s');
-    return { answers: [], missing: [{ node: 2, reason: 'no response within 2000 ms' }] };
+    throw new Error('no response within 2000 ms');
   };
-  // no other member is used
-  const cluster = new ClusterQueries(clock, () => ({ query: ask, local: 2 }) as unknown as ClusterFanOut);
+  const nodes = { list: async () => [{ nodeId: 2 }], isRegistered: () => true, ask, local: 2 };
+  const cluster = new ClusterQueries(clock, () => nodes as unknown as ClusterNodes); // no other member is used
   return { clock, asked, cluster };
 }
 

@@ -3,13 +3,14 @@
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
 import { createMetrics, Health, loadConfig, startHttpServer } from '@robustmq/node-runtime';
-import type { ClusterFanOut, Node, QueryTargets } from '@robustmq/roles';
+import type { ClusterNodes, Node } from '@robustmq/roles';
 import type { BridgeReport } from '@robustmq/roles/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { z } from 'zod';
 import { serveDashboard } from '../src/http-api/dashboard.js';
 import { newCode } from '../src/http-api/login-sessions.js';
 import { History } from '../src/http-api/metrics-history.js';
+import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
 import { createQueryHandler } from '../src/http-api/peer-query-handlers.js';
 import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
 
@@ -85,7 +86,10 @@ export class DashboardFixture implements AsyncDisposable {
         return { state: 'serves', clients: running.broker.connectionCount, sessions, unheard: [], runs: true };
       };
       asks.set(id, createQueryHandler({ ...node, history: new History(node), summary }));
-      const { handler: others, identify } = serveDashboard(node, () => fanOut(asks, silent));
+      const { handler: others, identify } = serveDashboard(
+        node,
+        new ClusterQueries(node.clock, () => nodesOf(asks, silent)),
+      );
       const refuses = protectedRoutes({ config: node.config, token: 'secret', identify });
       const { health, metrics } = node;
       const http = await startHttpServer(
@@ -258,17 +262,15 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }
   return node as unknown as Node; // the dashboard uses nothing else
 }
 
-/** Responds through JSON, as ClusterFanOut does over gRPC. */
-function fanOut(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): ClusterFanOut {
-  const ask = async (question: string, input: (node: number) => object, { targets, without }: QueryTargets) => {
-    const asked = [...asks].filter(
-      ([node]) => !without.includes(node) && (typeof targets !== 'number' || targets === node),
-    );
-    const answers = asked
-      .filter(([node]) => !silent.has(node))
-      .map(async ([node, answer]) => ({ ...JSON.parse(JSON.stringify(await answer(question, input(node)))), node }));
-    const missing = asked.filter(([node]) => silent.has(node)).map(([node]) => ({ node, reason: 'no answer' }));
-    return { answers: await Promise.all(answers), missing };
+/** Responds through JSON, as nodes do over gRPC. */
+function nodesOf(asks: ReadonlyMap<number, Ask>, silent: ReadonlySet<number>): ClusterNodes {
+  const nodes: Pick<ClusterNodes, 'list' | 'ask' | 'isRegistered'> = {
+    list: async () => Array.from(asks.keys(), (nodeId) => ({ nodeId, addresses: {} })),
+    isRegistered: () => true,
+    ask: async ({ nodeId }, query, input) => {
+      if (silent.has(nodeId)) throw new Error('no answer');
+      return JSON.parse(JSON.stringify(await asks.get(nodeId)?.(query, input)));
+    },
   };
-  return { query: ask } as unknown as ClusterFanOut; // the dashboard uses no other method
+  return nodes as ClusterNodes; // the dashboard uses no other member
 }

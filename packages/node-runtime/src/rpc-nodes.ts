@@ -35,7 +35,7 @@ export type BrokerOrder =
 /** The request handlers of a node. If `change` rejects, the error is returned to the caller. */
 export interface NodeAnswers {
   readonly broker: () => Promise<BrokerSummary>;
-  readonly clients: (matching: string) => ConnectedClients;
+  readonly clients: (matching: string) => ConnectedClients | Promise<ConnectedClients>;
   readonly change: (order: BrokerOrder) => Promise<void>;
   /** Handles a dashboard query by name. The input is not validated yet. */
   readonly ask?: (question: string, input: unknown) => Promise<object>;
@@ -68,7 +68,7 @@ export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?
     getBroker: (call, answer) => settle(call, answer, broker),
     listClients: (call, answer) =>
       settle(call, answer, async () => {
-        const found = clients(call.request.matching);
+        const found = await clients(call.request.matching);
         return { total: found.total, clients: [...found.clients] };
       }),
     changeBroker: (call, answer) =>

@@ -24,14 +24,8 @@ export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { describeBridge, formatDuration } from './node/bridge-status.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';
-export {
-  type ClusterClients,
-  ClusterFanOut,
-  type ClusterResponses,
-  type MissingNode,
-  type QueryTargets,
-} from './node/cluster-fan-out.js';
 export { ClusterHealth, offlineVoters, REPLICATION_ADVICE, type Redundancy } from './node/cluster-health.js';
+export { ClusterNodes, type ClusterResponses, type MissingNode } from './node/cluster-nodes.js';
 export type { Reload } from './node/config-reload.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';

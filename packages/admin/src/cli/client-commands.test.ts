@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BanStore } from '@robustmq/mqtt-broker/access';
-import type { ClusterClients } from '@robustmq/roles';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
+import type { ClusterClients } from '../http-api/http-server.js';
 import { formatKickResult, kick } from './client-commands.js';
 
 it('disconnecting a client reports whether and where it was connected', () => {

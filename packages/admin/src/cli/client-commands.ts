@@ -12,7 +12,6 @@ import {
 } from '@robustmq/node-runtime';
 import {
   CLUSTER_RESPONSE_MS_MAX,
-  type ClusterClients,
   fetchJson,
   fetchStatus,
   httpAddress,
@@ -23,6 +22,7 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { type Command, command } from '../cli-parser/command-table-parser.js';
+import type { ClusterClients } from '../http-api/http-server.js';
 import { KICK_MS, kickBan } from '../operations/temporary-kick-ban.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';

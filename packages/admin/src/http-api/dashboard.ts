@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { HttpHandler } from '@robustmq/node-runtime';
-import { addressesOf, type ClusterFanOut, type Node, runningBroker } from '@robustmq/roles';
+import { addressesOf, type Node, runningBroker } from '@robustmq/roles';
 import * as z from 'zod';
 import { LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
 import { AuditLog } from '../operations/audit-log.js';
@@ -17,7 +17,7 @@ import { type Identity, LoginSessions } from './login-sessions.js';
 import { MassDisconnects } from './mass-disconnect-detector.js';
 import { describeApi, withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
-import { ClusterQueries } from './peer-query-fan-out.js';
+import type { ClusterQueries } from './peer-query-fan-out.js';
 import { accessRoutes } from './routes/access-routes.js';
 import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
 import { bridgeRoute } from './routes/bridge-route.js';
@@ -41,11 +41,10 @@ export interface Dashboard {
 
 const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async () => undefined };
 
-/** `fanOut` is called on each request, because its result changes once the metadata is available. */
-export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboard {
+export function serveDashboard(node: Node, cluster: ClusterQueries): Dashboard {
   const { app, config, clock, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;
-  const { routes, identify, changes } = createApi(node, fanOut);
+  const { routes, identify, changes } = createApi(node, cluster);
   const api = serveApi(routes, {
     program: app.name,
     clock,
@@ -62,14 +61,13 @@ export function serveDashboard(node: Node, fanOut: () => ClusterFanOut): Dashboa
 }
 
 /** The source of docs/reference/http-api.md. It calls no route, so `node` need not be running. */
-export function openApiDocument(node: Node, fanOut: () => ClusterFanOut): object {
-  return describeApi(createApi(node, fanOut).routes, node.app.version);
+export function openApiDocument(node: Node, cluster: ClusterQueries): object {
+  return describeApi(createApi(node, cluster).routes, node.app.version);
 }
 
-function createApi(node: Node, fanOut: () => ClusterFanOut) {
+function createApi(node: Node, cluster: ClusterQueries) {
   const { app, config, clock, facts, context, recoveryRequested } = node;
   const silentNodes = async () => (await facts.silentNodes?.list()) ?? [];
-  const cluster = new ClusterQueries(clock, fanOut, silentNodes);
   let known: LoginSessions | undefined;
   const meta = () => {
     if (facts.meta === undefined) throw notReady('The metadata is not available yet.');
@@ -110,7 +108,7 @@ function createApi(node: Node, fanOut: () => ClusterFanOut) {
     rewindRoute({ cluster, clock, meta }),
     diagnosisRoute({ program: app.name, cluster, clock }),
     ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
-    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, fanOut, reload: () => facts.reload }),
+    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, cluster, reload: () => facts.reload }),
     bridgeRoute(cluster),
     ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),

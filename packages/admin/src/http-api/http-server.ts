@@ -1,7 +1,7 @@
 import { bindFlag, formatAddress, loadHttpTls, RuntimeError, startHttpServer } from '@robustmq/node-runtime';
 import {
   addressesOf,
-  ClusterFanOut,
+  ClusterNodes,
   clientCount,
   describeClients,
   describeStorage,
@@ -19,6 +19,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { serveDashboard } from './dashboard.js';
 import { loginUrl, newCode } from './login-sessions.js';
 import { History } from './metrics-history.js';
+import { ClusterQueries } from './peer-query-fan-out.js';
 import { createQueryHandler } from './peer-query-handlers.js';
 import { protectedRoutes } from './routes/protected-routes.js';
 
@@ -40,9 +41,9 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     await writeServerFile(node, addressesOf(node));
     return undefined;
   }
-  // before the metadata is available
-  const fanOut = () => node.facts.fanOut ?? new ClusterFanOut(node, localHandlers(node));
-  const dashboard = serveDashboard(node, fanOut);
+  const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
+  const cluster = new ClusterQueries(clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
+  const dashboard = serveDashboard(node, cluster);
   const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
     log.debug(`admin.token was not written: ${errorMessage(error)}`);
     return undefined;
@@ -53,13 +54,13 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     health,
     metrics,
     status: () => statusOf(node),
-    clients: (matching: string) => fanOut().clients(matching),
+    clients: (matching: string) => connectedClients(cluster, matching),
     brokers: async () => {
       const isBridging = node.facts.brokerInstance?.bridges !== undefined;
       const [all, silent, asked] = await Promise.all([
-        fanOut().brokers(),
+        cluster.query('broker', {}),
         node.facts.silentNodes?.list() ?? [],
-        isBridging && fanOut().query('bridges', () => ({}), { targets: 'brokers', without: [] }),
+        isBridging && cluster.query('bridges', {}),
       ]);
       const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
       const silentNodes = silent.filter((one) => !hasResponded.has(one.node));
@@ -90,6 +91,21 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
       certificate?.[Symbol.dispose]();
       return http.close();
     },
+  };
+}
+
+export type ClusterClients = Awaited<ReturnType<typeof connectedClients>>;
+
+/** The body of /clients. It names the node of a client only if the cluster has several. */
+async function connectedClients(cluster: ClusterQueries, matching: string) {
+  const { answers, missing } = await cluster.query('connections', { matching });
+  const isStandalone = answers.length + missing.length === 1;
+  return {
+    total: answers.reduce((sum, { total }) => sum + total, 0),
+    clients: answers.flatMap(({ node, clients }) =>
+      clients.map((client) => ({ ...client, ...(!isStandalone && { node }) })),
+    ),
+    missing,
   };
 }
 

@@ -1,4 +1,4 @@
-// Sends dashboard queries to all nodes, temporarily skipping unresponsive nodes.
+// Sends a query to all nodes, collects the responses, and reports the nodes that did not respond.
 //
 // The dashboard polls several times a second, even while a node is down. So a node that times out is reported as
 // missing and is skipped for a while. After a timeout on one query, the node is skipped for all queries. A request with
@@ -7,8 +7,10 @@
 // However, a healthy but busy node may time out on a large query such as a client list. So the node is sent a status
 // query immediately. If it responds, only the slow query is skipped.
 
-import type { ClusterFanOut, ClusterResponses, MissingNode, QueryTargets, UnreachableNode } from '@robustmq/roles';
+import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
+import type { ClusterNodes, ClusterResponses, MissingNode, UnreachableNode } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 
@@ -22,9 +24,11 @@ const SHORT_TIMEOUT_MS = 500;
 
 type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs: number }>;
 
+const byNode = (one: { readonly node: number }, other: { readonly node: number }): number => one.node - other.node;
+
 export class ClusterQueries {
   readonly #clock: Clock;
-  readonly #nodes: () => ClusterFanOut;
+  readonly #nodes: () => ClusterNodes;
   /**
    * Skipped nodes by query name. Under `any` are the nodes that timed out on a query and have not responded to a status
    * query since.
@@ -34,7 +38,7 @@ export class ClusterQueries {
 
   constructor(
     clock: Clock,
-    nodes: () => ClusterFanOut,
+    nodes: () => ClusterNodes,
     offline: () => Promise<readonly UnreachableNode[]> = async () => [],
   ) {
     this.#clock = clock;
@@ -42,35 +46,49 @@ export class ClusterQueries {
     this.#nodes = nodes;
   }
 
-  /** `input` may differ per node. */
+  /** `input` may differ per node. `targets` may be the id of one node. */
   async query<Name extends QueryName>(
     name: Name,
     input: Input<Name> | ((node: number) => Input<Name>),
-    targets: QueryTargets['targets'] = 'brokers',
+    targets: 'brokers' | 'everybody' | number = 'brokers',
   ): Promise<ClusterResponses<QueryResult<Name>>> {
     const nowMs = this.#clock.now();
     const suspected = name === 'node' ? [] : this.#skippedFor('any', nowMs);
     const silent = new Map([...suspected, ...this.#skippedFor(name, nowMs), ...this.#skippedFor('node', nowMs)]);
-    const passed = [...silent.keys()];
-    const given = typeof input === 'function' ? input : () => input;
     const nodes = this.#nodes();
-    const { local: localNode } = nodes;
-    const { answers, missing } = await nodes.query(name, given, { targets, without: passed });
-    const isSoon = this.#clock.now() - nowMs < SHORT_TIMEOUT_MS;
+    // A node that is not registered yet has unknown roles, so it may be a broker.
+    const targeted = (await nodes.list()).filter(({ nodeId, roles }) =>
+      targets === 'brokers' ? (roles?.includes('broker') ?? true) : targets === 'everybody' || targets === nodeId,
+    );
+    const answers: (QueryResult<Name> & { readonly node: number })[] = [];
+    const failed: MissingNode[] = [];
+    const sentMs = this.#clock.now();
+    const requests = targeted.map(async (target) => {
+      const { nodeId: node } = target;
+      if (silent.has(node)) return;
+      try {
+        const response = await nodes.ask(target, name, typeof input === 'function' ? input(node) : input);
+        // The response belongs to the same query. A local response needs no validation.
+        const checked = (node === nodes.local ? response : QUERIES[name].answer.parse(response)) as QueryResult<Name>;
+        answers.push({ ...checked, node });
+      } catch (error) {
+        const reason = errorMessage(error);
+        const hasStopped = !nodes.isRegistered(node) && reason.includes('ECONNREFUSED');
+        if (!hasStopped) failed.push({ node, reason });
+      }
+    });
+    await Promise.all(requests);
+    const isSoon = this.#clock.now() - sentMs < SHORT_TIMEOUT_MS;
     await nextTurn(this.#clock); // yield, because the local query may have run in this event-loop iteration
     if (name === 'node') for (const { node } of answers) this.#skippedFor('any', nowMs).delete(node);
-    if (!isSoon && missing.length > 0) this.#skip(name, missing);
-    const { answer } = QUERIES[name];
-    return {
-      answers: answers.map(({ node, ...fields }) => {
-        // The response belongs to the same query. A local response needs no validation.
-        const checked = (node === localNode ? fields : answer.parse(fields)) as QueryResult<Name>;
-        return { ...checked, node };
-      }),
-      missing: [...missing, ...Array.from(silent.values(), (one) => one.missing)].sort(
-        (one, other) => one.node - other.node,
-      ),
-    };
+    if (!isSoon && failed.length > 0) this.#skip(name, failed);
+    const skipped = targeted.flatMap(({ nodeId }) => silent.get(nodeId)?.missing ?? []);
+    return { answers: answers.sort(byNode), missing: [...failed, ...skipped].sort(byNode) };
+  }
+
+  /** Sends a command to one broker. Errors: RuntimeError USAGE if the node is unknown or rejects the command. */
+  change(node: number, order: BrokerOrder): Promise<void> {
+    return this.#nodes().change(node, order);
   }
 
   /** Returns dead or partitioned brokers. query() stops reporting them once their registration has expired. */

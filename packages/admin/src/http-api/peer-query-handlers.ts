@@ -24,7 +24,9 @@ const TOPICS_COMPARED_MAX = 1_000;
 type ClientReport = Awaited<ReturnType<RunningBroker['insight']['clients']>>['clients'][number];
 
 type QueryHandlers = {
-  readonly [Name in QueryName]: (input: Input<Name>) => QueryResult<Name> | Promise<QueryResult<Name>>;
+  readonly [Name in Exclude<QueryName, 'broker' | 'connections'>]: (
+    input: Input<Name>,
+  ) => QueryResult<Name> | Promise<QueryResult<Name>>;
 };
 
 /**
@@ -52,8 +54,8 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
   };
   let previous = Promise.resolve();
   return async (query, input) => {
-    if (!(query in QUERIES)) throw new RuntimeError('USAGE', 'its version does not support this query');
-    const name = query as QueryName; // checked above
+    if (!(query in handlers)) throw new RuntimeError('USAGE', 'its version does not support this query');
+    const name = query as keyof QueryHandlers; // checked above
     // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
     const current = previous.then(() => nextTurn(node.clock));
     previous = current;

@@ -94,6 +94,27 @@ const permissionChange = z.object({
 const silentTopics = SilentTopics.omit({ missing: true });
 
 export const QUERIES = {
+  /** The GetBroker RPC. */
+  broker: {
+    input: z.object({}),
+    answer: z.object({
+      state: z.string(),
+      clients: z.number(),
+      sessions: z.number(),
+      unheard: z.array(z.number()),
+      runs: z.boolean(),
+    }),
+  },
+  /** The ListClients RPC: the first connected clients. Earlier versions have no such filter in the `clients` query. */
+  connections: {
+    input: z.object({ matching: z.string() }),
+    answer: z.object({
+      total: z.number(),
+      clients: z.array(
+        z.object({ clientId: z.string(), username: z.string().optional(), address: z.string(), mqtt: z.string() }),
+      ),
+    }),
+  },
   /** The status of the node. */
   node: {
     input: z.object({}),

@@ -47,7 +47,8 @@ export interface ClientDetails extends ClientReport {
 export interface ClientsQuery {
   /** A substring of the client id, user name or address. */
   readonly matching: string;
-  readonly state?: ClientState | undefined;
+  /** `connected` matches every state except `away`. */
+  readonly state?: ClientState | 'connected' | undefined;
   /** The field to sort by, in descending order. Default: sorted by client id. */
   readonly top?: 'publishes' | 'gets' | 'waiting' | undefined;
   /** Pagination cursor for a list sorted by client id: the list starts after this id. */
@@ -83,7 +84,8 @@ export class ClientStatusQueries {
     const first = new TopK<Found>(limit, top === undefined ? byId : (a, b) => b.amount - a.amount || byId(a, b));
     let total = 0;
     await inPortions(clock, sessions(), (session) => {
-      if (!matches(session, matching) || (state !== undefined && stateOf(session, about) !== state)) return;
+      const hasState = state === 'connected' ? session.link !== undefined : !state || stateOf(session, about) === state;
+      if (!hasState || !matches(session, matching)) return;
       total++;
       const { clientId } = session;
       if (after !== undefined && clientId <= after) return;

@@ -34,8 +34,8 @@ import { randomSeed } from '../rpc-clients/random-seed.js';
 import type { BackupMonitor } from './backup-monitor.js';
 import { addressesOf, type BrokerInstance } from './broker-instance.js';
 import { watchGrpcCertificates } from './certificate-files.js';
-import type { ClusterFanOut } from './cluster-fan-out.js';
 import type { ClusterHealth } from './cluster-health.js';
+import type { ClusterNodes } from './cluster-nodes.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
 import { registerBackupMetric, registerHealthMetric } from './metrics.js';
 import type { MetadataStatus } from './status-descriptions.js';
@@ -106,8 +106,8 @@ export interface NodeFacts {
   ask?: (query: string, input: unknown) => Promise<object>;
   /** Reloads the configuration. Rejects with the reason if the reload fails. */
   reload?: Reload;
-  /** Sends requests to all nodes. */
-  fanOut?: ClusterFanOut;
+  /** The addresses of all nodes, once the metadata is connected. */
+  nodes?: ClusterNodes;
   /** Nodes that became unreachable without a graceful shutdown. */
   silentNodes?: UnreachableNodes;
   /** Failed nodes and lost redundancy, once this node is registered. */

@@ -19,8 +19,8 @@ import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
 import { addressesOf, clientCount, runningBroker } from '../node/broker-instance.js';
-import { ClusterFanOut } from '../node/cluster-fan-out.js';
 import { ClusterHealth } from '../node/cluster-health.js';
+import { ClusterNodes } from '../node/cluster-nodes.js';
 import { type Node, runsRole } from '../node/node.js';
 import { AddressConflicts } from '../node/unreachable-address-warnings.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
@@ -134,7 +134,7 @@ export async function startRegistration(
   health.bind('registration', () => registration.check());
   node.facts.meta = meta;
   node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
-  node.facts.fanOut = new ClusterFanOut(node, localHandlers(node), meta);
+  node.facts.nodes = new ClusterNodes(node, localHandlers(node), meta);
   const cluster = new ClusterHealth({ clock, log, members: () => node.facts.members?.() });
   health.bind('cluster', () => cluster.check());
   node.facts.clusterHealth = cluster;
@@ -149,7 +149,7 @@ export async function startRegistration(
   await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] });
   const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
   const address = new AddressConflicts(config, (text) => log.warn(text));
-  void node.facts.fanOut.follow(untilStopped, (nodes) => address.check(nodes));
+  void node.facts.nodes.follow(untilStopped, (nodes) => address.check(nodes));
   void node.facts.silentNodes.follow(untilStopped);
   if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
   return registration;

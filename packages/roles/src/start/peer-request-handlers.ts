@@ -2,17 +2,14 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
-import type { BrokerOrder, BrokerSummary, ConnectedClients } from '@robustmq/node-runtime/rpc-nodes';
+import type { BrokerSummary, ConnectedClients, NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { clientCount, runningBroker } from '../node/broker-instance.js';
-import type { LocalHandlers } from '../node/cluster-fan-out.js';
 import type { Node } from '../node/node.js';
 import { AWAITING_READINESS } from '../node/startup-step-names.js';
 
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
-export function localHandlers(
-  node: Pick<Node, 'health' | 'steps' | 'facts'>,
-): LocalHandlers & { readonly change: (order: BrokerOrder) => Promise<void> } {
+export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): Required<NodeAnswers> {
   const { facts } = node;
   return {
     ask: async (query, input) => {
@@ -57,15 +54,15 @@ const LISTED_MAX = 1_000;
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
 /** Returns the connected clients whose id, user name or address contains the text. */
-function connectedClients(broker: Pick<RunningBroker, 'redirectClients'>, matching: string): ConnectedClients {
-  const clients: ConnectedClients['clients'][number][] = [];
-  let total = 0;
-  broker.redirectClients(({ clientId, username, peer, version }) => {
-    const address = peer.address.includes(':') ? `[${peer.address}]:${peer.port}` : `${peer.address}:${peer.port}`;
-    if (![clientId, username ?? '', address].some((text) => text.includes(matching))) return undefined;
-    total++;
-    if (clients.length < LISTED_MAX) clients.push({ clientId, username, address, mqtt: VERSIONS[version] });
-    return undefined; // do not redirect the client
-  });
-  return { total, clients };
+async function connectedClients({ insight }: RunningBroker, matching: string): Promise<ConnectedClients> {
+  const { total, clients } = await insight.clients({ matching, state: 'connected', limit: LISTED_MAX });
+  return {
+    total,
+    clients: clients.map(({ clientId, username, address = '', version }) => ({
+      clientId,
+      username,
+      address,
+      mqtt: version === undefined ? '' : VERSIONS[version],
+    })),
+  };
 }

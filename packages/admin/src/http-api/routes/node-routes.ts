@@ -1,22 +1,23 @@
 // The routes that drain a node, list its settings and reload its configuration.
 
 import { givenSettings, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import type { ClusterFanOut, Reload } from '@robustmq/roles';
+import type { Reload } from '@robustmq/roles';
 import * as z from 'zod';
 import { BrokerOrder, Done, Reloaded, Settings } from '../../api-schemas/index.js';
 import { nodeCommandSent } from '../../operations/audit-messages.js';
 import { ApiFailure } from '../api-error.js';
 import { type ApiRoute, route } from '../api-server.js';
+import type { ClusterQueries } from '../peer-query-fan-out.js';
 
 export interface NodeRoutesDeps {
   readonly node: number;
   readonly loaded: LoadedConfig;
-  readonly fanOut: () => ClusterFanOut;
+  readonly cluster: ClusterQueries;
   /** Returns undefined early in startup. */
   readonly reload: () => Reload | undefined;
 }
 
-export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDeps): ApiRoute[] {
+export function nodeRoutes({ node: here, loaded, cluster, reload }: NodeRoutesDeps): ApiRoute[] {
   return [
     route({
       method: 'POST',
@@ -27,12 +28,10 @@ export function nodeRoutes({ node: here, loaded, fanOut, reload }: NodeRoutesDep
       output: Done,
       changes: nodeCommandSent,
       answer: async ({ node, does }) => {
-        await fanOut()
-          .change(node, { kind: does })
-          .catch((error: unknown) => {
-            if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
-            throw new ApiFailure('WRONG_INPUT', `Node ${node}: ${error.message}.`);
-          });
+        await cluster.change(node, { kind: does }).catch((error: unknown) => {
+          if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
+          throw new ApiFailure('WRONG_INPUT', `Node ${node}: ${error.message}.`);
+        });
         return {
           say: does === 'drain' ? `Node ${node} is draining.` : `Node ${node} accepts clients.`,
         };

@@ -3,22 +3,22 @@ import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
+import { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ClusterFanOut } from './cluster-fan-out.js';
+import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
+
+const unasked = () => Promise.reject(new Error('nobody asks'));
+const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked, change: unasked };
+const clientsOf = (nodes: ClusterNodes) =>
+  new ClusterQueries(new ManualClock(), () => nodes).query('connections', { matching: '' });
 
 it('a node that has not read the metadata yet does not answer for its peers', async () => {
   const address = { host: '127.0.0.1', port: 1228 };
   const meta = { peers: new Map([1, 2, 3].map((id) => [id, address])) };
   const config = { node_id: 2, grpc: {}, meta } as unknown as Config; // no other member is read
-  const own = {
-    broker: () => Promise.reject(new Error('nobody asks')),
-    clients: () => ({ total: 0, clients: [] }),
-    ask: () => Promise.reject(new Error('nobody asks')),
-  };
   const reason = expect.stringContaining('has not yet read the addresses');
-  expect(await new ClusterFanOut({ config, tls: undefined, clock: new ManualClock() }, own).clients('')).toEqual({
-    total: 0,
-    clients: [],
+  expect(await clientsOf(new ClusterNodes({ config, tls: undefined, clock: new ManualClock() }, own))).toEqual({
+    answers: [{ node: 2, total: 7, clients: [] }],
     missing: [
       { node: 1, reason },
       { node: 3, reason },
@@ -39,15 +39,10 @@ it('an unresponsive node is named while it may still have clients, but a stopped
   }
   closed.close();
   const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
-  const own = {
-    broker: () => Promise.reject(new Error('nobody asks')),
-    clients: () => ({ total: 0, clients: [] }),
-    ask: () => Promise.reject(new Error('nobody asks')),
-  };
-  const all = new ClusterFanOut({ config, tls: undefined, clock }, own, meta);
+  const all = new ClusterNodes({ config, tls: undefined, clock }, own, meta);
   const end = new AbortController();
   const following = all.follow(end.signal);
-  const whoIsMissing = async () => (await all.clients('')).missing.map(({ node }) => node);
+  const whoIsMissing = async () => (await clientsOf(all)).missing.map(({ node }) => node);
   await clock.advanceAndSettle(1);
   expect(await whoIsMissing()).toEqual([2, 3]);
 
@@ -66,10 +61,8 @@ it('waits for unavailable metadata only in the first request', async () => {
   const meta = createMemoryMeta({ clock });
   const range = jest.spyOn(meta, 'range').mockRejectedValueOnce(new Error('no leader'));
   const config = { node_id: 1, grpc: {}, meta: { peers: new Map() } } as unknown as Config; // no other member is read
-  const unasked = () => Promise.reject(new Error('nobody asks'));
-  const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked };
-  const all = new ClusterFanOut({ config, tls: undefined, clock }, own, meta);
-  expect((await all.clients('')).total).toBe(7);
+  const all = new ClusterNodes({ config, tls: undefined, clock }, own, meta);
+  expect((await clientsOf(all)).answers[0]?.total).toBe(7);
   range.mockReturnValue(new Promise(() => {}));
-  expect((await all.clients('')).total).toBe(7);
+  expect((await clientsOf(all)).answers[0]?.total).toBe(7);
 });
