@@ -3,6 +3,7 @@ export type { AuthOptions } from './access/auth-options.js';
 export type { Authentication, Authenticator, Credentials } from './access/authenticator.js';
 export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js';
 export { hashPassword } from './access/password-hash.js';
+export type { InspectedMessage } from './admin/message-inspection.js';
 export type { RewindOptions, RewindResult } from './admin/rewind-client.js';
 export { installPlugins } from './aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';

@@ -46,6 +46,11 @@ export class BoundedQueue<T> {
     return this.#length === 0 ? undefined : this.#ring[this.#head];
   }
 
+  /** Returns the item at this distance from the head. */
+  at(index: number): T | undefined {
+    return index >= 0 && index < this.#length ? this.#ring[(this.#head + index) % this.#ring.length] : undefined;
+  }
+
   clear(): void {
     this.#ring = new Array(Math.min(this.capacity, 16));
     this.#head = 0;

@@ -35,8 +35,10 @@ import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
 import { type ClientDetails, ClientStatusQueries, type ClientsQuery } from './client-status-queries.js';
+import { peekQueue, type QueuePage, type QueueQueriesDeps, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
+import { StreamQueries, type StreamQueriesDeps } from './stream-queries.js';
 
 export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly clock: Clock;
@@ -44,6 +46,7 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly silence: SilenceWatch;
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
+  readonly log: QueueQueriesDeps & StreamQueriesDeps;
   readonly limitReporter: LimitViolationReporter;
   readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
   readonly rewindClient: (clientId: string, options: RewindOptions) => Promise<RewindResult>;
@@ -127,6 +130,7 @@ export class EngineQueries {
   readonly portions: SharedPortions;
   readonly retained: RetainedQueries;
   readonly bridges: BridgeSessionQueries;
+  readonly streams: StreamQueries;
 
   constructor(deps: EngineQueriesDeps) {
     const { clock, limitReporter, replays, retained, sessions, streams, knownEndOf, counter } = deps;
@@ -135,6 +139,7 @@ export class EngineQueries {
     this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
     const bridgeDeps = { sessions, replays, clock, retained, streams, knownEndOf, counter };
     this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);
+    this.streams = new StreamQueries(deps.log);
     const { events } = limitReporter;
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
   }
@@ -152,6 +157,12 @@ export class EngineQueries {
   async client(clientId: string): Promise<ClientDetails | undefined> {
     const session = this.#deps.sessions.get(clientId);
     return session && this.#clients.of(session);
+  }
+
+  /** Reads a session's queue without consuming it. Returns undefined if it is not on this broker. Errors: StorageError. */
+  async queue(clientId: string, query: QueueQuery): Promise<QueuePage | undefined> {
+    const session = this.#deps.sessions.get(clientId);
+    return session && (await peekQueue(session, query, this.#deps.log));
   }
 
   /**
@@ -195,7 +206,7 @@ export class EngineQueries {
   }
 
   /** Topics that have stopped. */
-  get silence(): Pick<SilenceWatch, 'report' | 'forget' | 'resume' | 'configure'> {
+  get silence(): Pick<SilenceWatch, 'report' | 'watched' | 'forget' | 'resume' | 'configure'> {
     return this.#deps.silence;
   }
 

@@ -13,6 +13,7 @@ import type {
   Assignment,
   DeliveryLink,
   OfferOutcome,
+  QueueContents,
   SessionDelivery,
   SubscriptionGrant,
 } from './delivery-interfaces.js';
@@ -72,6 +73,15 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
 
   async oldestWaiting(): Promise<number | undefined> {
     return this.#queue?.peek()?.message.publishedAtMs;
+  }
+
+  contents(): QueueContents {
+    const at = (index: number) => {
+      const { message, terms } = this.#queue?.at(index) ?? {};
+      return message && terms && { message, terms, qos: lowerQoS(message.qos, terms.qos) };
+    };
+    const inMemory = { length: this.#waiting, at };
+    return { inflight: [], unlistedInflight: this.inflight, inMemory, unread: new Map(), grantFor: () => undefined };
   }
 
   get #waiting(): number {

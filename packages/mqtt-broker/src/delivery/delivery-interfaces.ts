@@ -1,4 +1,5 @@
 import type { StoredAt } from '../log/message-position.js';
+import type { RangesByShard } from '../log/offset-ranges.js';
 import type { WireProfile } from '../protocol/encode.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { QoS } from '../protocol/packets.js';
@@ -97,6 +98,28 @@ export interface SessionDelivery {
    * empty or its first records do not match the client. Errors: StorageError.
    */
   oldestWaiting(): Promise<number | undefined>;
+  /** Locates the messages that the client has yet to acknowledge. Use it only for administrative queries. */
+  contents(): QueueContents;
+}
+
+/** A message that is in memory, or else in the log at `at`. */
+export interface HeldMessage {
+  readonly message: OutgoingMessage | undefined;
+  readonly at?: StoredAt | undefined;
+  readonly terms: SubscriptionGrant | undefined;
+  /** The QoS of the delivery. */
+  readonly qos: QoS;
+}
+
+export interface QueueContents {
+  readonly inflight: readonly HeldMessage[];
+  /** The number of in-flight messages of which only the packet id is known. */
+  readonly unlistedInflight: number;
+  readonly inMemory: Pick<readonly HeldMessage[], 'length' | 'at'>;
+  /** Ranges of the log that may hold queued messages. */
+  readonly unread: RangesByShard;
+  /** Returns the delivery options of a message in `unread`, or undefined if it is not queued for the client. */
+  readonly grantFor: (message: OutgoingMessage, at: StoredAt) => SubscriptionGrant | undefined;
 }
 
 export interface Waiting {

@@ -28,6 +28,7 @@ import type {
   Assignment,
   DeliveryLink,
   OfferOutcome,
+  QueueContents,
   SessionDelivery,
   SubscriptionGrant,
 } from './delivery-interfaces.js';
@@ -185,6 +186,16 @@ export class PersistentSessionDelivery
 
   oldestWaiting(): Promise<number | undefined> {
     return oldestPublishTime(this.#positions.firstWaiting(), this.#deps, this.consumer);
+  }
+
+  contents(): QueueContents {
+    // After PUBREC, the client has the message.
+    const inflight = [...(this.#flight?.inflight.values() ?? [])]
+      .filter(({ stage }) => stage === 'unsent' || stage === 'sent')
+      .map(({ message, at, terms, qos }) => ({ message, at, terms, qos }));
+    const grantFor = (message: OutgoingMessage, at: StoredAt) => this.#queuedGrant(message, at);
+    const unread = groupByShard(this.#positions.unreadRanges());
+    return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
   }
 
   /** Whether any in-flight message is outside the message shards. */
@@ -609,14 +620,24 @@ export class PersistentSessionDelivery
    * broker never authorized a SUBSCRIBE for it.
    */
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' | 'refused' {
-    const terms = this.#inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
-    const isImported = at.shard === 0 && at.offset < (this.#deps.log.importedEnd ?? 0);
-    if (terms === undefined || (!isImported && (terms.qos === 0 || message.qos === 0))) return 'taken'; // not for it
+    const terms = this.#queuedGrant(message, at);
+    if (terms === undefined) return 'taken';
     const link = this.#link;
     if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
     if (link === undefined || this.capacity === 0) return 'refused';
-    if (!isImported || this.#mayRead(link, message)) this.#send(link, { message, terms, at, assignment: undefined });
+    if (!this.#isImported(at) || this.#mayRead(link, message))
+      this.#send(link, { message, terms, at, assignment: undefined });
     return 'taken';
+  }
+
+  /** Returns the delivery options of an unread message, or undefined if it is not queued for this session. */
+  #queuedGrant(message: OutgoingMessage, at: StoredAt): SubscriptionGrant | undefined {
+    const terms = this.#flight?.inflight.isKnown(at) ? undefined : this.#deps.grantFor(message, at);
+    return terms !== undefined && (this.#isImported(at) || (terms.qos > 0 && message.qos > 0)) ? terms : undefined;
+  }
+
+  #isImported({ shard, offset }: StoredAt): boolean {
+    return shard === 0 && offset < (this.#deps.log.importedEnd ?? 0);
   }
 }
 

@@ -74,6 +74,10 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     return this.#waiting.peek();
   }
 
+  at(index: number): T | undefined {
+    return this.#waiting.at(index);
+  }
+
   /** Queues the item, or drops it and reports the drop for `who`. */
   push(item: T, who: QueueOwner): 'waits' | 'dropped' {
     const { options, stats, queueBudget } = this.#deps;

@@ -6,7 +6,7 @@ import { waitAtMost } from '@robustmq/stdx/pause';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { type Activity, type Peer, type Poll, sendPoll } from './activity-polls.js';
 import type { AlarmStore, AlarmStoreDeps } from './alarm-store.js';
-import type { SilenceReport } from './silence-report.js';
+import type { SilenceReport, WatchedQuery, WatchedTopics } from './silence-report.js';
 import { DAY, GRACE, LEARNED } from './topic-history.js';
 import { TOPICS_MAX, TopicTable } from './topic-table.js';
 import { limitLookup, type WatchRule } from './watch-rules.js';
@@ -94,6 +94,10 @@ export class SilenceMonitor {
     const graceMs = Math.max(0, this.table.interruptedAt + GRACE - this.#now) * 1000;
     const dismissed = [...this.table.dismissed];
     return { state, waitingFor, graceMs, ...this.table.counts, dismissed, alarms: this.table.alarms(this.#now) };
+  }
+
+  watched(query: WatchedQuery): WatchedTopics {
+    return this.table.list(query, this.#now);
   }
 
   /** Stops without saving, because another broker has taken over. */

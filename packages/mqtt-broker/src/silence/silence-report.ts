@@ -14,6 +14,29 @@ export interface SilentTopic {
   readonly longestGapMs: number;
 }
 
+export interface WatchedTopic extends Partial<SilentTopic> {
+  readonly topic: string;
+  /** `learning`: it has no limit yet, and `limitMs` is 0. `dismissed`: it was forgotten, and has no history. */
+  readonly state: 'silent' | 'watched' | 'learning' | 'dismissed';
+  readonly clientId?: string;
+}
+
+export interface WatchedQuery {
+  /** A part of the topic name, in any case, or a topic filter with + or #. */
+  readonly search: string;
+  readonly state?: WatchedTopic['state'] | undefined;
+  /** The list starts after this topic. */
+  readonly after?: string | undefined;
+  readonly limit: number;
+}
+
+export interface WatchedTopics {
+  /** Sorted by name. */
+  readonly topics: readonly WatchedTopic[];
+  /** The number of topics that match, on all pages. */
+  readonly total: number;
+}
+
 /** Topics of one client that stopped together. */
 export interface SilenceAlarm {
   /** The client that last published the topics. Empty for the embedding application and the HTTP API. */

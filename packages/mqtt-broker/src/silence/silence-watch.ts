@@ -9,7 +9,7 @@ import type { Message } from '../protocol/message.js';
 import { type Activity, ActivityBuffer, type Peer, type Poll, sendPoll } from './activity-polls.js';
 import { AlarmStore, type AlarmStoreDeps } from './alarm-store.js';
 import { SilenceMonitor, type SilenceMonitorDeps } from './silence-monitor.js';
-import type { SilenceCounts, SilenceReport } from './silence-report.js';
+import type { SilenceCounts, SilenceReport, WatchedQuery, WatchedTopics } from './silence-report.js';
 import { START } from './topic-history.js';
 import { NAME_LENGTH_MAX } from './topic-table.js';
 import { type LimitLookup, limitLookup, resolveWatchRules, type WatchRule } from './watch-rules.js';
@@ -114,6 +114,11 @@ export class SilenceWatch {
   report(): SilenceReport {
     const state = this.#rules.length === 0 ? 'off' : 'standby';
     return this.#monitor?.report() ?? { ...NO_TOPICS, state, waitingFor: [], graceMs: 0, alarms: [] };
+  }
+
+  /** Lists the known topics with their limits. Returns undefined on a `standby` broker. */
+  watched(query: WatchedQuery): WatchedTopics | undefined {
+    return this.#monitor?.watched(query);
   }
 
   /**

@@ -6,9 +6,18 @@
 // days does not hide the next one. When the head returns, the other topics have their limit to follow.
 
 import { DistinctCount } from '../diagnostics/distinct-count.js';
+import { TopK } from '../diagnostics/top-k.js';
+import { whyInvalid } from '../log/stream-config-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { topicMatches } from '../protocol/topic-filter.js';
-import type { SilenceAlarm, SilenceCounts, SilentTopic } from './silence-report.js';
+import type {
+  SilenceAlarm,
+  SilenceCounts,
+  SilentTopic,
+  WatchedQuery,
+  WatchedTopic,
+  WatchedTopics,
+} from './silence-report.js';
 import { DAY, GRACE, type HistoryRow, LEARNED, type Publication, START, TopicHistory } from './topic-history.js';
 import type { LimitLookup } from './watch-rules.js';
 
@@ -232,6 +241,30 @@ export class TopicTable {
     return [...members]
       .sort(([one], [other]) => other.since - one.since)
       .map(([alarm, topics]) => ({ clientId: alarm.client, isRetained: this.#isRaised(alarm), topics }));
+  }
+
+  list({ search, state: wanted, after, limit }: WatchedQuery, now: number): WatchedTopics {
+    const [isFilter, part] = [/[+#]/.test(search) && whyInvalid(search) === undefined, search.toLowerCase()];
+    const first = new TopK<string>(limit, (one, other) => (one < other ? -1 : 1));
+    let total = 0;
+    for (const name of [...this.#topics.keys(), ...this.dismissed]) {
+      if (!(isFilter ? topicMatches(search, name) : part === '' || name.toLowerCase().includes(part))) continue;
+      if (wanted !== undefined && this.#stateOf(name) !== wanted) continue;
+      total++;
+      if (after === undefined || name > after) first.offer(name);
+    }
+    const topics = first.items.map((topic): WatchedTopic => {
+      const [history, state] = [this.#topics.get(topic), this.#stateOf(topic)];
+      return history ? { ...history.describe(topic, now), state, clientId: history.client } : { topic, state };
+    });
+    return { topics, total };
+  }
+
+  #stateOf(name: string): WatchedTopic['state'] {
+    const history = this.#topics.get(name);
+    if (history === undefined) return 'dismissed';
+    if (this.#silent.has(name)) return 'silent';
+    return history.limit === undefined ? 'learning' : 'watched';
   }
 
   /** `watched` is as of the last sweep. */
