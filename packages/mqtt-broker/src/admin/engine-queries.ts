@@ -159,7 +159,7 @@ export class EngineQueries {
     return session && this.#clients.of(session);
   }
 
-  /** Reads a session's queue without consuming it. Returns undefined if it is not on this broker. Errors: StorageError. */
+  /** Reads a session's queue without consuming it. Returns undefined for an unknown session. Errors: StorageError. */
   async queue(clientId: string, query: QueueQuery): Promise<QueuePage | undefined> {
     const session = this.#deps.sessions.get(clientId);
     return session && (await peekQueue(session, query, this.#deps.log));

@@ -181,7 +181,7 @@ class QueueScan {
   }
 }
 
-/** Returns how many records one read from `from` should cover, so that a sparse queue does not cost a full page each. */
+/** Returns how many records one read should cover, so that a sparse queue does not cost a full page per message. */
 function spanFrom(ranges: OffsetRanges, from: number): number {
   let end = from + 1;
   for (const range of ranges.valuesFrom(from)) {
