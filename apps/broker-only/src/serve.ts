@@ -1,6 +1,6 @@
 // The startup sequence of broker-only: the steps of robust-server, without the metadata service.
 
-import { answerQueries, dashboardUrl, startHttp } from '@robustmq/admin';
+import { answerQueries, auditOfflineChanges, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
   connectMetaRole,
   metaHint,
@@ -25,6 +25,7 @@ export async function serve(node: Node): Promise<void> {
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal, journal }),
   );
+  await auditOfflineChanges(node, meta.client);
   await serveClients(node, { meta, registration, journal });
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
 }

@@ -1,6 +1,6 @@
 // The startup sequence of meta-only: the steps of robust-server, without the journal and the broker.
 
-import { answerQueries, dashboardUrl, startHttp } from '@robustmq/admin';
+import { answerQueries, auditOfflineChanges, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
   metaHint,
   type Node,
@@ -20,6 +20,7 @@ export async function serve(node: Node): Promise<void> {
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal }),
   );
+  await auditOfflineChanges(node, meta.client);
   await steps.step(STEPS.ready, {}, () => reportReady(node, registration, dashboardUrl));
   await warnOfMessages(node, meta.client);
 }

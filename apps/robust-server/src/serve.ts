@@ -1,7 +1,7 @@
 // The startup sequence of a server. Each step returns once the next step can rely on it. Shutdown closes the steps in
 // reverse order.
 
-import { answerQueries, dashboardUrl, startHttp } from '@robustmq/admin';
+import { answerQueries, auditOfflineChanges, dashboardUrl, startHttp } from '@robustmq/admin';
 import {
   connectMetaRole,
   metaHint,
@@ -38,6 +38,7 @@ export async function serve(node: Node): Promise<void> {
   const registration = await steps.step(STEPS.registration, {}, (signal) =>
     startRegistration(node, meta.client, { signal, journal }),
   );
+  await auditOfflineChanges(node, meta.client);
 
   // Join the other brokers, or wait on standby while the other roles keep running. The broker recovers its
   // sessions and then opens its listeners.

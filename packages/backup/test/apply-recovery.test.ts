@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
-import { applyRecovery, requestPath, writeRequest } from '@robustmq/roles';
+import { applyRecovery, createTerminal, requestPath, writeRequest } from '@robustmq/roles';
 import { readRequest } from '@robustmq/roles/testing';
 import { nodeDisk } from '@robustmq/wal';
 import { recoverCluster } from '../src/recovery/recover-command.js';
@@ -52,13 +52,23 @@ it('a recovery request of an earlier version has no addresses, and is valid', as
 it('a recovery is not requested on the second of two survivors once the first has recovered', async () => {
   await using cluster = await StoppedCluster.of(5);
   const said: string[] = [];
+  const write = (line: string) => said.push(line);
   const terminal = {
-    print: (line: string) => said.push(line),
-    input: new PassThrough(),
-    stop: new AbortController().signal,
+    ...createTerminal(
+      {},
+      {
+        writeOutput: write,
+        writeError: write,
+        isOutputTerminal: false,
+        input: new PassThrough(),
+        stop: new AbortController().signal,
+      },
+    ),
+    auditOffline: async (_config: unknown, what: string) => void write(what),
   };
   await recoverCluster(cluster.loaded(1), { lost: '2,3,4,5' }, terminal);
   expect(said).toContain('done; start this node');
+  expect(said).toContain('recovered the cluster without node 2, 3, 4, 5');
   const second = cluster.whileRunning(1, () => recoverCluster(cluster.loaded(2), { lost: '3,4,5' }, terminal));
   await expect(second).rejects.toThrow(`node 1 at ${cluster.addressOf(1)} has already recovered without this node`);
 }, 60_000);

@@ -3,8 +3,8 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, networkInterfaces, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { checkBridges, checkDataDirectoryEmpty } from '@robustmq/roles';
+import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { checkBridges, checkDataDirectoryEmpty, type Terminal } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { nextTurn } from '@robustmq/stdx/pause';
@@ -36,6 +36,8 @@ export interface ImportDeps {
   /** Runs `config check`. */
   readonly check: (loaded: LoadedConfig, warn: (line: string) => unknown) => Promise<void>;
   readonly print: (line: string) => unknown;
+  readonly result: Terminal['result'];
+  readonly auditOffline: (config: Config, what: string) => Promise<void>;
   /** Cancels the import. */
   readonly stop?: AbortSignal;
 }
@@ -82,6 +84,7 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
     await nextTurn(systemClock); // receives a signal that arrived during the conversion
     assertNotCancelled(deps);
     if (!dryRun) await destination.write(settings, toml, fill);
+    if (!dryRun && fill) await deps.auditOffline(loaded.config, `imported the Mosquitto broker of ${resolve(file)}`);
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
@@ -91,11 +94,12 @@ export async function importMosquitto(flags: ImportFlags, deps: ImportDeps): Pro
     ...(destination.backup === undefined ? [] : [`${destination.backup}, the previous settings file`]),
     ...(converted.database === undefined ? [] : [dataPath]),
   ];
-  for (const line of [...report.lines(), ...labelled(dryRun ? 'would write' : 'written', written)]) deps.print(line);
-  deps.print(
-    dryRun
-      ? 'dry run: nothing was changed'
-      : `done: start the service, or the server with --config ${destination.file}`,
+  const last = dryRun
+    ? 'dry run: nothing was changed'
+    : `done: start the service, or the server with --config ${destination.file}`;
+  deps.result(
+    { dryRun, imported: report.of('imported'), differs: report.of('differs'), skipped: report.of('skipped'), written },
+    [...report.lines(), ...labelled(dryRun ? 'would write' : 'written', written), last],
   );
   return EXIT_CODES.ok;
 }

@@ -1,2 +1,2 @@
 export { importBridges } from './import-bridges.js';
-export { type ImportDeps, importMosquitto } from './import-command.js';
+export { importMosquitto } from './import-command.js';

@@ -47,15 +47,18 @@ export class ImportFixture implements Disposable {
   async run(flags: Partial<ImportFlags> = {}, stop: AbortSignal = new AbortController().signal): Promise<void> {
     this.output = '';
     const defaults = { file: this.path('mosquitto.conf'), config: this.path('new.toml'), dataPath: this.path('new') };
+    const print = (line: string) => {
+      this.output += `${line.replaceAll(`${this.directory}/`, '')}\n`;
+    };
     await importMosquitto(
       { ...defaults, ...flags },
       {
         load: ({ config, dataPath }) => loadConfig({ file: config, dataPath, environment: readEnvironment({}) }),
         check: (loaded, warn) => checkConfig({ app: APP, loaded }, warn),
         stop,
-        print: (line) => {
-          this.output += `${line.replaceAll(`${this.directory}/`, '')}\n`;
-        },
+        print,
+        result: (_json, text) => void [text].flat().map(print),
+        auditOffline: async () => {},
       },
     );
   }

@@ -127,6 +127,11 @@ export const RUNTIME_ERRORS = {
     exitCode: EXIT_CODES.runtime,
     when: 'a file of a backup is missing, truncated or corrupt; the message names it',
   },
+  DECLINED: {
+    next: 'never',
+    exitCode: EXIT_CODES.runtime,
+    when: 'a command asked before destroying data, and the answer was not yes',
+  },
   INTERRUPTED: {
     next: 'never',
     exitCode: EXIT_CODES.interrupted,

@@ -13,7 +13,7 @@ import {
   runMain,
   withVisibleMarks,
 } from '@robustmq/node-runtime';
-import { commandOf, withRunningAddresses } from '@robustmq/roles';
+import { commandOf, createTerminal, withRunningAddresses } from '@robustmq/roles';
 import { type Command, command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
 import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
 import { tryRules, tryRulesCommand } from './acl-dry-run.js';
@@ -24,6 +24,7 @@ import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { cancellable } from './cancellation.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
+import { localUser, type Open, offlineAuditor } from './command-context.js';
 import { sectionsOf } from './command-sections.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
 import { dashboardCommand, printLoginUrl } from './dashboard-login-command.js';
@@ -32,7 +33,6 @@ import { importCommand } from './import-command-line.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster-config.js';
-import { loadWithIdentity } from './node-id-from-directory.js';
 import { META_GROUP, recoveryCommands } from './recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
 import { rewindCommand } from './rewind-command.js';
@@ -73,8 +73,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
   const load = (flags: ConfigFlags) => loadFor(app, context, flags);
   /** Loads the configuration for commands that connect to a running cluster. */
   const running = (flags: ConfigFlags) => withRunningAddresses(load(flags));
-  /** Loads the configuration for commands that work on the existing data directory of a node. */
-  const existing = (flags: ConfigFlags) => loadWithIdentity(load, flags);
+  const open = opener(app, context);
   const remark = (text: string) => process.stderr.write(`${asText(text)}\n`);
   const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
   const stoppable = { ...terminal, stop: context.stopSignal };
@@ -102,25 +101,12 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),
-      importCommand(app, { load, print, stop: context.stopSignal }),
+      importCommand(app, open),
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
       ...backupCommands({ version: app.version, load, running, terminal: stoppable }),
-      ...recoveryCommands({
-        repair: async (flags) => {
-          const isRead = process.stdout.isTTY === true;
-          return (await import('@robustmq/backup')).repairNode(existing(flags), flags, {
-            ...stoppable,
-            isRead,
-          });
-        },
-        recover: async (flags) => (await import('@robustmq/backup')).recoverCluster(existing(flags), flags, stoppable),
-        restore: async (flags) => (await import('@robustmq/backup')).restoreCluster(load(flags), flags, stoppable),
-        repairMeta: async (flags) =>
-          (await import('@robustmq/backup')).repairMeta(existing(flags).config, flags, print),
-        restoreMeta: async (flags) => (await import('@robustmq/backup')).restoreMeta(load(flags).config, flags, print),
-      }),
+      ...recoveryCommands(open),
     ],
     examples: [
       { typed: 'start', does: 'start with data in ./data' },
@@ -130,6 +116,23 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       { typed: 'users add ann', does: 'add a user who can connect from any machine' },
     ],
     epilogue: `Precedence of settings: defaults < file < environment (ROBUSTMQ_…) < --set. List all settings: ${app.name} config print`,
+  };
+}
+
+function opener(app: App, context: Required<RunContext>): Open {
+  return (flags) => {
+    const terminal = createTerminal(flags, {
+      writeOutput: (line) => print(commandOf(app.name, line)),
+      writeError: (line) => process.stderr.write(`${asText(line)}\n`),
+      isOutputTerminal: process.stdout.isTTY === true,
+      input: process.stdin,
+      stop: context.stopSignal,
+    });
+    return {
+      ...terminal,
+      load: () => loadFor(app, context, flags),
+      auditOffline: offlineAuditor(localUser(context.environment), terminal.remark),
+    };
   };
 }
 

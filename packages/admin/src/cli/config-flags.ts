@@ -31,3 +31,6 @@ export const START_FLAGS = {
 
 /** The flag of commands that can print JSON. */
 export const JSON_FLAG = { json: { type: 'boolean', describe: 'print JSON' } } as const;
+
+/** The flag of commands that destroy data. */
+export const YES_FLAG = { yes: { type: 'boolean', alias: 'y', describe: 'do not ask for confirmation' } } as const;

@@ -1,15 +1,11 @@
 // Defines the `import` command.
 
-import type { ImportDeps } from '@robustmq/mosquitto-import';
-import type { ExitCode } from '@robustmq/node-runtime';
 import type { AppIdentity } from '@robustmq/roles';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
-import { CONFIG_FLAGS } from './config-flags.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, Open } from './command-context.js';
+import { CONFIG_FLAGS, JSON_FLAG } from './config-flags.js';
 
-export function importCommand(
-  app: AppIdentity,
-  { load, print, stop }: Required<Omit<ImportDeps, 'check'>>,
-): Command<Promise<ExitCode>> {
+export function importCommand(app: AppIdentity, open: Open): AdminCommand {
   return command({
     typed: 'import <file>',
     about: 'import the settings, users, sessions and messages of a Mosquitto broker',
@@ -21,6 +17,7 @@ export function importCommand(
       accept: { type: 'string', array: true, nargs: 1, describe: 'import although this option cannot be enforced' },
       'mosquitto-version': { type: 'string', describe: 'the version that used these files: 1.6, 2.0 or 2.1' },
       hostname: { type: 'string', describe: 'the host name that Mosquitto had, for the client ids of its bridges' },
+      ...JSON_FLAG,
       'dry-run': { type: 'boolean', describe: 'print the report and change nothing' },
     },
     examples: [
@@ -30,7 +27,15 @@ export function importCommand(
     run: async (flags) => {
       const { checkConfig } = await import('@robustmq/roles');
       const { importMosquitto } = await import('@robustmq/mosquitto-import');
-      return importMosquitto(flags, { load, print, stop, check: (loaded, warn) => checkConfig({ app, loaded }, warn) });
+      const { print, result, stop, auditOffline } = open(flags);
+      return importMosquitto(flags, {
+        load: (given) => open(given).load(),
+        print,
+        result,
+        stop,
+        auditOffline,
+        check: (loaded, warn) => checkConfig({ app, loaded }, warn),
+      });
     },
   });
 }

@@ -1,15 +1,9 @@
 // Defines the disaster recovery commands.
 
-import type {
-  RecoverFlags,
-  RepairDirectoryFlags,
-  RepairFlags,
-  RestoreClusterFlags,
-  RestoreFlags,
-} from '@robustmq/backup';
-import type { ExitCode } from '@robustmq/node-runtime';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
-import { CONFIG_FLAGS, type ConfigFlags } from './config-flags.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, Open } from './command-context.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, YES_FLAG } from './config-flags.js';
+import { loadWithIdentity } from './node-id-from-directory.js';
 
 export const META_GROUP = { meta: 'repair or restore the metadata of a stopped node' };
 
@@ -17,6 +11,7 @@ const REPAIR_DIRECTORY_FLAGS = {
   ...CONFIG_FLAGS,
   yes: {
     type: 'boolean',
+    alias: 'y',
     describe:
       'repair without prompting. By default, the command reports the damage and any data loss, and prompts for confirmation',
   },
@@ -28,18 +23,23 @@ const REPAIR_DIRECTORY_FLAGS = {
 
 const RECOVER_FLAGS = {
   ...CONFIG_FLAGS,
+  ...JSON_FLAG,
+  ...YES_FLAG,
   lost: {
     type: 'string',
     describe:
-      'the nodes to declare lost, such as 2,3; skips the prompt. By default, the command shows the plan and prompts for confirmation',
+      'the nodes to declare lost, such as 2,3. Without a terminal, the command only shows the plan unless this flag or --yes is given',
   },
 } as const;
 
 const REPAIR_FLAGS = {
   ...CONFIG_FLAGS,
+  ...JSON_FLAG,
+  ...YES_FLAG,
   confirm: {
     type: 'boolean',
-    describe: 'apply the changes; by default, the command only shows the plan',
+    describe:
+      'the same as --yes. Without either, the command shows the plan, and applies it only if you confirm on a terminal',
   },
 } as const;
 
@@ -51,6 +51,7 @@ const TAKE_OVER_FLAG = {
 
 const RESTORE_FLAGS = {
   ...CONFIG_FLAGS,
+  ...JSON_FLAG,
   from: { type: 'string', demandOption: true, describe: 'the snapshot file written by etcdctl snapshot save' },
   'take-over': TAKE_OVER_FLAG,
 } as const;
@@ -72,15 +73,9 @@ const CLUSTER_RESTORE_FLAGS = {
   'take-over': TAKE_OVER_FLAG,
 } as const;
 
-export interface RecoveryHandlers {
-  readonly repair: (flags: ConfigFlags & RepairDirectoryFlags) => Promise<ExitCode>;
-  readonly recover: (flags: ConfigFlags & RecoverFlags) => Promise<ExitCode>;
-  readonly restore: (flags: ConfigFlags & RestoreClusterFlags) => Promise<ExitCode>;
-  readonly repairMeta: (flags: ConfigFlags & RepairFlags) => Promise<ExitCode>;
-  readonly restoreMeta: (flags: ConfigFlags & RestoreFlags) => Promise<ExitCode>;
-}
-
-export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode>>[] {
+export function recoveryCommands(open: Open): AdminCommand[] {
+  /** Loads the configuration of a command that works on the existing data directory of a node. */
+  const existing = (flags: ConfigFlags) => loadWithIdentity((given) => open(given).load(), flags);
   return [
     command({
       typed: 'repair',
@@ -91,7 +86,14 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
         { typed: 'repair --data-path /var/lib/robustmq', does: 'report the damage and prompt for confirmation' },
         { typed: 'repair --yes', does: 'repair without prompting' },
       ],
-      run: on.repair,
+      run: async (flags) => {
+        const json = flags.json ?? process.stdout.isTTY !== true;
+        return (await import('@robustmq/backup')).repairNode(
+          existing(flags),
+          { yes: flags.yes, json },
+          open({ ...flags, json }),
+        );
+      },
     }),
     command({
       typed: 'recover',
@@ -104,7 +106,7 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
           does: 'run on a surviving node; shows the plan and prompts for confirmation',
         },
       ],
-      run: on.recover,
+      run: async (flags) => (await import('@robustmq/backup')).recoverCluster(existing(flags), flags, open(flags)),
     }),
     command({
       typed: 'restore',
@@ -116,15 +118,15 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
         { typed: 'restore --from /backup --take-over', does: 'and inherit the external storage and bridges' },
         { typed: 'restore --from snapshot.db --journal /mnt/old/journal', does: 'into an empty data directory' },
       ],
-      run: on.restore,
+      run: async (flags) => (await import('@robustmq/backup')).restoreCluster(open(flags).load(), flags, open(flags)),
     }),
     command({
       typed: 'meta repair',
       about: 'recover from permanent loss of the metadata quorum: make this stopped node a single-node cluster',
       args: {},
       flags: REPAIR_FLAGS,
-      examples: [{ typed: 'meta repair --config robust-server.toml', does: 'show the plan without applying it' }],
-      run: on.repairMeta,
+      examples: [{ typed: 'meta repair --config robust-server.toml', does: 'show the plan and ask for confirmation' }],
+      run: async (flags) => (await import('@robustmq/backup')).repairMeta(existing(flags).config, flags, open(flags)),
     }),
     command({
       typed: 'meta restore',
@@ -132,7 +134,8 @@ export function recoveryCommands(on: RecoveryHandlers): Command<Promise<ExitCode
       args: {},
       flags: RESTORE_FLAGS,
       examples: [{ typed: 'meta restore --from snapshot.db', does: 'restore only the metadata, without messages' }],
-      run: on.restoreMeta,
+      run: async (flags) =>
+        (await import('@robustmq/backup')).restoreMeta(open(flags).load().config, flags, open(flags)),
     }),
   ];
 }

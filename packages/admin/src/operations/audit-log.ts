@@ -17,9 +17,8 @@ const LENGTH_MAX = 1000;
 
 const entry = z.object({ who: z.string(), from: z.string(), what: z.string() });
 
-export interface Change extends z.output<typeof entry> {
-  readonly atMs: number;
-}
+export const Change = entry.extend({ atMs: z.int().nonnegative() });
+export type Change = z.output<typeof Change>;
 
 export class AuditLog {
   readonly #meta: MetaClient;
@@ -31,8 +30,8 @@ export class AuditLog {
   }
 
   /** Errors: MetaError. */
-  async add({ who, from, what }: Omit<Change, 'atMs'>): Promise<void> {
-    const time = String(this.#clock.wallTime()).padStart(15, '0');
+  async add({ who, from, what, atMs }: Omit<Change, 'atMs'> & { readonly atMs?: number }): Promise<void> {
+    const time = String(atMs ?? this.#clock.wallTime()).padStart(15, '0');
     const short = what.length > LENGTH_MAX ? `${what.slice(0, LENGTH_MAX)}…` : what;
     const value = Buffer.from(JSON.stringify({ who, from, what: short }));
     await this.#meta.put(`${PREFIX}${time}-${randomBytes(4).toString('hex')}`, value);

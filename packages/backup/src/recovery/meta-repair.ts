@@ -2,22 +2,24 @@
 
 import { join } from 'node:path';
 import { planRepair, type RepairPlan, repairQuorum } from '@robustmq/meta-raft';
-import { type Config, EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
+import type { Config } from '@robustmq/node-runtime';
 import { metaDirectoryError, preserveOwnership, randomSeed } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
+import type { OfflineTerminal } from './offline-terminal.js';
 
 export interface RepairFlags {
+  readonly yes?: boolean | undefined;
   readonly confirm?: boolean | undefined;
 }
 
-/** Prints the plan, and applies it with `--confirm`. See docs/recovery.md. */
+/** Prints the plan, and applies it if it is confirmed. See docs/recovery.md. */
 export async function repairMeta(
   config: Config,
-  { confirm }: RepairFlags,
-  print: (line: string) => unknown,
-): Promise<ExitCode> {
+  flags: RepairFlags,
+  { asks, confirm, result, auditOffline }: OfflineTerminal,
+): Promise<undefined> {
   const options = {
     nodeId: config.node_id,
     clusterName: config.cluster_name,
@@ -26,18 +28,22 @@ export async function repairMeta(
   const deps = { disk: nodeDisk(), clock: systemClock, prng: createPrng(randomSeed()) };
   using _ownership = preserveOwnership(config);
   try {
-    if (!confirm) {
-      for (const line of linesOf(await planRepair(options, deps))) print(line);
-      print('nothing was changed; run it again with --confirm to apply this plan');
-      return EXIT_CODES.ok;
+    const isConfirmed = flags.yes || flags.confirm;
+    if (!isConfirmed) {
+      const plan = await planRepair(options, deps);
+      if (!asks) {
+        const advice = 'nothing was changed; run it again with --confirm to apply this plan';
+        return result({ ...plan, applied: false }, [...linesOf(plan), advice]);
+      }
+      await confirm(() => linesOf(plan).join('\n'));
     }
     const done = await repairQuorum(options, deps);
-    for (const line of linesOf(done)) print(line);
-    print(`done; the original files are backed up in ${done.backup}`);
-    print(
+    await auditOffline(config, `made node ${done.node} the only voter, and declared lost: ${done.lost.join(', ')}`);
+    return result({ ...done, applied: true }, [
+      ...(isConfirmed ? linesOf(done) : []),
+      `done; the original files are backed up in ${done.backup}`,
       `start this node, then add nodes: each with meta.join = true, an empty directory, and an id other than ${done.lost.join(', ')}`,
-    );
-    return EXIT_CODES.ok;
+    ]);
   } catch (error) {
     throw metaDirectoryError(error);
   }

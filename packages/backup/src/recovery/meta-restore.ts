@@ -13,6 +13,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { assertNotArchive } from '../backups/backup-location.js';
 import { assertMayRestore, separateCluster } from '../backups/separate-cluster.js';
+import type { OfflineTerminal } from './offline-terminal.js';
 
 export interface RestoreFlags {
   readonly from: string;
@@ -23,7 +24,7 @@ export interface RestoreFlags {
 export async function restoreMeta(
   config: Config,
   { from: file, takeOver = false }: RestoreFlags,
-  print: (line: string) => unknown,
+  { print, result, auditOffline }: OfflineTerminal,
 ): Promise<ExitCode> {
   const { node_id: nodeId, cluster_name: clusterName } = config;
   const nowMs = systemClock.wallTime();
@@ -44,7 +45,10 @@ export async function restoreMeta(
     print(
       "this cluster does not use the original's messages in Redis, PostgreSQL, S3 or tiered storage, nor its bridges. If the original is lost, restore with --take-over instead",
     );
-  print(`done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`);
-  print('start it, then add nodes: each with meta.join = true, an empty directory, and a unique id');
+  await auditOffline(config, `restored the metadata from ${file}`);
+  result({ nodeId, keys, revision, takeOver }, [
+    `done: ${keys} keys, as of revision ${revision}. Node ${nodeId} is now a single-node cluster`,
+    'start it, then add nodes: each with meta.join = true, an empty directory, and a unique id',
+  ]);
   return EXIT_CODES.ok;
 }

@@ -6,7 +6,6 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
 import { type GiveUpReport, giveUpNodes, listJournalNodes, lookAtGivingUp } from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
@@ -44,17 +43,12 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
+import type { OfflineTerminal } from './offline-terminal.js';
 import { findLostNodes, nothingToRecover, type Survey } from './select-lost-nodes.js';
 
 export interface RecoverFlags {
   readonly lost?: string | undefined;
-}
-
-export interface RecoverTerminal {
-  readonly print: (line: string) => unknown;
-  readonly input: Readable & { readonly isTTY?: boolean };
-  /** Cancels the command, unless the recovery has begun. */
-  readonly stop: AbortSignal;
+  readonly yes?: boolean | undefined;
 }
 
 /** How long to wait for a quorum. An election takes one or two seconds. */
@@ -72,9 +66,9 @@ const COPIES_MAX = 3;
 export async function recoverCluster(
   loaded: LoadedConfig,
   flags: RecoverFlags,
-  terminal: RecoverTerminal,
+  terminal: OfflineTerminal,
 ): Promise<ExitCode> {
-  const { print, stop } = terminal;
+  const { print, result, stop } = terminal;
   const running = await withRunningAddresses(loaded).catch((error: unknown) => {
     if (error instanceof RuntimeError && error.code === 'NO_ANSWER') return undefined; // a stopped single node
     throw error;
@@ -91,16 +85,22 @@ export async function recoverCluster(
   const surveyed = hasLeader ? await surveyLiveCluster(config, wanted) : await surveyCopy(config, wanted);
   if (stop.aborted) throw interrupted(NOTHING_CHANGED);
   if ('nobodyLost' in surveyed) {
-    print(nothingToRecover(surveyed.nobodyLost));
+    result({ applied: false, lostNodes: [], lostRanges: [] }, nothingToRecover(surveyed.nobodyLost));
     return EXIT_CODES.ok;
   }
   const { survey, lost, report } = surveyed;
   for (const line of describe(survey, lost, report)) print(line);
-  const answer = wanted === undefined ? await confirmPlan(lost, terminal) : 'confirmed';
-  if (answer !== 'confirmed') return answer;
+  const outcome = (applied: boolean) => ({ applied, lostNodes: lost, lostRanges: report.lost });
+  if (wanted !== undefined) await terminal.confirm(() => `this declares node ${lost.join(', ')} permanently lost`);
+  const answer = wanted !== undefined || flags.yes ? 'confirmed' : await confirmPlan(lost, terminal);
+  if (answer !== 'confirmed') {
+    result(outcome(false), []);
+    return answer;
+  }
   if (hasLeader) await declareLostOnLiveCluster(config, lost);
   else await requestLocalRecovery(config, { lost, addresses: onlyOf(survey.addresses, lost) }, terminal);
-  for (const line of nextSteps(survey, lost)) print(line);
+  await terminal.auditOffline(config, `recovered the cluster without node ${lost.join(', ')}`);
+  result(outcome(true), nextSteps(survey, lost));
   return EXIT_CODES.ok;
 }
 
@@ -214,14 +214,20 @@ async function surveyOf(config: Config, meta: MetaClient, plan: RepairPlan | und
 }
 
 /** Prompts for confirmation. Returns the exit code of the command if the plan is not confirmed. */
-export async function confirmPlan(lost: readonly number[], terminal: RecoverTerminal): Promise<'confirmed' | ExitCode> {
+export async function confirmPlan(
+  lost: readonly number[],
+  terminal: Pick<OfflineTerminal, 'print' | 'input' | 'stop'>,
+): Promise<'confirmed' | ExitCode> {
   if (await isConfirmed(lost, terminal)) return 'confirmed';
   terminal.print(`nothing was changed; to apply this plan, add --lost ${lost.join(',')}`);
   // Without a terminal, only the plan was requested.
   return terminal.input.isTTY === true ? EXIT_CODES.runtime : EXIT_CODES.ok;
 }
 
-async function isConfirmed(lost: readonly number[], { input, stop }: RecoverTerminal): Promise<boolean> {
+async function isConfirmed(
+  lost: readonly number[],
+  { input, stop }: Pick<OfflineTerminal, 'input' | 'stop'>,
+): Promise<boolean> {
   if (input.isTTY !== true) return false;
   const question = `type the ids of these nodes to declare them permanently lost (${lost.join(',')}): `;
   const typed = await prompt(question, input, stop);
@@ -242,7 +248,7 @@ function onlyOf(addresses: ReadonlyMap<number, string>, nodes: readonly number[]
 async function requestLocalRecovery(
   config: Config,
   order: RecoveryRequest,
-  { print, stop }: RecoverTerminal,
+  { print, stop }: OfflineTerminal,
 ): Promise<void> {
   const disk = nodeDisk();
   {

@@ -17,14 +17,18 @@ export interface Environment {
   readonly debug: boolean;
   /** The value of PATH. */
   readonly path?: string;
+  /** SUDO_USER: the user who ran this process with sudo. */
+  readonly sudoUser?: string;
+  /** ROBUSTMQ_TOKEN: the API token of commands with `--url`. */
+  readonly token?: string;
   /** Why TZ cannot be used, and what to do. */
   readonly zoneProblem?: string;
 }
 
 export const ENVIRONMENT_PREFIX = 'ROBUSTMQ_';
 
-/** Variables for the launcher or runMain. They are not settings and are not reported as unknown. */
-const NOT_SETTINGS = new Set(['ROBUSTMQ_NODE', 'ROBUSTMQ_NODE_OPTIONS', 'ROBUSTMQ_DEBUG']);
+/** Variables for the launcher, runMain or commands. They are not settings and are not reported as unknown. */
+const NOT_SETTINGS = new Set(['ROBUSTMQ_NODE', 'ROBUSTMQ_NODE_OPTIONS', 'ROBUSTMQ_DEBUG', 'ROBUSTMQ_TOKEN']);
 
 /** Variables that Kubernetes and Docker links inject into every container if a service is named robustmq. */
 const SERVICE_VARIABLES =
@@ -40,8 +44,11 @@ export function readEnvironment(variables: NodeJS.ProcessEnv = process.env): Env
     else if (!/SERVICE_|PORT_\d/.test(name) && !/^(tcp|udp|sctp):\/\//.test(value)) ignored.push(name);
   }
   const debug = variables['ROBUSTMQ_DEBUG'] ?? '';
+  const { SUDO_USER: sudoUser, ROBUSTMQ_TOKEN: token } = variables;
   return {
     settings,
+    ...(sudoUser && { sudoUser }),
+    ...(token && { token }),
     ...(ignored.length > 0 && { ignored }),
     noColor: (variables['NO_COLOR'] ?? '') !== '' || variables['TERM'] === 'dumb',
     debug: debug !== '' && debug !== '0',

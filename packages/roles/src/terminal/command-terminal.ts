@@ -1,0 +1,61 @@
+// The input and output of a command: text or JSON, and the confirmation before data is destroyed.
+
+import type { Readable } from 'node:stream';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { NOTHING_CHANGED, prompt } from './interruption.js';
+
+export interface Terminal {
+  /** Prints progress or a plan. With `--json` it goes to standard error, so that the output is one JSON value. */
+  readonly print: (line: string) => unknown;
+  /** Prints a note separately from the result, so that a script does not mistake "no users" for a user name. */
+  readonly remark: (line: string) => unknown;
+  /** Prints the result: `json` with `--json`, and otherwise `text`. */
+  readonly result: (json: object, text: string | readonly string[]) => undefined;
+  /** Prints one item of an endless result. Its JSON is a single line. */
+  readonly item: (json: object, text: string) => undefined;
+  /** Whether `confirm` asks: standard input and output are both terminals, and `--yes` is absent. */
+  readonly asks: boolean;
+  /**
+   * If the terminal asks, shows what would be lost and waits for consent. `preview` returns undefined if nothing would
+   * be lost. Errors: DECLINED; INTERRUPTED.
+   */
+  readonly confirm: (preview: () => string | undefined | Promise<string | undefined>) => Promise<void>;
+  readonly input: Readable & { readonly isTTY?: boolean };
+  /** Aborts when the command is cancelled. */
+  readonly stop: AbortSignal;
+}
+
+export interface TerminalFlags {
+  readonly json?: boolean | undefined;
+  readonly yes?: boolean | undefined;
+}
+
+export interface TerminalStreams extends Pick<Terminal, 'input' | 'stop'> {
+  readonly writeOutput: (line: string) => unknown;
+  readonly writeError: (line: string) => unknown;
+  readonly isOutputTerminal: boolean;
+}
+
+export function createTerminal({ json = false, yes = false }: TerminalFlags, streams: TerminalStreams): Terminal {
+  const { writeOutput, writeError, isOutputTerminal, input, stop } = streams;
+  const print = json ? writeError : writeOutput;
+  const asks = !yes && isOutputTerminal && input.isTTY === true;
+  return {
+    print,
+    remark: writeError,
+    result: (value, text) => {
+      for (const line of json ? [JSON.stringify(value, undefined, 2)] : [text].flat()) writeOutput(line);
+    },
+    item: (value, text) => void writeOutput(json ? JSON.stringify(value) : text),
+    asks,
+    confirm: async (preview) => {
+      const loss = asks ? await preview() : undefined;
+      if (loss === undefined) return;
+      print(loss);
+      if (!/^y(es)?$/i.test((await prompt('Continue? [y/N] ', input, stop)).trim()))
+        throw new RuntimeError('DECLINED', `not confirmed; ${NOTHING_CHANGED}`);
+    },
+    input,
+    stop,
+  };
+}
