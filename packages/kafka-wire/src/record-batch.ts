@@ -1,0 +1,190 @@
+// Encodes Kafka record batches (message format 2). https://kafka.apache.org/documentation/#recordbatch
+//
+//   0 int64 base offset | 8 int32 length | 12 int32 leader epoch, -1 | 16 int8 magic, 2 | 17 CRC-32C of the rest
+//   21 int16 attributes | 23 int32 last offset delta | 27 int64 base timestamp | 35 int64 max timestamp
+//   43 int64 producer id | 51 int16 producer epoch | 53 int32 base sequence | 57 int32 record count | 61 records
+//
+// A record consists of its length, attributes (0), timestamp delta, offset delta, key, value and headers, with numbers
+// encoded as zigzag varints.
+
+import { assert } from '@robustmq/stdx/assert';
+import { crc32c } from './crc32c.js';
+
+export interface KafkaRecord {
+  readonly key: Buffer;
+  /** Null is a tombstone, which deletes the key from a compacted topic. */
+  readonly value: Buffer | null;
+  /** Header names may repeat. */
+  readonly headers: readonly (readonly [name: string, value: string | Buffer])[];
+  /** Unix milliseconds. */
+  readonly timeMs: number;
+}
+
+/** The identity with which Kafka deduplicates retried batches. */
+export interface ProducerId {
+  readonly id: bigint;
+  readonly epoch: number;
+}
+
+interface BatchOrigin {
+  readonly attributes: number;
+  readonly producer: ProducerId;
+  readonly sequence: number;
+}
+
+const HEAD_BYTES = 61;
+const OFFSET_DELTA_MAX = 2 ** 31 - 1;
+const NO_PRODUCER: BatchOrigin = { attributes: 0, producer: { id: -1n, epoch: -1 }, sequence: -1 };
+/** Transactional and control. */
+const MARKER: BatchOrigin = { attributes: 0x30, producer: { id: 0n, epoch: 0 }, sequence: -1 };
+/** The key is version 0 and type 0 (abort). The value is version 0 and coordinator epoch 0. */
+const ABORT = { key: Buffer.alloc(4), value: Buffer.alloc(6), headers: [] };
+
+/** Returns an upper bound on the encoded size. A varint has up to 5 bytes, or 10 for the timestamp. */
+export function recordBytesMax({ key, value, headers }: KafkaRecord): number {
+  let bytes = 36 + key.length + (value?.length ?? 0);
+  for (const [name, text] of headers) bytes += 10 + Buffer.byteLength(name) + Buffer.byteLength(text);
+  return bytes;
+}
+
+/** Encodes the one batch of a Produce request. */
+export function encodeRecordBatch(
+  records: readonly KafkaRecord[],
+  { producer, sequence }: Omit<BatchOrigin, 'attributes'>,
+): Buffer {
+  const writer = new RecordSetWriter(HEAD_BYTES + 256 * records.length, { attributes: 0, producer, sequence });
+  for (const [offset, record] of records.entries()) writer.add(offset, record);
+  return writer.finish();
+}
+
+/** Writes records with ascending offsets into as few batches as possible. It never writes an empty batch. */
+export class RecordSetWriter {
+  readonly #origin: BatchOrigin;
+  #buffer: Buffer;
+  #length = 0;
+  #batchAt = 0;
+  /** The number of records in the open batch. */
+  #count = 0;
+  #baseOffset = 0;
+  #lastOffset = -1;
+  #baseTimeMs = 0;
+  #maxTimeMs = 0;
+
+  constructor(initialBytes: number, origin: BatchOrigin = NO_PRODUCER) {
+    this.#buffer = Buffer.allocUnsafe(initialBytes);
+    this.#origin = origin;
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Returns false and adds nothing if the set would then be larger than `bytesMax`. */
+  add(offset: number, record: KafkaRecord, bytesMax = Number.POSITIVE_INFINITY): boolean {
+    assert(offset > this.#lastOffset, 'offsets must ascend');
+    const { key, value, headers, timeMs } = record;
+    if (offset - this.#baseOffset > OFFSET_DELTA_MAX) this.#closeBatch(this.#origin);
+    const isFirst = this.#count === 0;
+    const timeDelta = isFirst ? 0 : timeMs - this.#baseTimeMs;
+    const offsetDelta = isFirst ? 0 : offset - this.#baseOffset;
+    let size = 1 + varintSize(timeDelta) + varintSize(offsetDelta) + fieldSize(key) + fieldSize(value);
+    size += varintSize(headers.length);
+    for (const [name, text] of headers) size += fieldSize(name) + fieldSize(text);
+    const end = this.#length + (isFirst ? HEAD_BYTES : 0) + varintSize(size) + size;
+    if (end > bytesMax) return false;
+    if (end > this.#buffer.length) this.#grow(end);
+    if (isFirst) this.#openBatch(offset, timeMs);
+    this.#varint(size);
+    this.#buffer[this.#length++] = 0;
+    this.#varint(timeDelta);
+    this.#varint(offsetDelta);
+    this.#field(key);
+    this.#field(value);
+    this.#varint(headers.length);
+    for (const [name, text] of headers) {
+      this.#field(name);
+      this.#field(text);
+    }
+    this.#count++;
+    this.#lastOffset = offset;
+    if (timeMs > this.#maxTimeMs) this.#maxTimeMs = timeMs;
+    return true;
+  }
+
+  /** Adds a transaction abort marker. Consumers move past its offset without delivering it. */
+  addMarker(offset: number, timeMs: number): void {
+    this.#closeBatch(this.#origin);
+    this.add(offset, { ...ABORT, timeMs });
+    this.#closeBatch(MARKER);
+  }
+
+  finish(): Buffer {
+    this.#closeBatch(this.#origin);
+    return this.#buffer.subarray(0, this.#length);
+  }
+
+  #openBatch(offset: number, timeMs: number): void {
+    this.#batchAt = this.#length;
+    this.#length += HEAD_BYTES;
+    this.#baseOffset = offset;
+    this.#baseTimeMs = timeMs;
+    this.#maxTimeMs = timeMs;
+  }
+
+  #closeBatch({ attributes, producer, sequence }: BatchOrigin): void {
+    if (this.#count === 0) return;
+    const batch = this.#buffer.subarray(this.#batchAt, this.#length);
+    batch.writeBigInt64BE(BigInt(this.#baseOffset), 0);
+    batch.writeInt32BE(batch.length - 12, 8);
+    batch.writeInt32BE(-1, 12);
+    batch.writeInt8(2, 16);
+    batch.writeInt16BE(attributes, 21);
+    batch.writeInt32BE(this.#lastOffset - this.#baseOffset, 23);
+    batch.writeBigInt64BE(BigInt(this.#baseTimeMs), 27);
+    batch.writeBigInt64BE(BigInt(this.#maxTimeMs), 35);
+    batch.writeBigInt64BE(producer.id, 43);
+    batch.writeInt16BE(producer.epoch, 51);
+    batch.writeInt32BE(sequence, 53);
+    batch.writeInt32BE(this.#count, 57);
+    batch.writeUInt32BE(crc32c(batch.subarray(21)), 17);
+    this.#count = 0;
+  }
+
+  #grow(bytes: number): void {
+    const larger = Buffer.allocUnsafe(Math.max(bytes, 2 * this.#buffer.length));
+    this.#buffer.copy(larger, 0, 0, this.#length);
+    this.#buffer = larger;
+  }
+
+  #field(value: Buffer | string | null): void {
+    const length = lengthOf(value);
+    this.#varint(length);
+    if (value === null) return;
+    if (typeof value === 'string') this.#buffer.write(value, this.#length);
+    else this.#buffer.set(value, this.#length);
+    this.#length += length;
+  }
+
+  /** Seven bits per byte, least significant first. No bit shifts: timestamp deltas may exceed 32 bits. */
+  #varint(value: number): void {
+    let left = zigzag(value);
+    for (; left >= 0x80; left = Math.floor(left / 0x80)) this.#buffer[this.#length++] = (left & 0x7f) | 0x80;
+    this.#buffer[this.#length++] = left;
+  }
+}
+
+const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
+
+function varintSize(value: number): number {
+  let size = 1;
+  for (let limit = 0x80, encoded = zigzag(value); encoded >= limit; limit *= 0x80) size++;
+  return size;
+}
+
+const lengthOf = (value: Buffer | string | null): number =>
+  typeof value === 'string' ? Buffer.byteLength(value) : (value?.length ?? -1);
+
+function fieldSize(value: Buffer | string | null): number {
+  const length = lengthOf(value);
+  return varintSize(length) + Math.max(length, 0);
+}
