@@ -1,8 +1,22 @@
 // The schemas of the connection, metadata and data APIs. https://kafka.apache.org/protocol#protocol_messages
 
 import { defineApi } from './codec.js';
-import { array, between, bigint64, boolean, bytes, int8, int16, int32, int64, nullable } from './schema.js';
-import { since, string, structs, uuid } from './schema.js';
+import {
+  array,
+  between,
+  bigint64,
+  boolean,
+  bytes,
+  int8,
+  int16,
+  int32,
+  int64,
+  nullable,
+  since,
+  string,
+  structs,
+  uuid,
+} from './schema.js';
 
 /** The value of an authorized-operations field that was not computed. */
 const OPERATIONS_OMITTED = -(2 ** 31);

@@ -8,8 +8,19 @@
 import { ByteReader, UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { KafkaWireError } from './errors.js';
-import { type Decoding, type Fields, type InputOf, int16, int32, nullable } from './schema.js';
-import { skipTaggedFields, string, struct, type Type, type ValueOf } from './schema.js';
+import {
+  type Decoding,
+  type Fields,
+  type InputOf,
+  int16,
+  int32,
+  nullable,
+  skipTaggedFields,
+  string,
+  struct,
+  type Type,
+  type ValueOf,
+} from './schema.js';
 
 interface ApiDescription {
   readonly name: string;

@@ -1,5 +1,35 @@
-export { ApiVersions, DescribeConfigs, DescribeLogDirs, Fetch, InitProducerId, ListOffsets, Metadata, Produce, SaslAuthenticate, SaslHandshake } from './apis.js';
-export { type AnyApi, decodeRequest, decodeRequestHeader, decodeResponse, encodeRequest, encodeResponse, FrameSplitter, type RequestHeader, type RequestInput, type RequestOf, type ResponseInput, type ResponseOf } from './codec.js';
+export {
+  ApiVersions,
+  DescribeConfigs,
+  DescribeLogDirs,
+  Fetch,
+  InitProducerId,
+  ListOffsets,
+  Metadata,
+  Produce,
+  SaslAuthenticate,
+  SaslHandshake,
+} from './apis.js';
+export {
+  type AnyApi,
+  decodeRequest,
+  decodeRequestHeader,
+  decodeResponse,
+  encodeRequest,
+  encodeResponse,
+  FrameSplitter,
+  type RequestHeader,
+  type RequestInput,
+  type RequestOf,
+  type ResponseInput,
+  type ResponseOf,
+} from './codec.js';
 export { ErrorCode, errorName } from './error-codes.js';
 export { KAFKA_WIRE_ERRORS, KafkaWireError } from './errors.js';
-export { encodeRecordBatch, type KafkaRecord, type ProducerId, RecordSetWriter, recordBytesMax } from './record-batch.js';
+export {
+  encodeRecordBatch,
+  type KafkaRecord,
+  type ProducerId,
+  RecordSetWriter,
+  recordBytesMax,
+} from './record-batch.js';

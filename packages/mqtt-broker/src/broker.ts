@@ -15,11 +15,17 @@ import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { BROKER_VERSION } from './broker-version.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
+import { ClientReader } from './connection/client-reader.js';
 import { Connection } from './connection/connection.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
 import { excludeOnChange } from './connection/disconnect-revoked-clients.js';
 import type { HookRunnerDeps } from './connection/hook-runner.js';
 import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge-connection.js';
+import {
+  openReaderListeners,
+  type ReaderListenerOptions,
+  type ReaderListeners,
+} from './connection/reader-listeners.js';
 import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type { ListenedTo, MessageListener } from './delivery/in-process-message-types.js';
 import { type DrainOptions, drainBroker, type PeersAccept, rebalanceClients, type SendAwayOptions } from './drain.js';
@@ -36,6 +42,7 @@ import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolv
 import { MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
+import type { StreamReader } from './streams/stream-reader.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 import { SysTopics } from './sys/sys-topics.js';
 import { type AttachOptions, attachTo, type WebServer } from './transport/attach-websocket.js';
@@ -87,6 +94,7 @@ export class Broker implements AsyncDisposable {
   readonly #access: Access;
   readonly #bans: BanEnforcer;
   readonly #connections: ChurnSet<Connection>;
+  readonly #readers = new Set<ClientReader>();
   readonly #listeners: Listener[] = [];
   /** The connection count of each listener, which continues when serve() reopens the listener. */
   readonly #loads: ListenerLoad[] = [];
@@ -131,7 +139,7 @@ export class Broker implements AsyncDisposable {
       this.#countRejected('connections', address),
     );
     this.#connectionDeps = connectionDeps;
-    excludeOnChange(this.#connections, connectionDeps);
+    excludeOnChange(this.#connections, this.#readers, connectionDeps);
     const numbers: BrokerNumbers = {
       counters,
       flushScheduler,
@@ -179,6 +187,7 @@ export class Broker implements AsyncDisposable {
     extension.current = aedes.attach(this, { connections: this.#connectionDeps, timeoutMs: this.#hookDeps.timeoutMs });
     if (!aedes.isStandalone) permissions?.add(aedes.authorizer);
     for (const connection of this.#connections) connection.joinExtension();
+    for (const reader of this.#readers) reader.close(); // their clients log in again, through the handlers
     if (this.#state === 'closed') void aedes.onBrokerClosed();
     return aedes;
   }
@@ -511,6 +520,34 @@ export class Broker implements AsyncDisposable {
     return this.#engine.consume(topicFilter, options);
   }
 
+  /** Reads streams by offset, and checks no permissions. */
+  get streamReader(): StreamReader {
+    return this.#engine.streamReader;
+  }
+
+  /**
+   * Authenticates and authorizes a client that reads streams over another protocol, like an MQTT client from the same
+   * address. Close the reader with its connection.
+   */
+  openReader(peer: PeerAddress): ClientReader {
+    const reader = new ClientReader(peer, {
+      connections: this.#connectionDeps,
+      mayShare: (client, topicFilter) => this.#access.acl.mayShare(client, topicFilter),
+      onClosed: (closed) => this.#readers.delete(closed),
+    });
+    this.#readers.add(reader);
+    if (this.#state === 'closing' || this.#state === 'closed') reader.close();
+    return reader;
+  }
+
+  /**
+   * Opens listeners for such clients, with the TLS and PROXY protocol support of the MQTT listeners. The caller closes
+   * them. Errors: ADDRESS_IN_USE, INVALID_OPTION.
+   */
+  listenForReaders(options: ReaderListenerOptions): Promise<ReaderListeners> {
+    return openReaderListeners(options, this.#connectionDeps);
+  }
+
   /**
    * Shuts down gracefully: stops accepting connections, sends DISCONNECT 0x8B to MQTT 5 clients, persists session state
    * and closes the engine. Storage and metadata that the caller opened stay open.
@@ -546,6 +583,7 @@ export class Broker implements AsyncDisposable {
     for (const forget of this.#forgetSignals) forget();
     for (const detach of this.#attached) detach();
     this.#sys.close();
+    for (const reader of this.#readers) reader.close();
     const listeners = this.#listeners.map((listener) => listener.close());
     const emptied = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;

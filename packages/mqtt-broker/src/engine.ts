@@ -28,6 +28,7 @@ import type { GroupCoordinator } from './shared-subscriptions/group-coordinator.
 import type { SilenceWatch } from './silence/silence-watch.js';
 import type { InProcessConsumers } from './streams/in-process-consumers.js';
 import type { ReplaySubscriptions } from './streams/replay-subscriptions.js';
+import type { StreamReader } from './streams/stream-reader.js';
 import type { SubscriptionRecheck } from './subscribe/subscription-recheck.js';
 
 interface EngineDeps {
@@ -38,6 +39,7 @@ interface EngineDeps {
   readonly delayed: DelayedPublisher;
   readonly dispatcher: Dispatcher;
   readonly consumers: InProcessConsumers;
+  readonly streamReader: StreamReader;
   readonly recheck: SubscriptionRecheck;
   readonly adoption: OrphanSessionAdoption;
   readonly queries: EngineQueries;
@@ -48,6 +50,7 @@ interface EngineDeps {
 
 export class Engine implements SessionEngine {
   readonly streams: StreamControl;
+  readonly streamReader: StreamReader;
   /** The admin queries. */
   readonly insight: EngineQueries;
   readonly #deps: EngineDeps;
@@ -55,6 +58,7 @@ export class Engine implements SessionEngine {
   constructor(deps: EngineDeps) {
     this.#deps = deps;
     this.streams = deps.streamChanges;
+    this.streamReader = deps.streamReader;
     this.insight = deps.queries;
   }
 

@@ -21,6 +21,8 @@ export type {
   PublishAnswer,
   SubscribeAnswer,
 } from './connection/broker-hooks.js';
+export type { ClientReader, MessageFilter, ReaderLogin } from './connection/client-reader.js';
+export type { ReaderListeners } from './connection/reader-listeners.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
 export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/in-process-message-types.js';
@@ -45,6 +47,7 @@ export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from 
 export { ReasonCode } from './protocol/reason-codes.js';
 export type { SilenceAlarm, SilenceReport, SilentTopic } from './silence/silence-report.js';
 export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
+export type { StreamBounds, StreamInfo, StreamPage, StreamReader, StreamRecord } from './streams/stream-reader.js';
 export type { AttachOptions, WebServer } from './transport/attach-websocket.js';
 export type { TlsOptions } from './transport/tls-credentials.js';
 export type { ClientTransport, PeerAddress, TransportReceiver } from './transport/transport.js';

@@ -10,6 +10,8 @@ export interface EnhancedClient {
   /** The unverified user name from CONNECT. */
   readonly username: string | undefined;
   readonly peer: PeerAddress;
+  /** Default: MQTT. */
+  readonly protocol?: 'kafka' | undefined;
 }
 
 export type EnhancedStep =

@@ -10,7 +10,12 @@
 //   - Malformed messages, mandatory extensions, channel binding and another user's authzid are rejected.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
-import type { EnhancedAuthenticator, EnhancedExchange, EnhancedStep } from './enhanced-authenticator.js';
+import type {
+  EnhancedAuthenticator,
+  EnhancedClient,
+  EnhancedExchange,
+  EnhancedStep,
+} from './enhanced-authenticator.js';
 import { saslPrep } from './sasl-prep.js';
 import { hmac, SCRAM_ITERATIONS, type ScramVerifier, sha256 } from './scram-verifier.js';
 
@@ -42,8 +47,8 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
     return this.#source.scramSize === 0;
   }
 
-  begin(): EnhancedExchange {
-    return new ScramExchange((username) => this.#userOf(username), this.#newNonce);
+  begin(client?: EnhancedClient): EnhancedExchange {
+    return new ScramExchange((username) => this.#userOf(username), this.#newNonce, client?.protocol);
   }
 
   #userOf(username: string): ScramUser {
@@ -69,15 +74,18 @@ interface FirstStep extends ScramUser {
   readonly header: string;
   readonly clientFirstBare: string;
   readonly serverFirst: string;
-  readonly nonce: string;
+  /** The nonces that the final message may carry. */
+  readonly nonces: readonly string[];
 }
 
 class ScramExchange implements EnhancedExchange {
   readonly #userOf: (username: string) => ScramUser;
   readonly #newNonce: () => string;
+  readonly #protocol: EnhancedClient['protocol'];
   #firstStep: FirstStep | undefined;
 
-  constructor(userOf: (username: string) => ScramUser, newNonce: () => string) {
+  constructor(userOf: (username: string) => ScramUser, newNonce: () => string, protocol: EnhancedClient['protocol']) {
+    this.#protocol = protocol;
     this.#userOf = userOf;
     this.#newNonce = newNonce;
   }
@@ -99,15 +107,17 @@ class ScramExchange implements EnhancedExchange {
     const { verifier } = user;
     const nonce = clientNonce + this.#newNonce();
     const serverFirst = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`;
-    this.#firstStep = { username, ...user, header, clientFirstBare: bare, serverFirst, nonce };
+    // Before version 2.6.1, librdkafka repeats its own nonce in front of the combined one.
+    const nonces = this.#protocol === 'kafka' ? [nonce, clientNonce + nonce] : [nonce];
+    this.#firstStep = { username, ...user, header, clientFirstBare: bare, serverFirst, nonces };
     return { kind: 'continue', data: Buffer.from(serverFirst) };
   }
 
   #final(text: string, begun: FirstStep): EnhancedStep {
-    const { username, verifier, ifRefused, header, clientFirstBare, serverFirst, nonce } = begun;
-    const [, withoutProof = '', binding = '', answeredNonce, proofText = ''] =
+    const { username, verifier, ifRefused, header, clientFirstBare, serverFirst, nonces } = begun;
+    const [, withoutProof = '', binding = '', answeredNonce = '', proofText = ''] =
       /^(c=([\w+/=]+),r=([^,]+)(?:,[a-zA-Z]=[^,]*)*),p=([\w+/=]+)$/su.exec(text) ?? [];
-    if (binding !== Buffer.from(header).toString('base64') || answeredNonce !== nonce) {
+    if (binding !== Buffer.from(header).toString('base64') || !nonces.includes(answeredNonce)) {
       return refused('the last message is malformed or belongs to another exchange');
     }
     const authMessage = `${clientFirstBare},${serverFirst},${withoutProof}`;

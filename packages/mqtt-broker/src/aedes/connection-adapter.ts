@@ -6,6 +6,7 @@ import type { Authorize, Checked, ExtendedConnection, Extension } from '../conne
 import type { ConnectionDeps } from '../connection/connection-deps.js';
 import { HookRunner, type HookRunnerDeps } from '../connection/hook-runner.js';
 import { reportRefused } from '../connection/packet-authorization.js';
+import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
@@ -142,8 +143,16 @@ export class ConnectionAdapter implements Extension {
     return this.#reportingFailure(port, { action: 'publish', topic: packet.topicName }, outcome);
   }
 
+  get seesDeliver(): boolean {
+    return this.#owner.hasHandler('authorizeForward');
+  }
+
+  deliver(client: ClientIdentity, message: DeliveredMessage): boolean | DeliveryChange {
+    return this.#hooks.deliver(client, message);
+  }
+
   subscribe(
-    port: SessionPort,
+    port: ClientIdentity,
     request: SubscriptionRequest,
     authorize: Authorize<SubscriptionRequest>,
   ): Checked<SubscriptionRequest> {
@@ -158,7 +167,7 @@ export class ConnectionAdapter implements Extension {
 
   /** Authorizes a request again if the handler has modified it. */
   #recheck<Request extends PublishPacket | SubscriptionRequest>(
-    port: SessionPort,
+    port: ClientIdentity,
     { action, request, handled }: Pick<DeniedRequest, 'action'> & { request: Request; handled: Checked<Request> },
     authorize: Authorize<Request>,
   ): Checked<Request> {
@@ -174,7 +183,7 @@ export class ConnectionAdapter implements Extension {
   }
 
   /** Reports a request that stays undecided because a plug-in has failed. */
-  #reportingFailure<Request>(port: SessionPort, { action, topic }: DeniedRequest, checked: Checked<Request>) {
+  #reportingFailure<Request>(port: ClientIdentity, { action, topic }: DeniedRequest, checked: Checked<Request>) {
     return whenSettled(checked, (outcome) => {
       const failure = outcome === 'undecided' ? this.#deps.clients.get(port)?.lastCall?.failure : undefined;
       if (failure !== undefined) reportRefused(this.#deps.connections, port, { action, topic, why: () => failure });

@@ -86,6 +86,7 @@ import { StoredGroupNames } from '../shared-subscriptions/stored-group-names.js'
 import { SilenceWatch } from '../silence/silence-watch.js';
 import { InProcessConsumers } from '../streams/in-process-consumers.js';
 import { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
+import { StreamReader } from '../streams/stream-reader.js';
 import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
 import { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
@@ -232,6 +233,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cursors,
   });
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
+  const waitForGrowth = consumers.waitForGrowth.bind(consumers);
+  const streamReader = new StreamReader({ storage, clock, logger, streams, ids, knownEndOf, waitForGrowth, onLost });
   const pendingRetained = new UndeliveredRetainedTracker(logger);
   const retainedReader = new PagedRetainedDelivery({
     retained,
@@ -802,6 +805,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     delayed,
     dispatcher,
     consumers,
+    streamReader,
     recheck,
     adoption,
     queries,

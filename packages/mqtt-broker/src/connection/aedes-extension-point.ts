@@ -1,7 +1,8 @@
 // The interface through which an aedes instance hooks into connections. It costs nothing if no extension is set.
 
 import type { Authentication } from '../access/authenticator.js';
-import type { Decision } from '../access/authorizer.js';
+import type { ClientIdentity, Decision } from '../access/authorizer.js';
+import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { LinkToSession } from '../engine-api/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
@@ -55,8 +56,12 @@ export interface Extension {
   publish(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
   /** Called at CONNECT. */
   will(client: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket>;
+  /** If false, deliver() need not be called. */
+  readonly seesDeliver: boolean;
+  /** Calls authorizeForward for a tracked client that has no session, and passes on its exception. */
+  deliver(client: ClientIdentity, message: DeliveredMessage): boolean | DeliveryChange;
   subscribe(
-    client: SessionPort,
+    client: ClientIdentity,
     request: SubscriptionRequest,
     authorize: Authorize<SubscriptionRequest>,
   ): Checked<SubscriptionRequest>;

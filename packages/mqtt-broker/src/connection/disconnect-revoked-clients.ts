@@ -4,17 +4,26 @@ import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { bannedBecause } from '../access/ban-record-codec.js';
 import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
+import type { ClientReader } from './client-reader.js';
 import type { Connection } from './connection.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
 /** Scans all connections after each ban change and each user removal. */
-export function excludeOnChange(connections: Iterable<Connection>, deps: ConnectionDeps): void {
+export function excludeOnChange(
+  connections: Iterable<Connection>,
+  readers: Iterable<ClientReader>,
+  deps: ConnectionDeps,
+): void {
   const pass = new PortionedLoop<Connection>(deps.clock, {
     items: () => connections,
     visit: (connection) => endIfExcluded(connection, deps),
   });
-  deps.bans?.onChange(() => pass.begin());
-  deps.removedUsers?.onChange(() => pass.begin());
+  const onChange = (): void => {
+    for (const reader of readers) reader.closeIfExcluded();
+    pass.begin();
+  };
+  deps.bans?.onChange(onChange);
+  deps.removedUsers?.onChange(onChange);
 }
 
 function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): void {

@@ -163,6 +163,21 @@ export class EnhancedAuthExchange {
   }
 }
 
+/** Processes the client's next message. Never rejects. */
+export type EnhancedStepper = (data: Buffer) => Promise<EnhancedStep>;
+
+/** Runs an exchange whose messages another protocol carries. */
+export function enhancedStepper(authenticator: EnhancedAuthenticator, client: EnhancedClient): EnhancedStepper {
+  let exchange: EnhancedExchange | undefined;
+  let rounds = 0;
+  const next: EnhancedExchange['next'] = (data) => {
+    if (++rounds > ROUNDS_MAX) return { kind: 'refused', why: `more than ${ROUNDS_MAX} messages` };
+    exchange ??= authenticator.begin(client);
+    return exchange.next(data);
+  };
+  return (data) => stepOf({ next }, data);
+}
+
 async function stepOf(exchange: EnhancedExchange, data: Buffer | undefined): Promise<EnhancedStep> {
   try {
     const step: unknown = await exchange.next(data);

@@ -126,17 +126,22 @@ export class HookRunner {
     });
   }
 
+  /** Calls onDeliver, and passes on its exception. */
+  deliver(client: ClientIdentity, message: DeliveredMessage, retain = message.retain): boolean | DeliveryChange {
+    const answer: unknown = this.#deps.hooks.onDeliver?.(message, client, { retain });
+    if (answer === undefined || answer === 'send') return true;
+    if (answer === 'drop') return false;
+    const isLate = isThenable(answer);
+    const change = isLate ? undefined : changedDelivery(message, answer);
+    if (change !== undefined) return change;
+    if (isLate) answer.then(undefined, () => {}); // avoids an unhandled rejection
+    this.#failed('onDeliver', client, `it did not synchronously return 'send', 'drop' or a change`);
+    return false;
+  }
+
   maySend(client: Recipient, message: DeliveredMessage, { retain }: DeliveryContext): boolean | DeliveryChange {
     try {
-      const answer: unknown = this.#deps.hooks.onDeliver?.(message, client, { retain });
-      if (answer === undefined || answer === 'send') return true;
-      if (answer === 'drop') return false;
-      const isLate = isThenable(answer);
-      const change = isLate ? undefined : changedDelivery(message, answer);
-      if (change !== undefined) return change;
-      if (isLate) answer.then(undefined, () => {}); // avoids an unhandled rejection
-      this.#failed('onDeliver', client, `it did not synchronously return 'send', 'drop' or a change`);
-      return false;
+      return this.deliver(client, message, retain);
     } catch (error) {
       this.#failures.say(
         { clientId: client.clientId, hook: 'onDeliver', error: errorMessage(error), at: originOf(error) },
@@ -152,9 +157,7 @@ export class HookRunner {
     return (message, context) => {
       const first = earlier?.(message, context) ?? true;
       if (typeof first === 'boolean') return first && this.maySend(client, message, context);
-      const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
-      const changed = { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, ...first };
-      const second = this.maySend(client, changed, context);
+      const second = this.maySend(client, withChange(message, first), context);
       return second === true ? first : second && { ...first, ...second };
     };
   }
@@ -200,6 +203,20 @@ export class HookRunner {
   #report(hook: keyof BrokerHooks, { clientId }: ClientIdentity, error: unknown): void {
     this.#failures.say({ clientId, hook, error: errorMessage(error) }, 'a hook failed');
   }
+}
+
+function withChange(message: DeliveredMessage, change: DeliveryChange): DeliveredMessage {
+  const { topicName, payload, qos, retain, properties, publisherId, publishedAtMs } = message;
+  return { topicName, payload, qos, retain, properties, publisherId, publishedAtMs, ...change };
+}
+
+/** Applies the result of deliver(). Returns undefined if the message is dropped. */
+export function changedMessage(
+  message: DeliveredMessage,
+  result: boolean | DeliveryChange,
+): DeliveredMessage | undefined {
+  if (typeof result !== 'boolean') return withChange(message, result);
+  return result ? message : undefined;
 }
 
 /** Returns the innermost stack frame, which identifies the failed plug-in or hook. */

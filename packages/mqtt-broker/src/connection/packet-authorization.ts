@@ -2,7 +2,7 @@
 //
 // Synchronous results are returned synchronously, so the fast path creates no promise.
 
-import type { Decision } from '../access/authorizer.js';
+import type { ClientIdentity, Decision } from '../access/authorizer.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/policy-permissions.js';
@@ -75,9 +75,10 @@ export function authorizeSubscription(
   return maySubscribe(deps, client, { asked, changed });
 }
 
-function maySubscribe(
+/** Authorizes a subscription that has passed the onSubscribe hook. */
+export function maySubscribe(
   { authorizer, extension }: AuthorizationDeps,
-  client: SessionPort,
+  client: ClientIdentity,
   { asked, changed }: { readonly asked: SubscriptionRequest; readonly changed: Changed<SubscriptionRequest> },
 ): AuthorizedRequest | Promise<AuthorizedRequest> {
   if (typeof changed === 'string') return { request: asked, answer: changed };
@@ -126,7 +127,7 @@ const REFUSALS = {
  */
 export function reportRefused(
   { denials, limitReporter }: Pick<ConnectionDeps, 'denials' | 'limitReporter'>,
-  { clientId, username }: SessionPort,
+  { clientId, username }: ClientIdentity,
   { action, topic, why }: DeniedRequest & { readonly why: () => string },
 ): void {
   denials.say({ clientId, username, action, topic }, () => {
@@ -139,7 +140,7 @@ export function reportRefused(
 /** Reports a request that the access rules or a hook have denied. */
 export function reportDenied(
   deps: Pick<ConnectionDeps, 'denials' | 'denialCause' | 'limitReporter'>,
-  client: SessionPort,
+  client: ClientIdentity,
   { action, topic }: DeniedRequest,
 ): void {
   const explanation = deps.denialCause.takeExplanation(client, { action, topic });

@@ -166,6 +166,11 @@ export class InProcessConsumers {
     for (const shard of [...this.#waiting.keys()]) this.onGrown(shard);
   }
 
+  /** Resolves when the shard grows, the streams change or the signal aborts. */
+  async waitForGrowth(shard: number, signal: AbortSignal): Promise<void> {
+    if (this.#state === 'open' && !signal.aborted) await this.#more(shard, signal);
+  }
+
   #more(shard: number, signal: AbortSignal | undefined): Promise<void> {
     assert(this.#state === 'open', 'a closed consumer must not wait');
     return new Promise((resolve) => {

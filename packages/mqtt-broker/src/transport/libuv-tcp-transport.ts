@@ -35,6 +35,7 @@ interface TcpHandle {
   onread: (this: TcpHandle) => void;
   readonly writeQueueSize: number;
   getpeername(result: { address: string; port: number }): number;
+  getsockname(result: { address?: string }): number;
   useUserBuffer(buffer: Buffer): void;
   readStart(): number;
   readStop(): number;
@@ -153,6 +154,12 @@ class DirectTransport implements ClientTransport {
     this.peer = peer;
     this.#io = io;
     this.#onClosed = onClosed;
+  }
+
+  get localAddress(): string {
+    const local: { address?: string } = {};
+    this.#handle.getsockname(local);
+    return plainAddress(local.address);
   }
 
   get unsentBytes(): number {

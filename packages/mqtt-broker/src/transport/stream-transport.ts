@@ -1,7 +1,13 @@
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { assert } from '@robustmq/stdx/assert';
-import type { ClientTransport, Liveness, PeerAddress, TransportReceiver } from './transport.js';
+import {
+  type ClientTransport,
+  type Liveness,
+  type PeerAddress,
+  plainAddress,
+  type TransportReceiver,
+} from './transport.js';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -24,6 +30,10 @@ export class StreamTransport implements ClientTransport {
     this.#socket = socket;
     this.kind = kind;
     this.peer = peer;
+  }
+
+  get localAddress(): string | undefined {
+    return this.#socket instanceof Socket ? plainAddress(this.#socket.localAddress) : undefined;
   }
 
   get pendingBytes(): number {

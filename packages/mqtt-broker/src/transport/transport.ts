@@ -72,6 +72,8 @@ export interface ClientTransport {
   /** `memory` for any stream from the embedding application that is not a socket. */
   readonly kind: 'tcp' | 'tls' | 'ws' | 'wss' | 'quic' | 'memory';
   readonly peer: PeerAddress;
+  /** The address of this machine that the client connected to, if the transport is a socket. */
+  readonly localAddress?: string | undefined;
   /** Written bytes that the kernel has not accepted yet. */
   readonly pendingBytes: number;
   /** Requests onDrain() from a transport that would not call it for a small backlog. */

@@ -1,0 +1,49 @@
+// What clients are told about the cluster: its brokers, and the partitions of each topic.
+
+import { hash32 } from '@robustmq/stdx/hash32';
+import type { Endpoint } from './handler.js';
+
+export interface AdvertisedAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface KafkaBroker extends AdvertisedAddress {
+  readonly nodeId: number;
+}
+
+export interface ClusterView {
+  partitionsOf(stream: string): number;
+  /** The brokers as a client of this endpoint reaches them. Never empty. */
+  brokers(endpoint: Endpoint): readonly KafkaBroker[];
+  /** Returns the id of the broker that a client should ask about a topic or group. Every broker can answer. */
+  leaderOf(name: string, endpoint: Endpoint): number;
+}
+
+/** Committed offsets depend on this hash, so it must never change. */
+export function topicHash(topicName: string): number {
+  const hash = hash32(topicName);
+  // The low bits of FNV-1a depend only on the low bits of each byte, so the high bits are folded in.
+  return (hash ^ (hash >>> 16)) >>> 0;
+}
+
+export const partitionOf = (topicName: string, partitions: number): number => topicHash(topicName) % partitions;
+
+export interface SingleNodeOptions {
+  readonly nodeId: number;
+  /** Default: the address that the client connected to. */
+  readonly advertise: Readonly<Partial<Record<Endpoint['listener'], AdvertisedAddress | undefined>>>;
+  /** By stream name. Default: 1. */
+  readonly partitions: ReadonlyMap<string, number>;
+}
+
+export function singleNodeView({ nodeId, advertise, partitions }: SingleNodeOptions): ClusterView {
+  return {
+    partitionsOf: (stream) => partitions.get(stream) ?? 1,
+    brokers: (endpoint) => {
+      const { host, port } = advertise[endpoint.listener] ?? endpoint;
+      return [{ nodeId, host, port }];
+    },
+    leaderOf: () => nodeId,
+  };
+}

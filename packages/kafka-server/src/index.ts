@@ -1,0 +1,2 @@
+export { type ClusterView, partitionOf, singleNodeView } from './api/cluster-view.js';
+export { type ApiHandler, handlerOf } from './api/handler.js';
