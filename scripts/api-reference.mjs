@@ -13,7 +13,7 @@ export function apiReference({ paths, components }) {
     schema.$ref === undefined ? schema : { ...components.schemas[schema.$ref.split('/').at(-1)], ...schema };
   const rows = Object.entries(paths).flatMap(([path, operations]) =>
     Object.entries(operations).map(([method, { summary, security, parameters, requestBody }]) => {
-      const fields = parameters ?? fieldsOf(requestBody.content['application/json'].schema, resolve);
+      const fields = requestBody ? fieldsOf(requestBody.content['application/json'].schema, resolve) : parameters;
       const described = fields.map((field) => describeField(field, resolve(field.schema)));
       return [`\`${method.toUpperCase()} ${path}\``, security[0]?.password[0] ?? '', summary, described.join('<br>')];
     }),

@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
 import { clientRoutes, findEvents } from '../src/http-api/routes/client-routes.js';
+import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
 
 /** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
@@ -53,7 +53,7 @@ it('a session is reported as deleted only if its node confirms that', async () =
     const { clock, cluster } = clusterWith(isSlow, { client: { state: 'away' } });
     const routes = clientRoutes({ cluster, clock, meta: () => createMemoryMeta({ clock }) });
     const route = routes.find(({ method, path }) => method === 'DELETE' && path === '/client');
-    return route?.answer({ id: 'a', session: true } as never, {} as never, {} as never); // it reads only the query
+    return route?.handle({ id: 'a', session: true } as never, { audit: () => {} } as never); // it reads only the query
   };
   expect(await forget(() => false)).toEqual({ say: 'a was offline. Its session and queued messages are deleted.' });
   await expect(forget((question) => question === 'end client')).rejects.toThrow('Node 2, which has a, did not confirm');

@@ -1,5 +1,6 @@
 // A cluster in one process. Each node has an in-memory broker and the HTTP API.
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
 import { createMetrics, Health, loadConfig, startHttpServer } from '@robustmq/node-runtime';
@@ -7,12 +8,13 @@ import type { ClusterNodes, Node } from '@robustmq/roles';
 import type { BridgeReport } from '@robustmq/roles/testing';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { z } from 'zod';
+import { httpRequest } from '../src/api-schemas/v2/index.js';
 import { serveDashboard } from '../src/http-api/dashboard.js';
 import { newCode } from '../src/http-api/login-sessions.js';
-import { History } from '../src/http-api/metrics-history.js';
-import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
-import { createQueryHandler } from '../src/http-api/peer-query-handlers.js';
 import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
+import { History } from '../src/peer-queries/metrics-history.js';
+import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
+import { createQueryHandler } from '../src/peer-queries/peer-query-handlers.js';
 
 export interface FixtureOptions {
   readonly set?: readonly string[];
@@ -44,7 +46,7 @@ export class DashboardFixture implements AsyncDisposable {
   /** The cookie of the last login. */
   cookie: string | undefined;
   readonly #silent: Set<number>;
-  readonly newCode: () => Promise<string>;
+  readonly meta: MetaClient;
   /** Sends a query to node 1, as another node does. */
   readonly askAsPeer: Ask | undefined;
 
@@ -53,14 +55,14 @@ export class DashboardFixture implements AsyncDisposable {
     readonly close: readonly (() => Promise<unknown>)[];
     readonly addresses: readonly string[];
     readonly silent: Set<number>;
-    readonly newCode: () => Promise<string>;
+    readonly meta: MetaClient;
     readonly askAsPeer: Ask | undefined;
   }) {
     this.brokers = parts.brokers;
     this.#close = parts.close;
     this.#addresses = parts.addresses;
     this.#silent = parts.silent;
-    this.newCode = parts.newCode;
+    this.meta = parts.meta;
     this.askAsPeer = parts.askAsPeer;
   }
 
@@ -109,7 +111,7 @@ export class DashboardFixture implements AsyncDisposable {
       close,
       addresses,
       silent,
-      newCode: () => newCode(meta),
+      meta,
       askAsPeer: asks.get(1),
     });
   }
@@ -143,6 +145,31 @@ export class DashboardFixture implements AsyncDisposable {
     if (answer.ok)
       await this.#compareWithPage(`${init.method ?? (body === undefined ? 'GET' : 'POST')} ${path}`, content);
     return { status: answer.status, body: content, headers: answer.headers };
+  }
+
+  /** Calls an operation through /api/v2. */
+  async call(
+    operation: Parameters<typeof httpRequest>[0],
+    input: object = {},
+    {
+      cookie = this.cookie,
+      dryRun = false,
+      node = 1,
+    }: { cookie?: string | undefined; dryRun?: boolean; node?: number } = {},
+  ): Promise<Answered> {
+    const { method, url, body } = httpRequest(operation, input, { dryRun });
+    const response = await fetch(`http://${this.#addresses[node - 1]}${url}`, {
+      method,
+      headers: { 'content-type': 'application/json', cookie: cookie ?? '' },
+      body: body === undefined ? null : JSON.stringify(body),
+    });
+    const { status, headers } = response;
+    const isJson = headers.get('content-type')?.includes('json');
+    return { status, headers, body: isJson ? await response.json() : Buffer.from(await response.arrayBuffer()) };
+  }
+
+  newCode(): Promise<string> {
+    return newCode(this.meta);
   }
 
   /** Checks that a response has exactly the fields that `/openapi.json` describes. */

@@ -62,9 +62,9 @@ it('a signature is valid only for its own cookie, and only in its own cluster', 
 });
 
 it.each([
-  ['safe', '192.0.2.1', 'UNSAFE_LOGIN'],
-  ['safe', '::ffff:127.0.0.1', 'WRONG_LOGIN'],
-  ['everywhere', '192.0.2.1', 'WRONG_LOGIN'],
+  ['safe', '192.0.2.1', 'ENCRYPTION_REQUIRED'],
+  ['safe', '::ffff:127.0.0.1', 'INVALID_CREDENTIALS'],
+  ['everywhere', '192.0.2.1', 'INVALID_CREDENTIALS'],
 ])('with http.login=%s, an unencrypted wrong password from %s gets %s', async (login, remoteAddress, code) => {
   const clock = new ManualClock();
   const { config } = loadConfig({ set: [`http.login=${login}`] });
@@ -80,7 +80,9 @@ it('a node without a token accepts no bearer token', async () => {
   const { config } = loadConfig({ set: ['http.open=["health"]'] });
   const refuses = protectedRoutes({ config, token: undefined, identify: async () => undefined });
   const asked = { url: '/status', headers: { authorization: 'Bearer undefined' }, resume: () => {} };
-  expect(await refuses(asked as unknown as IncomingMessage, { socket: null } as ServerResponse)).toBe(true);
+  expect(
+    await refuses(asked as unknown as IncomingMessage, { socket: null, req: asked } as unknown as ServerResponse),
+  ).toBe(true);
 });
 
 // [attack 45]

@@ -5,7 +5,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
 import { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ClusterQueries } from '../src/http-api/peer-query-fan-out.js';
+import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
 
 const unasked = () => Promise.reject(new Error('nobody asks'));
 const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked, change: unasked };

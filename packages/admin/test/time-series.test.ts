@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { TimeSeries } from '../src/http-api/time-series.js';
+import { TimeSeries } from '../src/peer-queries/time-series.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

@@ -3,7 +3,7 @@
 import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import type { Done, RetainedList } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/command-table-parser.js';
-import { plural } from '../http-api/status-descriptions.js';
+import { plural } from '../peer-queries/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';

@@ -4,7 +4,7 @@ import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-run
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { Done, SilentTopics } from '../api-schemas/index.js';
 import { type Command, command } from '../cli-parser/command-table-parser.js';
-import { plural } from '../http-api/status-descriptions.js';
+import { plural } from '../peer-queries/status-descriptions.js';
 import type { AccessTerminal } from './access-commands.js';
 import { callApi } from './api-client.js';
 import { warnOfMissingNodes } from './client-commands.js';

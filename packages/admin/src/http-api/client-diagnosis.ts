@@ -7,12 +7,12 @@ import type { MissingNode } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Events, type ToDo, Why, WhyRequest, type WhyStep } from '../api-schemas/index.js';
-import { ApiFailure } from './api-error.js';
-import { type ApiRoute, route } from './api-server.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import type { DeliveryOutcome, QueryResult } from './peer-query-schemas.js';
+import { OperationError } from '../operations/operation-error.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from '../peer-queries/status-descriptions.js';
 import { findClient, findEvents } from './routes/client-routes.js';
-import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from './status-descriptions.js';
+import { type ApiRoute, route } from './routes/legacy-route.js';
 
 const HOUR_MS = 3_600_000;
 const EVENTS_MAX = 10;
@@ -123,8 +123,8 @@ function withPluginRefusal(
 
 const NOTHING: Events = { items: [], missing: [] };
 
-const failedStep = (field: string, say: string): ApiFailure =>
-  new ApiFailure('WRONG_INPUT', `${field}: ${say}`, { fields: [{ field, say }] });
+const failedStep = (field: string, say: string): OperationError =>
+  new OperationError('INVALID_REQUEST', `${field}: ${say}`, { fields: [{ field, message: say }] });
 
 type FoundClient = Awaited<ReturnType<typeof findClient>>['client'];
 
@@ -140,7 +140,8 @@ async function diagnoseClient(
     ...(action ? { action } : {}),
   });
   const [judged] = answers;
-  if (judged === undefined) throw new ApiFailure('NOT_READY', 'No node is serving clients.', { retryAfterS: 2 });
+  if (judged === undefined)
+    throw new OperationError('UNAVAILABLE', 'No node is serving clients.', { retryAfterSeconds: 2 });
   return judged;
 }
 

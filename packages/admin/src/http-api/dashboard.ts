@@ -7,8 +7,11 @@ import { addressesOf, type Node, runningBroker } from '@robustmq/roles';
 import * as z from 'zod';
 import { LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
 import { AuditLog } from '../operations/audit-log.js';
-import { ApiFailure } from './api-error.js';
-import { type ApiRoute, route, serveApi } from './api-server.js';
+import { nodeServices } from '../operations/node-services.js';
+import { OperationError } from '../operations/operation-error.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { serveApi } from './api-server.js';
+import { apiV2 } from './api-v2.js';
 import { diagnosisRoute } from './client-diagnosis.js';
 import { LiveStreams } from './event-stream.js';
 import { streamSources } from './event-stream-sources.js';
@@ -17,41 +20,39 @@ import { type Identity, LoginSessions } from './login-sessions.js';
 import { MassDisconnects } from './mass-disconnect-detector.js';
 import { describeApi, withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
 import { accessRoutes } from './routes/access-routes.js';
 import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
 import { bridgeRoute } from './routes/bridge-route.js';
 import { clientRoutes } from './routes/client-routes.js';
+import { type ApiRoute, route } from './routes/legacy-route.js';
 import { createLoginApi } from './routes/login-routes.js';
 import { nodeRoutes } from './routes/node-routes.js';
-import { retainedRoutes } from './routes/retained-routes.js';
 import { rewindRoute } from './routes/rewind-route.js';
 import { silentRoutes } from './routes/silent-routes.js';
 import { topicRoutes } from './routes/topic-routes.js';
 import { traceRoutes } from './routes/trace-routes.js';
 import { servePages } from './static-files.js';
 import { historyRoute } from './topic-history.js';
+import { apiV1 } from './v1/api-v1.js';
 
 export interface Dashboard {
   /** Handles the dashboard and API paths. */
   readonly handler: HttpHandler;
-  /** Returns the authenticated user, or undefined if the request has no login. Errors: ApiFailure; MetaError. */
+  /** Returns the authenticated user, or undefined if the request has no login. Errors: OperationError; MetaError. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
 
 const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async () => undefined };
 
 export function serveDashboard(node: Node, cluster: ClusterQueries): Dashboard {
-  const { app, config, clock, log } = node;
+  const { app, config, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;
-  const { routes, identify, changes } = createApi(node, cluster);
-  const api = serveApi(routes, {
-    program: app.name,
-    clock,
+  const { v1, v2, identify } = createApi(node, cluster);
+  const api = serveApi([v2, v1], {
+    services: nodeServices(node, cluster),
     log: log.child({ part: 'dashboard' }),
     hosts: [config.advertise_host, ...config.http.hosts],
     identify,
-    recordChange: (change) => changes().add(change),
   });
   const pages = servePages(app.pages ?? []);
   return {
@@ -62,7 +63,7 @@ export function serveDashboard(node: Node, cluster: ClusterQueries): Dashboard {
 
 /** The source of docs/reference/http-api.md. It calls no route, so `node` need not be running. */
 export function openApiDocument(node: Node, cluster: ClusterQueries): object {
-  return describeApi(createApi(node, cluster).routes, node.app.version);
+  return describeApi(createApi(node, cluster).v1, node.app.version);
 }
 
 function createApi(node: Node, cluster: ClusterQueries) {
@@ -112,14 +113,13 @@ function createApi(node: Node, cluster: ClusterQueries) {
     bridgeRoute(cluster),
     ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),
-    ...retainedRoutes(broker),
     ...silentRoutes(cluster),
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
     flowRoute(cluster),
     ...liveRoutes(streams, identify),
   ];
-  return { routes: withOpenApi(routes, app.version), identify, changes };
+  return { v1: withOpenApi(apiV1(routes), app.version), v2: withOpenApi(apiV2([]), app.version), identify };
 }
 
 function liveRoutes(streams: LiveStreams, identify: Dashboard['identify']): ApiRoute[] {
@@ -158,5 +158,5 @@ function brokerOf(broker: RunningBroker | undefined): RunningBroker {
   throw notReady('This node is not serving clients.', 'Open the dashboard of another node.');
 }
 
-const notReady = (say: string, advice?: string): ApiFailure =>
-  new ApiFailure('NOT_READY', say, { retryAfterS: 2, ...(advice === undefined ? {} : { todo: advice }) });
+const notReady = (say: string, advice?: string): OperationError =>
+  new OperationError('UNAVAILABLE', say, { retryAfterSeconds: 2, ...(advice === undefined ? {} : { hint: advice }) });

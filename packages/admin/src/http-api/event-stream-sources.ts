@@ -2,11 +2,11 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { LiveEvents, Role, TopicRow } from '../api-schemas/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import type { LiveInput, Poller, StreamSources } from './event-stream.js';
 import { currentFlow } from './flow-diagram-route.js';
 import { currentOverview, type OverviewDeps } from './overview.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import type { QueryResult } from './peer-query-schemas.js';
 import { findEvents } from './routes/client-routes.js';
 import { mergeRows, rowFor, seenOf, topicDetail } from './routes/topic-routes.js';
 import { readTrace } from './routes/trace-routes.js';

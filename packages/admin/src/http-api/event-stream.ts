@@ -8,9 +8,11 @@ import type { ServerResponse } from 'node:http';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
 import { type LiveEvents, LivePart, type LiveQuery, type Role } from '../api-schemas/index.js';
-import { ApiFailure, asFailure } from './api-error.js';
-import { type Caller, checkRole } from './api-server.js';
+import type { Caller } from '../operations/operation.js';
+import { asOperationError, OperationError } from '../operations/operation-error.js';
+import { checkRole } from '../operations/run-operation.js';
 import { jsonText } from './sanitize-json-response.js';
+import { toV1Error } from './v1/errors.js';
 
 /** The maximum number of streams on this node. */
 const STREAMS_MAX = 32;
@@ -84,13 +86,13 @@ export class LiveStreams {
     this.#stopping = stopping;
   }
 
-  /** Resolves when the stream has ended. Calls `roleNow` periodically. Errors: TOO_MANY. */
+  /** Resolves when the stream has ended. Calls `roleNow` periodically. Errors: TOO_MANY_REQUESTS. */
   async serve(input: LiveInput, caller: Caller, { response, roleNow }: Subscriber): Promise<void> {
     const limit = this.#limitFor(caller.name);
     if (limit !== undefined)
-      throw new ApiFailure('TOO_MANY', limit, {
-        retryAfterS: 10,
-        todo: 'Close a tab, or open the dashboard of another node.',
+      throw new OperationError('TOO_MANY_REQUESTS', limit, {
+        retryAfterSeconds: 10,
+        hint: 'Close a tab, or open the dashboard of another node.',
       });
     const { pollers, refused } = this.#start(input, caller);
     const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };
@@ -106,7 +108,7 @@ export class LiveStreams {
         'x-accel-buffering': 'no', // otherwise nginx buffers the events
       });
       response.write('retry: 2000\n\n');
-      for (const { body } of refused) response.write(eventOf('trouble', body));
+      for (const error of refused) response.write(eventOf('trouble', toV1Error(error)));
       if (response.req.method !== 'HEAD') await this.#run(pollers, { response, end, roleNow, stream });
     } finally {
       this.#streams.delete(stream.id);
@@ -144,12 +146,12 @@ export class LiveStreams {
   /** Starts all known parts of a stream. A newer dashboard may request parts that this server does not have. */
   #start(input: LiveInput, caller: Caller) {
     const pollers: RunningSource[] = [];
-    const refused: ApiFailure[] = [];
+    const refused: OperationError[] = [];
     for (const name of new Set(input.of))
       try {
         pollers.push(this.#startSource(name, input, caller));
       } catch (error) {
-        refused.push(asFailure(error));
+        refused.push(asOperationError(error));
       }
     const [first] = refused;
     if (first !== undefined && pollers.length === 0) throw first;
@@ -160,8 +162,8 @@ export class LiveStreams {
     const { success, data: part } = LivePart.safeParse(name);
     const deps = success ? this.#sources[part] : undefined;
     if (part === undefined || deps === undefined)
-      throw new ApiFailure('WRONG_INPUT', `The stream part ${JSON.stringify(name)} does not exist.`, {
-        todo: `Available parts: ${LivePart.options.join(', ')}.`,
+      throw new OperationError('INVALID_REQUEST', `The stream part ${JSON.stringify(name)} does not exist.`, {
+        hint: `Available parts: ${LivePart.options.join(', ')}.`,
       });
     if (deps.role !== undefined) checkRole(deps.role, caller);
     return { part, everyMs: deps.everyMs, poll: deps.start(input, caller), dueMs: 0, isBusy: false };
@@ -190,7 +192,7 @@ export class LiveStreams {
             if (data !== undefined) write(eventOf(one.part, data));
           })
           .catch((error: unknown) => {
-            write(eventOf('trouble', asFailure(error).body));
+            write(eventOf('trouble', toV1Error(asOperationError(error))));
           })
           .finally(() => {
             const tookMs = this.#clock.now() - nowMs;
@@ -219,7 +221,9 @@ function watchRole(clock: Clock, first: Role, roleNow: Subscriber['roleNow']): (
   let dueMs = clock.now() + LOGIN_CHECK_MS;
   const check = async (): Promise<void> => {
     dueMs = Number.POSITIVE_INFINITY;
-    role = await roleNow().catch((error: unknown) => ([401, 403].includes(asFailure(error).status) ? undefined : role));
+    role = await roleNow().catch((error: unknown) =>
+      [401, 403].includes(asOperationError(error).status) ? undefined : role,
+    );
     dueMs = clock.now() + LOGIN_CHECK_MS;
   };
   return () => {

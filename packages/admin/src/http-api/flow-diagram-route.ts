@@ -1,10 +1,11 @@
 // GET /flow: publishers, topics and receivers, for the whole cluster, a branch or a topic.
 
 import { Flow, FlowQuery } from '../api-schemas/index.js';
-import { type ApiRoute, route } from './api-server.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import type { DeliveryOutcome, QueryResult } from './peer-query-schemas.js';
-import { int } from './status-descriptions.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { firstLevel } from '../peer-queries/peer-query-handlers.js';
+import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { int } from '../peer-queries/status-descriptions.js';
+import { type ApiRoute, route } from './routes/legacy-route.js';
 
 const SIDE_MAX = 8;
 const GROUPS_MAX = 8;
@@ -97,12 +98,6 @@ function mergeTopics(responses: readonly QueryResult<'publishers'>[]): QueryResu
     byPath.set(topic.path, known === undefined ? topic : { ...topic, rate: topic.rate + known.rate });
   }
   return [...byPath.values()];
-}
-
-/** Returns the first level of a topic. */
-export function firstLevel(path: string): string {
-  const end = path.indexOf('/');
-  return end < 0 ? path : path.slice(0, end);
 }
 
 function sums<Item extends { readonly rate: number }, Key>(items: readonly Item[], keyOf: (item: Item) => Key) {

@@ -16,11 +16,11 @@ import {
   writeServerFile,
 } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { History } from '../peer-queries/metrics-history.js';
+import { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { createQueryHandler } from '../peer-queries/peer-query-handlers.js';
 import { serveDashboard } from './dashboard.js';
 import { loginUrl, newCode } from './login-sessions.js';
-import { History } from './metrics-history.js';
-import { ClusterQueries } from './peer-query-fan-out.js';
-import { createQueryHandler } from './peer-query-handlers.js';
 import { protectedRoutes } from './routes/protected-routes.js';
 
 /** Returns the handler of the queries that the HTTP API of any node sends to this node. */

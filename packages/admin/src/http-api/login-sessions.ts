@@ -9,7 +9,7 @@ import { AccessStore } from '@robustmq/mqtt-broker/access';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { Role } from '../api-schemas/index.js';
-import { ApiFailure } from './api-error.js';
+import { OperationError } from '../operations/operation-error.js';
 
 const KEY = 'dashboard/key';
 const CODES = 'dashboard/codes/';
@@ -71,7 +71,7 @@ export class LoginSessions {
     return succeeded ? { name: 'admin', role: 'admin' } : undefined;
   }
 
-  /** Returns the user, or undefined if the name or password is wrong. Errors: NO_ROLE; MetaError. */
+  /** Returns the user, or undefined if the name or password is wrong. Errors: ROLE_REQUIRED; MetaError. */
   async userWith({
     name,
     password,
@@ -82,8 +82,8 @@ export class LoginSessions {
     if (!(await this.#users.isPassword(name, password))) return undefined;
     const role = await this.#users.roleOf(name);
     if (role !== undefined) return { name, role };
-    throw new ApiFailure('NO_ROLE', `The password is correct, but ${name} has no dashboard role.`, {
-      todo: 'Assign a role on any node: robust-server users add NAME --role view',
+    throw new OperationError('ROLE_REQUIRED', `The password is correct, but ${name} has no dashboard role.`, {
+      hint: 'Assign a role on any node: robust-server users add NAME --role view',
     });
   }
 
@@ -128,7 +128,8 @@ export class LoginSessions {
       otherwise: [{ get: { key: KEY } }],
     });
     const found = results.flatMap((result) => ('get' in result ? result.get.kvs : []))[0];
-    if (found === undefined) throw new ApiFailure('NOT_READY', 'The login signing key is missing from the metadata.');
+    if (found === undefined)
+      throw new OperationError('UNAVAILABLE', 'The login signing key is missing from the metadata.');
     return found.value;
   }
 }

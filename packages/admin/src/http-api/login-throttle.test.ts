@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { MqttError } from '@robustmq/mqtt-broker';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ApiFailure } from './api-error.js';
+import { OperationError } from '../operations/operation-error.js';
 import { LoginThrottle } from './login-throttle.js';
 
 function proxy() {
@@ -31,7 +31,7 @@ it('checks ten of sixty concurrent guesses, and locks out neither other names no
   const { clock, checked, attempt, login } = proxy();
   await times(60, (i) => login('scraper', `guess ${i}`));
   expect(checked).toHaveLength(10);
-  expect(await login('scraper', 'right')).toBe('TOO_MANY');
+  expect(await login('scraper', 'right')).toBe('TOO_MANY_REQUESTS');
   expect([await login('ann', 'right'), await attempt({ code: 'right' })]).toEqual(['in', 'in']);
   clock.advance('1m');
   expect(await login('scraper', 'right')).toBe('in');
@@ -55,8 +55,8 @@ it('limits guesses across many names, but still admits login links and users kno
 it('counts an attempt that found the hash queue full, but not one that the server could not check', async () => {
   const { login } = proxy();
   for (let i = 0; i < 10; i++) {
-    await login('ann', 'right', new ApiFailure('NOT_READY', 'no metadata'));
+    await login('ann', 'right', new OperationError('UNAVAILABLE', 'no metadata'));
     await login('bob', 'guess', new MqttError('QUOTA_EXCEEDED', 'full'));
   }
-  expect([await login('ann', 'right'), await login('bob', 'right')]).toEqual(['in', 'TOO_MANY']);
+  expect([await login('ann', 'right'), await login('bob', 'right')]).toEqual(['in', 'TOO_MANY_REQUESTS']);
 });

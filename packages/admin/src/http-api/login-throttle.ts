@@ -4,7 +4,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { LoginRequest } from '../api-schemas/index.js';
-import { ApiFailure } from './api-error.js';
+import { OperationError } from '../operations/operation-error.js';
 import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
 
@@ -38,7 +38,7 @@ export class LoginThrottle {
     this.#addresses = new RateLimiter(clock, PER_ADDRESS);
   }
 
-  /** Runs `check`, which resolves to undefined for a wrong login. Errors: TOO_MANY; those of `check`. */
+  /** Runs `check`, which resolves to undefined for a wrong login. Errors: TOO_MANY_REQUESTS; those of `check`. */
   attempt(address: string, given: LoginRequest, check: Check): ReturnType<Check> {
     if ('code' in given) {
       const detail = `${PER_ACCOUNT.times} invalid login URLs were used from your address.`;
@@ -71,9 +71,12 @@ export class LoginThrottle {
 /** An attempt counts as soon as it starts; otherwise concurrent attempts would be unlimited. */
 async function counted(limits: readonly Limit[], check: Check): ReturnType<Check> {
   for (const { limiter, key, detail } of limits) {
-    const retryAfterS = limiter.secondsLeft(key);
-    if (retryAfterS !== undefined)
-      throw new ApiFailure('TOO_MANY', detail, { retryAfterS, todo: `Try again in ${retryAfterS} s.` });
+    const retryAfterSeconds = limiter.secondsLeft(key);
+    if (retryAfterSeconds !== undefined)
+      throw new OperationError('TOO_MANY_REQUESTS', detail, {
+        retryAfterSeconds,
+        hint: `Try again in ${retryAfterSeconds} s.`,
+      });
   }
   for (const { limiter, key } of limits) limiter.use(key);
   const refund = () => {

@@ -4,8 +4,8 @@
 // no alarm, and neither do clients that move to another node.
 
 import type { Problem } from '../api-schemas/index.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import { int, sentence } from './status-descriptions.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { int, sentence } from '../peer-queries/status-descriptions.js';
 
 const WINDOW_MS = 30_000;
 /**

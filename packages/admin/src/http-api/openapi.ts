@@ -1,74 +1,68 @@
-// GET /openapi.json: the OpenAPI document, generated from the request and response schemas.
+// GET /openapi.json: the OpenAPI document of an API version, generated from the schemas of its routes.
 
 import * as z from 'zod';
-import * as api from '../api-schemas/index.js';
-import { API, type ApiRoute, route } from './api-server.js';
+import { hasBody, ID_IN_QUERY } from '../api-schemas/v2/index.js';
+import { Download } from '../operations/operation.js';
+import { type ApiVersion, defineRoute, type Route } from './route.js';
 
 type JsonSchema = z.core.JSONSchema.BaseSchema;
+type Schemas = ReturnType<typeof namedSchemas>;
 
 /** Adds the route that describes all routes. */
-export function withOpenApi(routes: readonly ApiRoute[], version: string): readonly ApiRoute[] {
-  let page: Promise<{ openapi: string }> | undefined;
-  const all: readonly ApiRoute[] = [
-    ...routes,
-    route({
-      method: 'GET',
-      path: '/openapi.json',
-      role: undefined,
-      about: 'Describes this API as OpenAPI 3.1',
-      input: z.strictObject({}),
-      output: z.looseObject({ openapi: z.string() }),
-      answer: () => {
-        page ??= Promise.resolve(describeApi(all, version));
-        return page;
-      },
-    }),
-  ];
-  return all;
+export function withOpenApi(api: ApiVersion, version: string): ApiVersion {
+  let document: { openapi: string } | undefined;
+  const route = defineRoute({
+    method: 'GET',
+    path: '/openapi.json',
+    role: undefined,
+    summary: 'Describes this API as OpenAPI 3.1',
+    input: z.strictObject({}),
+    output: z.looseObject({ openapi: z.string() }),
+    handle: async () => {
+      document ??= describeApi(described, version);
+      return document;
+    },
+  });
+  const described: ApiVersion = { ...api, routes: [...api.routes, route] };
+  return described;
 }
 
-export function describeApi(routes: readonly ApiRoute[], version: string) {
-  const { written, refTo } = namedSchemas();
+export function describeApi({ prefix, routes, schemas: exported, errorSchema }: ApiVersion, version: string) {
+  // Parameters are written inline, so their schemas need no name.
+  const inline = new Set<unknown>(
+    routes.filter(({ method, path }) => !hasBody(method) || path.includes('{')).map(({ input }) => input),
+  );
+  const schemas = namedSchemas(exported, inline);
   const paths: Record<string, Record<string, object>> = {};
-  for (const { method, path, role, about, input, output, kind } of routes) {
-    const type = kind === 'streams' ? 'text/event-stream' : 'application/json';
+  for (const route of routes) {
+    const { name, method, path, role, summary } = route;
     paths[path] = {
       ...paths[path],
       [method.toLowerCase()]: {
-        operationId: method.toLowerCase() + path.replace(/\W(\w)/g, (_, letter: string) => letter.toUpperCase()),
-        summary: about,
-        security: role === undefined ? [] : [{ password: [role] }, { cookie: [role] }],
-        ...(method === 'POST'
-          ? {
-              requestBody: {
-                required: !input.safeParse({}).success,
-                content: { 'application/json': { schema: refTo(input) } },
-              },
-            }
-          : { parameters: parametersOf(written(input)) }),
-        responses: {
-          200: { description: 'Done', content: { [type]: { schema: refTo(output) } } },
-          default: { $ref: '#/components/responses/Refused' },
-        },
+        operationId:
+          name ?? method.toLowerCase() + path.replace(/\W(\w)/g, (_, letter: string) => letter.toUpperCase()),
+        summary,
+        security: role === undefined ? [] : [{ password: [role] }, { cookie: [role] }, { token: [role] }],
+        ...describeInput(route, schemas),
+        responses: { ...describeOutput(route, schemas), default: { $ref: '#/components/responses/Error' } },
       },
     };
   }
-  const queries = new Set<unknown>(routes.filter(({ method }) => method !== 'POST').map(({ input }) => input));
-  const named = Object.entries(api).filter(([, schema]) => schema instanceof z.ZodType && !queries.has(schema));
   return {
     openapi: '3.1.0',
     info: { title: 'RobustMQ', version },
-    servers: [{ url: API }],
+    servers: [{ url: prefix }],
     paths,
     components: {
-      schemas: Object.fromEntries(named.map(([id, schema]) => [id, written(schema as z.ZodType)])), // as filtered above
+      schemas: schemas.components,
       responses: {
-        Refused: {
+        Error: {
           description: 'The request was rejected or failed',
-          content: { 'application/problem+json': { schema: refTo(api.ApiError) } },
+          content: { 'application/problem+json': { schema: schemas.refTo(errorSchema) } },
         },
       },
       securitySchemes: {
+        token: { type: 'http', scheme: 'bearer', description: 'An API token with this role.' },
         password: { type: 'http', scheme: 'basic', description: 'The name and password of a user with this role.' },
         cookie: {
           type: 'apiKey',
@@ -81,28 +75,68 @@ export function describeApi(routes: readonly ApiRoute[], version: string) {
   };
 }
 
-/** Names the schemas after their exports in `api-schemas/index.ts`. */
-function namedSchemas() {
-  const names = z.registry<{ id: string }>();
-  for (const [id, schema] of Object.entries(api)) if (schema instanceof z.ZodType) names.add(schema, { id });
-  const uri = (id: string) => `#/components/schemas/${id}`;
-  const { schemas } = z.toJSONSchema(names, { uri, io: 'input' });
-  const written = (schema: z.ZodType): JsonSchema => {
-    const named = schemas[names.get(schema)?.id ?? ''];
-    const { $id, $schema, ...rest } = named ?? z.toJSONSchema(schema, { io: 'input' });
-    return rest;
+function describeInput({ method, path, input, previewOutput }: Route, { written, refTo }: Schemas): object {
+  const { properties = {}, required = [] } = written(input);
+  const isInPath = (name: string) => path.includes(`{${name}}`);
+  const ids = Object.entries(properties).filter(([name]) => isInPath(name));
+  const fields = Object.entries(properties).filter(([name]) => !isInPath(name));
+  const parameter = (name: string, schema: unknown, where = 'query') => ({
+    name,
+    in: where,
+    required: where === 'path' || (required.includes(name) && !isInPath(name)),
+    schema,
+  });
+  const idInQuery = `The id, if the path has \`${ID_IN_QUERY}\` in its place. Required for \`.\`, \`..\` and the empty string.`;
+  const dryRun = { type: 'boolean', description: 'Changes nothing, and returns what would happen.' };
+  const parameters = [
+    ...ids.map(([name, schema]) => parameter(name, schema, 'path')),
+    ...ids
+      .filter(([, schema]) => typeof schema === 'object' && schema.type === 'string' && schema.enum === undefined)
+      .map(([name]) => parameter(name, { type: 'string', description: idInQuery })),
+    ...(hasBody(method) ? [] : fields.map(([name, schema]) => parameter(name, schema))),
+    ...(previewOutput === undefined ? [] : [parameter('dryRun', dryRun)]),
+  ];
+  if (!hasBody(method)) return { parameters };
+  const needed = required.filter((name) => !isInPath(name));
+  const body = {
+    type: 'object',
+    properties: Object.fromEntries(fields),
+    required: needed,
+    additionalProperties: false,
   };
+  const requestBody = {
+    required: ids.length === 0 ? !input.safeParse({}).success : needed.length > 0,
+    content: { 'application/json': { schema: ids.length === 0 ? refTo(input) : body } },
+  };
+  return { parameters, requestBody };
+}
+
+function describeOutput({ status = 200, output, previewOutput, isEventStream }: Route, { refTo }: Schemas): object {
+  if (output === Download) return { 200: { description: 'The file', content: { 'application/octet-stream': {} } } };
+  const response = (description: string, schema: JsonSchema) => ({
+    description,
+    content: { [isEventStream ? 'text/event-stream' : 'application/json']: { schema } },
+  });
+  if (previewOutput === undefined) return { [status]: response('Success', refTo(output)) };
+  if (status !== 200)
+    return { 200: response('A dry run', refTo(previewOutput)), [status]: response('Success', refTo(output)) };
+  return { 200: response('Success, or a dry run', { anyOf: [refTo(output), refTo(previewOutput)] }) };
+}
+
+/** Names the schemas after their exports. */
+function namedSchemas(exported: ApiVersion['schemas'], inline: ReadonlySet<unknown>) {
+  const names = z.registry<{ id: string }>();
+  for (const [id, schema] of Object.entries(exported)) if (schema instanceof z.ZodType) names.add(schema, { id });
+  const uri = (id: string) => `#/components/schemas/${id}`;
+  const bare = ({ $id, $schema, ...schema }: JsonSchema): JsonSchema => schema;
+  const { schemas } = z.toJSONSchema(names, { uri, io: 'input' });
+  const all = Object.fromEntries(Object.entries(schemas).map(([id, schema]) => [id, bare(schema)]));
+  const written = (schema: z.ZodType): JsonSchema =>
+    all[names.get(schema)?.id ?? ''] ?? bare(z.toJSONSchema(schema, { io: 'input' }));
   const refTo = (schema: z.ZodType): JsonSchema => {
     const id = names.get(schema)?.id;
     return id === undefined ? written(schema) : { $ref: uri(id) };
   };
-  return { written, refTo };
+  const components = Object.fromEntries(Object.entries(all).filter(([id]) => !inline.has(exported[id])));
+  return { components, written, refTo };
 }
-
-const parametersOf = ({ properties = {}, required = [] }: JsonSchema): object[] =>
-  Object.entries(properties).map(([name, schema]) => ({
-    name,
-    in: 'query',
-    required: required.includes(name),
-    schema,
-  }));

@@ -2,8 +2,8 @@
 
 import { describeUnderReplicated, quorumOf, REPLICATION_ADVICE } from '@robustmq/roles';
 import type { BackupReport, NodeRow, Problem } from '../api-schemas/index.js';
-import type { QueryResult } from './peer-query-schemas.js';
-import { DROP_ADVICE, DROPS, sentence } from './status-descriptions.js';
+import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { DROP_ADVICE, DROPS, sentence } from '../peer-queries/status-descriptions.js';
 
 /** The fields of a node's report that problems are derived from. */
 type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing' | 'pendingStreams'> & {

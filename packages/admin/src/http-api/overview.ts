@@ -13,13 +13,13 @@ import {
   type UnreachableNode,
 } from '@robustmq/roles';
 import type { BackupReport, Figures, NodeRow, Overview, OverviewNow, Problem } from '../api-schemas/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { leadingReport, silenceProblems } from '../peer-queries/silent-topics.js';
+import { withProgramName } from '../peer-queries/status-descriptions.js';
+import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
 import type { MassDisconnects } from './mass-disconnect-detector.js';
 import { backupProblems, problemsOf } from './overview-problems.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import type { Input, QueryResult } from './peer-query-schemas.js';
-import { leadingReport, silenceProblems } from './silent-topics.js';
-import { withProgramName } from './status-descriptions.js';
-import { SPANS, wholeSteps } from './time-series.js';
 
 export interface OverviewDeps {
   /** The name of the running program, for suggested commands. */

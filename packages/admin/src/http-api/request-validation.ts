@@ -5,7 +5,9 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { decodeText } from '@robustmq/stdx/text-file';
-import { ApiFailure } from './api-error.js';
+import { OperationError } from '../operations/operation-error.js';
+
+type Query = Readonly<Record<string, string | string[]>>;
 
 const BODY_BYTES_MAX = MiB;
 /**
@@ -24,8 +26,8 @@ export function checkHost({ host = '' }: IncomingHttpHeaders, hosts: readonly st
     name.endsWith('.localhost') ||
     hosts.some((one) => one.toLowerCase() === name);
   if (isKnown) return;
-  throw new ApiFailure('UNKNOWN_HOST', `The host name ${JSON.stringify(name)} is not allowed.`, {
-    todo: 'Use the IP address, or add the name to http.hosts and restart the server.',
+  throw new OperationError('HOST_NOT_ALLOWED', `The host name ${JSON.stringify(name)} is not allowed.`, {
+    hint: 'Use the IP address, or add the name to http.hosts and restart the server.',
   });
 }
 
@@ -38,21 +40,25 @@ const hostName = (host: string): string => host.toLowerCase().replace(/:\d*$/, '
 export function checkOrigin({ origin, host = '', 'sec-fetch-site': site }: IncomingHttpHeaders): void {
   if (origin === undefined || site === 'same-origin') return; // only browsers send an origin
   const refusal = `Cross-origin requests from ${origin} are not allowed to make changes.`;
-  if (site !== undefined) throw new ApiFailure('FOREIGN_PAGE', refusal);
+  if (site !== undefined) throw new OperationError('CROSS_ORIGIN_REQUEST', refusal);
   if (URL.canParse(origin) && new URL(origin).host === host.toLowerCase()) return;
-  throw new ApiFailure('FOREIGN_PAGE', `${refusal} The Host header is ${host}.`, {
-    todo: 'A proxy must forward the Host header with its port. For nginx: proxy_set_header Host $http_host;',
+  throw new OperationError('CROSS_ORIGIN_REQUEST', `${refusal} The Host header is ${host}.`, {
+    hint: 'A proxy must forward the Host header with its port. For nginx: proxy_set_header Host $http_host;',
   });
 }
 
-/** Errors: NO_JSON, TOO_LARGE, WRONG_INPUT. */
+/** Errors: UNSUPPORTED_MEDIA_TYPE, REQUEST_TOO_LARGE, INVALID_REQUEST. */
 export async function jsonBody(request: IncomingMessage): Promise<unknown> {
   const { headers } = request;
   const isEmpty = headers['content-length'] === '0' || (!headers['content-length'] && !headers['transfer-encoding']);
   if (isEmpty) return {};
   if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? ''))
-    throw new ApiFailure('NO_JSON', 'The body must be JSON, with the header content-type: application/json.');
-  const tooLarge = () => new ApiFailure('TOO_LARGE', `The body exceeds the limit of ${BODY_BYTES_MAX} bytes.`);
+    throw new OperationError(
+      'UNSUPPORTED_MEDIA_TYPE',
+      'The body must be JSON, with the header content-type: application/json.',
+    );
+  const tooLarge = () =>
+    new OperationError('REQUEST_TOO_LARGE', `The body exceeds the limit of ${BODY_BYTES_MAX} bytes.`);
   if (Number(headers['content-length']) > BODY_BYTES_MAX) throw tooLarge();
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -64,7 +70,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
       if (bytes > BODY_BYTES_MAX) break;
     }
   } catch {
-    throw new ApiFailure('WRONG_INPUT', 'The body is incomplete.'); // the client disconnected or timed out
+    throw new OperationError('INVALID_REQUEST', 'The body is incomplete.'); // the client disconnected or timed out
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
   const text = decodeBody(Buffer.concat(chunks), headers['content-type']);
@@ -72,7 +78,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw new ApiFailure('WRONG_INPUT', 'The body is not valid JSON.');
+    throw new OperationError('INVALID_REQUEST', 'The body is not valid JSON.');
   }
 }
 
@@ -85,14 +91,14 @@ function decodeBody(body: Buffer, contentType = ''): string {
     try {
       return new TextDecoder(charset, { fatal: true }).decode(body);
     } catch {
-      throw new ApiFailure('WRONG_INPUT', 'The body is not UTF-8.', {
-        todo: 'Send UTF-8, or specify the encoding: content-type: application/json; charset=windows-1252.',
+      throw new OperationError('INVALID_REQUEST', 'The body is not UTF-8.', {
+        hint: 'Send UTF-8, or specify the encoding: content-type: application/json; charset=windows-1252.',
       });
     }
   }
 }
 
-/** Limits the size of the JSON structure by counting punctuation outside strings. Errors: TOO_LARGE. */
+/** Limits the size of the JSON structure by counting punctuation outside strings. Errors: REQUEST_TOO_LARGE. */
 function checkStructure(text: string): void {
   let [fields, items, isInString] = [0, 0, false];
   for (let i = 0; i < text.length; i++) {
@@ -102,20 +108,20 @@ function checkStructure(text: string): void {
     else if (character === ',') items++;
     else if (character === ':' || character === '[' || character === '{') fields++;
     if (fields > FIELDS_MAX || items > ITEMS_MAX)
-      throw new ApiFailure(
-        'TOO_LARGE',
+      throw new OperationError(
+        'REQUEST_TOO_LARGE',
         `The body exceeds the limit of ${FIELDS_MAX} fields, objects and lists, or ${ITEMS_MAX} items.`,
       );
   }
 }
 
-/** A repeated field becomes a list. Errors: TOO_LARGE, WRONG_INPUT. */
-export function queryOf({ url = '' }: IncomingMessage): Readonly<Record<string, string | string[]>> {
+/** A repeated field becomes a list. Errors: REQUEST_TOO_LARGE, INVALID_REQUEST. */
+export function queryOf({ url = '' }: IncomingMessage): Query {
   const query = new URLSearchParams(url.split('?').slice(1).join('?'));
   if (query.size > FIELDS_MAX)
-    throw new ApiFailure('TOO_LARGE', `The query exceeds the limit of ${FIELDS_MAX} fields.`);
+    throw new OperationError('REQUEST_TOO_LARGE', `The query exceeds the limit of ${FIELDS_MAX} fields.`);
   if (!/%EF%BF%BD/i.test(url) && [...query.values()].some((value) => value.includes('\ufffd')))
-    throw new ApiFailure('WRONG_INPUT', 'The query is not percent-encoded UTF-8.');
+    throw new OperationError('INVALID_REQUEST', 'The query is not percent-encoded UTF-8.');
   const fields = [...new Set(query.keys())].map((name) => {
     const values = query.getAll(name);
     return [name, values.length === 1 ? (values[0] ?? '') : values] as const;

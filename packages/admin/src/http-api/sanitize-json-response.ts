@@ -5,7 +5,7 @@
 import { withVisibleMarks } from '@robustmq/node-runtime';
 
 /** Fields that contain human-readable sentences. */
-const SENTENCES: ReadonlySet<string> = new Set(['say', 'detail']);
+const SENTENCES: ReadonlySet<string> = new Set(['message', 'detail', 'say']);
 const LONG_WORDS = /[^\s"]{200,}/g;
 const SHOWN = { begin: 100, end: 20 } as const;
 /** A fast check. Most responses have no sentences, bidirectional marks or long words, and are serialized only once. */

@@ -3,11 +3,11 @@
 import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type HistoryPoint, HistoryQuery, TopicHistory } from '../api-schemas/index.js';
-import { ApiFailure } from './api-error.js';
-import { type ApiRoute, route } from './api-server.js';
-import { numberIn } from './extract-payload-number.js';
-import type { ClusterQueries } from './peer-query-fan-out.js';
-import { SPANS, type TimeSeriesStep, wholeSteps } from './time-series.js';
+import { OperationError } from '../operations/operation-error.js';
+import { numberIn } from '../peer-queries/extract-payload-number.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
+import { type ApiRoute, route } from './routes/legacy-route.js';
 
 const POINTS_MAX = 500;
 /** The maximum messages read per response. This takes at most a second, and yields between pages. */
@@ -16,7 +16,7 @@ const MESSAGES_MAX = 200_000;
 interface Deps {
   readonly clock: Clock;
   readonly cluster: ClusterQueries;
-  /** Errors: NOT_READY. */
+  /** Errors: UNAVAILABLE. */
   readonly broker: () => RunningBroker;
 }
 
@@ -131,5 +131,5 @@ function historyOf(steps: ReadonlyMap<number, TimeSeriesStep>): Pick<TopicHistor
   };
 }
 
-const invalidField = (field: string, say: string): ApiFailure =>
-  new ApiFailure('WRONG_INPUT', `${field}: ${say}`, { fields: [{ field, say }] });
+const invalidField = (field: string, say: string): OperationError =>
+  new OperationError('INVALID_REQUEST', `${field}: ${say}`, { fields: [{ field, message: say }] });

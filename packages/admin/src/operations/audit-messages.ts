@@ -31,8 +31,5 @@ export const clientDisconnected = ({ id, session }: { readonly id: string; reado
 export const rewindRequested = ({ id, from, stream }: { id: string; from: string; stream?: string | undefined }) =>
   `requested a rewind of the client ${id} from ${from}${stream === undefined ? '' : ` in the stream ${stream}`}`;
 
-export const retainedRemoved = ({ filter, confirm }: { readonly filter: string; readonly confirm: number }): string =>
-  `removed ${confirm} retained ${confirm === 1 ? 'message' : 'messages'} of ${filter}`;
-
 export const traceStarted = ({ of, value }: { readonly of: string; readonly value: string }): string =>
   `started a trace of the ${of} ${value}`;

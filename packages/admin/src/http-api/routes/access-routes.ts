@@ -30,11 +30,11 @@ import {
   rulesSet,
   userRemoved,
 } from '../../operations/audit-messages.js';
+import { OperationError } from '../../operations/operation-error.js';
 import { configuredUserWarning, firstUserWarning, nameWarning } from '../../operations/user-name-warnings.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
-import { describePermission, describePermissionChanges, plural } from '../status-descriptions.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import { describePermission, describePermissionChanges, plural } from '../../peer-queries/status-descriptions.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 const CHANGES_SHOWN = 200;
 
@@ -46,7 +46,7 @@ export interface AccessDeps {
   readonly clock: Clock;
   /** Returns the current configuration. */
   readonly config: () => Pick<Config, 'mqtt'>;
-  /** Errors: NOT_READY until the metadata is available. */
+  /** Errors: UNAVAILABLE until the metadata is available. */
   readonly meta: () => MetaClient;
   readonly changes: () => AuditLog;
 }
@@ -125,10 +125,10 @@ function userRoutes({ meta, config, changes }: AccessDeps): ApiRoute[] {
   ];
 }
 
-const noUser = (name: string): ApiFailure =>
-  new ApiFailure('WRONG_INPUT', `User ${name} not found.`, {
-    todo: 'Specify a password to add the user.',
-    fields: [{ field: 'name', say: 'no such user' }],
+const noUser = (name: string): OperationError =>
+  new OperationError('INVALID_REQUEST', `User ${name} not found.`, {
+    hint: 'Specify a password to add the user.',
+    fields: [{ field: 'name', message: 'no such user' }],
   });
 
 function ruleRoutes({ meta, config, cluster }: AccessDeps): ApiRoute[] {
@@ -273,11 +273,11 @@ function banRoutes({ meta, clock }: AccessDeps): ApiRoute[] {
   ];
 }
 
-/** Converts a store's validation error into WRONG_INPUT. */
+/** Converts a store's validation error into INVALID_REQUEST. */
 async function asInput(field: string, work: Promise<void>): Promise<void> {
   await work.catch((error: { readonly code?: unknown; readonly message?: unknown }) => {
     if (error.code !== 'INVALID_OPTION') throw error;
     const say = String(error.message);
-    throw new ApiFailure('WRONG_INPUT', say, { fields: [{ field, say }] });
+    throw new OperationError('INVALID_REQUEST', say, { fields: [{ field, message: say }] });
   });
 }

@@ -1,11 +1,11 @@
 // POST /bridge/retry and POST /bridge/resend.
 
 import { BridgeName, Done } from '../../api-schemas/index.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
-import type { Input, QueryResult } from '../peer-query-schemas.js';
-import { plural } from '../status-descriptions.js';
+import { OperationError } from '../../operations/operation-error.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import type { Input, QueryResult } from '../../peer-queries/peer-query-schemas.js';
+import { plural } from '../../peer-queries/status-descriptions.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 export function bridgeRetryRoutes(cluster: ClusterQueries): ApiRoute[] {
   return [
@@ -55,16 +55,20 @@ async function queryOwner(
   const name = JSON.stringify(request.name);
   if (missing.length > 0) {
     const silent = missing.map(({ node }) => `node ${node}`).join(', ');
-    throw new ApiFailure(
-      'NOT_READY',
+    throw new OperationError(
+      'UNAVAILABLE',
       `Bridge ${name} is not running on any reachable node; no response from ${silent}.`,
       {
-        todo: 'Retry when all nodes respond and run this version.',
+        hint: 'Retry when all nodes respond and run this version.',
       },
     );
   }
   const running = answers.flatMap((one) => one.running).sort();
-  throw new ApiFailure('WRONG_INPUT', `Bridge ${name} is not running; running: ${running.join(', ') || 'none'}.`, {
-    todo: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
-  });
+  throw new OperationError(
+    'INVALID_REQUEST',
+    `Bridge ${name} is not running; running: ${running.join(', ') || 'none'}.`,
+    {
+      hint: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
+    },
+  );
 }

@@ -1,8 +1,8 @@
 import { clusterOrphans } from '@robustmq/roles';
 import * as z from 'zod';
 import { Bridges } from '../../api-schemas/index.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 export function bridgeRoute(cluster: ClusterQueries): ApiRoute {
   return route({

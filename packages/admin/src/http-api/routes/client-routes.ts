@@ -17,12 +17,12 @@ import {
   EventsQuery,
 } from '../../api-schemas/index.js';
 import { clientDisconnected } from '../../operations/audit-messages.js';
+import { OperationError } from '../../operations/operation-error.js';
 import { addKickBan, KICK_MS } from '../../operations/temporary-kick-ban.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
-import type { Input, QueryResult } from '../peer-query-schemas.js';
-import { describeState, eventOf } from '../status-descriptions.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import type { Input, QueryResult } from '../../peer-queries/peer-query-schemas.js';
+import { describeState, eventOf } from '../../peer-queries/status-descriptions.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 const EVENTS_OF_CLIENT_MAX = 20;
 /** The MQTT session expiry interval that means "never". */
@@ -31,7 +31,7 @@ const NEVER = 0xffff_ffff;
 export interface ClientDeps {
   readonly cluster: ClusterQueries;
   readonly clock: Clock;
-  /** Errors: NOT_READY. */
+  /** Errors: UNAVAILABLE. */
   readonly meta: () => MetaClient;
 }
 
@@ -119,7 +119,7 @@ function disconnectRoute({ cluster, clock, meta }: ClientDeps): ApiRoute {
       const ended = await cluster.query('end client', { id, session });
       const failed = ended.missing.find(({ node }) => node === owner);
       if (failed)
-        throw new ApiFailure(
+        throw new OperationError(
           'NODE_UNAVAILABLE',
           `Node ${failed.node}, which has ${id}, did not confirm the request: ${failed.reason}.`,
         );
@@ -178,10 +178,10 @@ function rowOf(client: QueryResult<'clients'>['clients'][number], node: number):
   return { ...client, node, say: describeState(state, waiting) };
 }
 
-function noClient(id: string, missing: readonly MissingNode[]): ApiFailure {
+function noClient(id: string, missing: readonly MissingNode[]): OperationError {
   const silent = missing.map(({ node }) => `node ${node}`).join(', ');
   const unless = silent === '' ? '' : `, unless it is on ${silent}, which did not respond`;
-  return new ApiFailure('NO_CLIENT', `${JSON.stringify(id)} is not connected and has no session${unless}.`, {
-    todo: 'Check its events for earlier activity.',
+  return new OperationError('CLIENT_NOT_FOUND', `${JSON.stringify(id)} is not connected and has no session${unless}.`, {
+    hint: 'Check its events for earlier activity.',
   });
 }

@@ -6,17 +6,17 @@ import { type Config, isLoopback } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { Login, LoginRequest } from '../../api-schemas/index.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
+import { OperationError } from '../../operations/operation-error.js';
 import type { Identity, LoginSessions } from '../login-sessions.js';
 import { LoginThrottle } from '../login-throttle.js';
 import { basicLogin, cookieIn } from '../request-validation.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 export interface LoginDeps {
   readonly config: Pick<Config, 'cluster_name' | 'http'>;
   readonly version: string;
   readonly clock: Clock;
-  /** Errors: NOT_READY until the metadata is available. */
+  /** Errors: UNAVAILABLE until the metadata is available. */
   readonly logins: () => LoginSessions;
 }
 
@@ -40,7 +40,7 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
   const { config, version, clock, logins } = deps;
   const throttle = new LoginThrottle(clock);
 
-  /** Errors: UNSAFE_LOGIN, TOO_MANY, WRONG_LOGIN, NO_ROLE; MetaError. */
+  /** Errors: ENCRYPTION_REQUIRED, TOO_MANY_REQUESTS, INVALID_CREDENTIALS, ROLE_REQUIRED; MetaError. */
   const check = async (given: LoginRequest, { socket }: IncomingMessage): Promise<Identity> => {
     const address = socket.remoteAddress ?? '';
     const isEncrypted = socket instanceof TLSSocket;
@@ -107,16 +107,24 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
   return { routes, identify };
 }
 
-const unsafe = (): ApiFailure =>
-  new ApiFailure('UNSAFE_LOGIN', 'This connection is not encrypted, so your credentials could be intercepted.', {
-    todo: 'Log in on the server host or through an SSH tunnel. To log in remotely, configure a certificate (http.tls.cert, http.tls.key). Behind a TLS-terminating proxy or in a container, set http.login to everywhere.',
-  });
+const unsafe = (): OperationError =>
+  new OperationError(
+    'ENCRYPTION_REQUIRED',
+    'This connection is not encrypted, so your credentials could be intercepted.',
+    {
+      hint: 'Log in on the server host or through an SSH tunnel. To log in remotely, configure a certificate (http.tls.cert, http.tls.key). Behind a TLS-terminating proxy or in a container, set http.login to everywhere.',
+    },
+  );
 
-function refused(given: LoginRequest): ApiFailure {
+function refused(given: LoginRequest): OperationError {
   const advice = 'Print a new login URL on any node: robust-server dashboard';
   if ('code' in given)
-    return new ApiFailure('WRONG_LOGIN', 'This login URL has already been used, or is more than an hour old.', {
-      todo: advice,
-    });
-  return new ApiFailure('WRONG_LOGIN', 'The user name or password is incorrect.', { todo: advice });
+    return new OperationError(
+      'INVALID_CREDENTIALS',
+      'This login URL has already been used, or is more than an hour old.',
+      {
+        hint: advice,
+      },
+    );
+  return new OperationError('INVALID_CREDENTIALS', 'The user name or password is incorrect.', { hint: advice });
 }

@@ -5,9 +5,9 @@ import type { Reload } from '@robustmq/roles';
 import * as z from 'zod';
 import { BrokerOrder, Done, Reloaded, Settings } from '../../api-schemas/index.js';
 import { nodeCommandSent } from '../../operations/audit-messages.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
+import { OperationError } from '../../operations/operation-error.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 export interface NodeRoutesDeps {
   readonly node: number;
@@ -30,7 +30,7 @@ export function nodeRoutes({ node: here, loaded, cluster, reload }: NodeRoutesDe
       answer: async ({ node, does }) => {
         await cluster.change(node, { kind: does }).catch((error: unknown) => {
           if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
-          throw new ApiFailure('WRONG_INPUT', `Node ${node}: ${error.message}.`);
+          throw new OperationError('INVALID_REQUEST', `Node ${node}: ${error.message}.`);
         });
         return {
           say: does === 'drain' ? `Node ${node} is draining.` : `Node ${node} accepts clients.`,
@@ -57,13 +57,16 @@ export function nodeRoutes({ node: here, loaded, cluster, reload }: NodeRoutesDe
       input: z.strictObject({}),
       output: Reloaded,
       changes: () => `reloaded the configuration of node ${here}`,
-      answer: async () => {
+      answer: async (_input, _caller, { audit }) => {
         const read = reload();
-        if (!read) throw new ApiFailure('NOT_READY', 'This node is still starting.', { retryAfterS: 2 });
+        if (!read) throw new OperationError('UNAVAILABLE', 'This node is still starting.', { retryAfterSeconds: 2 });
         const { applied, pending, waiting, failures, say } = await read('dashboard').catch((error: Error) => {
-          throw new ApiFailure('WRONG_CONFIG', `The configuration was not reloaded: ${error.message}`);
+          throw new OperationError('INVALID_CONFIG', `The configuration was not reloaded: ${error.message}`);
         });
-        if (failures.length > 0) throw new ApiFailure('WRONG_CONFIG', `Node ${here}: ${say}.`, { isPartlyDone: true });
+        if (failures.length > 0) {
+          await audit(`reloaded the configuration of node ${here}`);
+          throw new OperationError('INVALID_CONFIG', `Node ${here}: ${say}.`);
+        }
         return { applied: [...applied], pending: [...pending], waiting: [...waiting], say: `Node ${here}: ${say}.` };
       },
     }),

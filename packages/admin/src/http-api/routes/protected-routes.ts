@@ -3,9 +3,10 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Config, HttpHandler } from '@robustmq/node-runtime';
-import { ApiFailure, asFailure } from '../api-error.js';
+import { asOperationError, OperationError } from '../../operations/operation-error.js';
 import { errorResponse } from '../api-server.js';
 import type { Identity } from '../login-sessions.js';
+import { toV1Error } from '../v1/errors.js';
 
 interface ProtectedRoutesDeps {
   readonly config: Pick<Config, 'http'>;
@@ -22,12 +23,12 @@ export function protectedRoutes({ config, token, identify }: ProtectedRoutesDeps
     if (open.has(name) || isToken(request, token)) return false;
     try {
       if ((await identify(request)) !== undefined) return false;
-      throw new ApiFailure('LOGIN_NEEDED', `/${name} requires a login, because it is not listed in http.open.`, {
-        todo: 'Send the name and password of a user with a role, for example with curl --user.',
+      throw new OperationError('UNAUTHENTICATED', `/${name} requires a login, because it is not listed in http.open.`, {
+        hint: 'Send the name and password of a user with a role, for example with curl --user.',
         headers: { 'www-authenticate': 'Basic realm="RobustMQ", charset="UTF-8"' },
       });
     } catch (error) {
-      await errorResponse(request, response, asFailure(error));
+      await errorResponse(response, asOperationError(error), toV1Error);
       return true;
     }
   };

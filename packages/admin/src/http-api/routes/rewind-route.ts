@@ -7,13 +7,13 @@ import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
 import { Rewind, RewindRequest } from '../../api-schemas/index.js';
 import { AuditLog } from '../../operations/audit-log.js';
 import { rewindRequested } from '../../operations/audit-messages.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import { closestMatch } from '../closest-match.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
-import type { Input } from '../peer-query-schemas.js';
-import { plural } from '../status-descriptions.js';
+import { OperationError } from '../../operations/operation-error.js';
+import { closestMatch } from '../../peer-queries/closest-match.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import type { Input } from '../../peer-queries/peer-query-schemas.js';
+import { plural } from '../../peer-queries/status-descriptions.js';
 import { type ClientDeps, findClient } from './client-routes.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 /** A migrating session is briefly on no node, or on one that is about to release it. */
 const ATTEMPTS_MAX = 4;
@@ -43,10 +43,10 @@ export function rewindRoute(deps: ClientDeps): ApiRoute {
   });
 }
 
-/** Returns the start as text that means the same at any time and in any time zone. Errors: WRONG_INPUT. */
+/** Returns the start as text that means the same at any time and in any time zone. Errors: INVALID_REQUEST. */
 function readStart(text: string, timeZone: string, nowMs: number): string {
   const invalid = (field: string, say: string) =>
-    new ApiFailure('WRONG_INPUT', `${say}.`, { fields: [{ field, say }] });
+    new OperationError('INVALID_REQUEST', `${say}.`, { fields: [{ field, message: say }] });
   try {
     formatTime(nowMs, timeZone);
   } catch {
@@ -57,10 +57,11 @@ function readStart(text: string, timeZone: string, nowMs: number): string {
   return start.kind === 'time' ? formatTime(start.timestampMs, timeZone) : text.trim().toLowerCase();
 }
 
-/** Errors: NO_CLIENT, NOT_REWINDABLE, NODE_UNAVAILABLE. */
+/** Errors: CLIENT_NOT_FOUND, NOT_REWINDABLE, NODE_UNAVAILABLE. */
 async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: ClientDeps): Promise<Rewind> {
   const name = JSON.stringify(request.id);
-  const tryAgain = (why: string) => new ApiFailure('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
+  const tryAgain = (why: string) =>
+    new OperationError('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
   for (let attempt = 1; ; attempt++) {
     const { node, missing } = await findClient(cluster, request.id);
     if (node !== undefined) {
@@ -71,7 +72,7 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
         if (reason.startsWith(TOO_OLD))
           throw cannot(`${name} is on node ${node}, whose version cannot rewind a client`);
         const effect = request.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
-        throw new ApiFailure('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
+        throw new OperationError('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
       }
       if (result.outcome !== 'refused') return { ...describe(name, result), node, from: request.from };
       if (result.reason === 'not-persistent') throw cannot(result.message, await hint(cluster, request.id));
@@ -82,11 +83,11 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
     }
     if (attempt < ATTEMPTS_MAX) await pause(clock, RETRY_MS);
     else if (node !== undefined) throw tryAgain(`${name} is connecting or moving to another node`);
-    else throw new ApiFailure('NO_CLIENT', `${name} has no session.${await hint(cluster, request.id)}`);
+    else throw new OperationError('CLIENT_NOT_FOUND', `${name} has no session.${await hint(cluster, request.id)}`);
   }
 }
 
-const cannot = (why: string, more = '') => new ApiFailure('NOT_REWINDABLE', `Cannot rewind: ${why}.${more}`);
+const cannot = (why: string, more = '') => new OperationError('NOT_REWINDABLE', `Cannot rewind: ${why}.${more}`);
 
 const shortened = (items: string[], noun: string): string[] =>
   items.length > LISTED_MAX ? [...items.slice(0, LISTED_MAX), `and ${plural(items.length - LISTED_MAX, noun)}`] : items;

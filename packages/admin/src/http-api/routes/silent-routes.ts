@@ -3,11 +3,11 @@
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
 import { Done, ForgetTopics, SilentTopics } from '../../api-schemas/index.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
-import { LISTED_TOPICS_MAX, leadingReport } from '../silent-topics.js';
-import { plural } from '../status-descriptions.js';
+import { OperationError } from '../../operations/operation-error.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import { LISTED_TOPICS_MAX, leadingReport } from '../../peer-queries/silent-topics.js';
+import { plural } from '../../peer-queries/status-descriptions.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 const FORGOTTEN =
   'A topic with a configured limit is watched again from its next message, and any other once it is resumed.';
@@ -26,7 +26,8 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
     answer: async () => {
       const { answers, missing } = await cluster.query('silent topics', { limit: LISTED_TOPICS_MAX });
       const leading = leadingReport(answers);
-      if (leading === undefined) throw new ApiFailure('NOT_READY', 'No node is serving clients.', { retryAfterS: 2 });
+      if (leading === undefined)
+        throw new OperationError('UNAVAILABLE', 'No node is serving clients.', { retryAfterSeconds: 2 });
       const { node: _, notes, ...report } = leading;
       const off = answers.filter(({ state }) => state === 'off' && report.state !== 'off');
       const offline = (await cluster.offlineBrokers())
@@ -49,8 +50,8 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
       const count = answers.reduce((sum, { forgotten }) => sum + forgotten, 0);
       const nodes = describeMissing(missing);
       if (count > 0) return { say: `Forgot ${plural(count, 'topic')}. ${FORGOTTEN}${nodes}` };
-      if (nodes !== '') throw new ApiFailure('NOT_READY', `No topic was forgotten.${nodes}`);
-      throw new ApiFailure('WRONG_INPUT', `No watched topic matches ${JSON.stringify(shortText(filter))}.`);
+      if (nodes !== '') throw new OperationError('UNAVAILABLE', `No topic was forgotten.${nodes}`);
+      throw new OperationError('INVALID_REQUEST', `No watched topic matches ${JSON.stringify(shortText(filter))}.`);
     },
   }),
   route({
@@ -67,8 +68,8 @@ export const silentRoutes = (cluster: ClusterQueries): ApiRoute[] => [
       const nodes = describeMissing(missing);
       if (count > 0)
         return { say: `Resumed ${plural(count, 'topic')}. Learning starts with the next message.${nodes}` };
-      if (nodes !== '') throw new ApiFailure('NOT_READY', `No topic was resumed.${nodes}`);
-      throw new ApiFailure('WRONG_INPUT', `No forgotten topic matches ${JSON.stringify(shortText(filter))}.`);
+      if (nodes !== '') throw new OperationError('UNAVAILABLE', `No topic was resumed.${nodes}`);
+      throw new OperationError('INVALID_REQUEST', `No forgotten topic matches ${JSON.stringify(shortText(filter))}.`);
     },
   }),
 ];

@@ -12,18 +12,18 @@ import {
   Topics,
   TopicsQuery,
 } from '../../api-schemas/index.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
-import type { QueryResult } from '../peer-query-schemas.js';
-import { describePublish, OUTCOMES, plural } from '../status-descriptions.js';
+import { OperationError } from '../../operations/operation-error.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import type { QueryResult } from '../../peer-queries/peer-query-schemas.js';
+import { describePublish, OUTCOMES, plural } from '../../peer-queries/status-descriptions.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 /** The number of receivers listed in a publish response. All receivers are counted. */
 const RECEIVERS_MAX = 100;
 
 export interface TopicDeps {
   readonly cluster: ClusterQueries;
-  /** Errors: NOT_READY. */
+  /** Errors: UNAVAILABLE. */
   readonly broker: () => RunningBroker;
 }
 
@@ -87,7 +87,9 @@ function publishRoute({ cluster, broker }: TopicDeps): ApiRoute {
       const deletion = retain && payload.length === 0 ? await deletionOf(cluster, topic) : undefined;
       await here.publish({ topicName: topic, payload, qos, retain }).catch((error: unknown) => {
         if (!(error instanceof MqttError) || error.next !== 'never') throw error;
-        throw new ApiFailure('WRONG_INPUT', error.message, { fields: [{ field: 'topic', say: error.message }] });
+        throw new OperationError('INVALID_REQUEST', error.message, {
+          fields: [{ field: 'topic', message: error.message }],
+        });
       });
       const receivers = answers.flatMap(({ node, receivers: found }) =>
         found.map(({ client, group, fate }) => ({

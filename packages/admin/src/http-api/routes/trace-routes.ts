@@ -5,9 +5,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { BeginTrace, Done, EndTraceQuery, Trace, TraceEntries, TraceQuery, Traces } from '../../api-schemas/index.js';
 import { traceStarted } from '../../operations/audit-messages.js';
-import { ApiFailure } from '../api-error.js';
-import { type ApiRoute, route } from '../api-server.js';
-import type { ClusterQueries } from '../peer-query-fan-out.js';
+import { OperationError } from '../../operations/operation-error.js';
+import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
+import { type ApiRoute, route } from './legacy-route.js';
 
 /** The maximum entries per node in one response. */
 const ENTRIES_MAX = 1_000;
@@ -39,10 +39,13 @@ export function traceRoutes(cluster: ClusterQueries, clock: Clock): ApiRoute[] {
         const trace = { ...options, id: randomBytes(6).toString('hex') };
         const forMs = minutes * 60_000;
         const { answers } = await cluster.query('begin trace', { ...trace, forMs });
-        if (answers.length === 0) throw new ApiFailure('NOT_READY', 'No node is serving clients.', { retryAfterS: 2 });
+        if (answers.length === 0)
+          throw new OperationError('UNAVAILABLE', 'No node is serving clients.', { retryAfterSeconds: 2 });
         if (answers.some(({ state }) => state === 'full')) {
           await cluster.query('end trace', { id: trace.id });
-          throw new ApiFailure('TOO_MANY', 'The maximum number of traces is running.', { todo: 'Stop a trace first.' });
+          throw new OperationError('TOO_MANY_REQUESTS', 'The maximum number of traces is running.', {
+            hint: 'Stop a trace first.',
+          });
         }
         return { ...trace, untilMs: clock.wallTime() + forMs };
       },

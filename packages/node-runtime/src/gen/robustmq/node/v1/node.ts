@@ -43,7 +43,7 @@ export namespace BrokerChange {
 }
 
 export interface AskRequest {
-  /** A query name from packages/admin/src/http-api/peer-query-schemas.ts. */
+  /** A query name from packages/admin/src/peer-queries/peer-query-schemas.ts. */
   question: string;
   /** JSON. */
   input: string;

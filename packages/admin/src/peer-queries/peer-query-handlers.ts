@@ -7,7 +7,6 @@ import { runningBroker } from '@robustmq/roles';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { EarlierEventKind } from '../api-schemas/index.js';
 import { closestMatch } from './closest-match.js';
-import { firstLevel } from './flow-diagram-route.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
@@ -200,6 +199,12 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
     };
   },
 });
+
+/** Returns the first level of a topic. */
+export function firstLevel(path: string): string {
+  const end = path.indexOf('/');
+  return end < 0 ? path : path.slice(0, end);
+}
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 

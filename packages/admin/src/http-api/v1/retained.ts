@@ -1,0 +1,39 @@
+import { Done, RemoveRetainedQuery, RetainedList, RetainedQuery, type RetainedRow } from '../../api-schemas/index.js';
+import type { RetainedMessage } from '../../api-schemas/v2/index.js';
+import { deleteRetainedMessages, listRetainedMessages } from '../../operations/retained-messages.js';
+import { toCursor, toNext, toV1Payload, v1Route } from './adapter.js';
+
+export const toV1Retained = ({ topic, publishedAt, qos, clientId, payload }: RetainedMessage): RetainedRow => ({
+  topic,
+  atMs: Date.parse(publishedAt),
+  qos,
+  publisher: clientId,
+  payload: toV1Payload(payload),
+});
+
+export const retainedRoutes = [
+  v1Route({
+    method: 'GET',
+    path: '/retained',
+    role: 'read',
+    summary: 'Lists retained messages',
+    input: RetainedQuery,
+    output: RetainedList,
+    handle: async ({ filter, limit, after }, { run }) => {
+      const page = await run(listRetainedMessages, { topicFilter: filter, limit, cursor: toCursor(after) });
+      return { items: page.items.map(toV1Retained), total: page.total, next: toNext(page.nextCursor), missing: [] };
+    },
+  }),
+  v1Route({
+    method: 'DELETE',
+    path: '/retained',
+    role: 'operate',
+    summary: 'Removes retained messages',
+    input: RemoveRetainedQuery,
+    output: Done,
+    fieldNames: { expectedCount: 'confirm' },
+    handle: async ({ filter, confirm }, { run }) => ({
+      say: (await run(deleteRetainedMessages, { topicFilter: filter, expectedCount: confirm })).message,
+    }),
+  }),
+];

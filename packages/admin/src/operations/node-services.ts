@@ -1,0 +1,22 @@
+import { type Node, runningBroker } from '@robustmq/roles';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { Services } from './operation.js';
+import { unavailable } from './operation-error.js';
+
+/** The services of a server. They exist from its start, and fail while their component is not running. */
+export const nodeServices = (node: Node, cluster: ClusterQueries): Services<'node'> => ({
+  program: node.app.name,
+  clock: node.clock,
+  config: () => node.reread.config ?? node.config,
+  meta: async () => {
+    if (node.facts.meta === undefined) throw unavailable('The metadata is not available yet.');
+    return node.facts.meta;
+  },
+  cluster,
+  node,
+  broker: () => {
+    const broker = runningBroker(node);
+    if (broker !== undefined) return broker;
+    throw unavailable('This node is not serving clients.', 'Open the dashboard of another node.');
+  },
+});

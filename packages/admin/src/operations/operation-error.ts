@@ -1,0 +1,76 @@
+// The error of an operation or of an HTTP request.
+
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
+import type { z } from 'zod';
+import { ERRORS, type ErrorCode, type ProblemDetails } from '../api-schemas/v2/common-fields.js';
+
+interface Details {
+  /** One sentence of advice. */
+  readonly hint?: string;
+  readonly fields?: ProblemDetails['errors'];
+  /** Seconds after which another attempt may succeed. */
+  readonly retryAfterSeconds?: number;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export class OperationError extends Error {
+  readonly code: ErrorCode;
+  readonly details: Details;
+
+  constructor(code: ErrorCode, detail: string, details: Details = {}) {
+    super(detail);
+    this.code = code;
+    this.details = details;
+  }
+
+  /** Returns the error with `program` in place of robust-server in its hint. */
+  withProgramName(program: string): OperationError {
+    const { hint } = this.details;
+    if (hint === undefined) return this;
+    return new OperationError(this.code, this.message, {
+      ...this.details,
+      hint: hint.replace(/: robust-server (?=[a-z]+)/, `: ${program} `),
+    });
+  }
+
+  get status(): number {
+    return ERRORS[this.code].status;
+  }
+
+  get problemDetails(): ProblemDetails {
+    const { code, status, message: detail } = this;
+    const { hint, fields: errors } = this.details;
+    return { type: `urn:robustmq:error:${code}`, title: ERRORS[code].title, status, detail, code, hint, errors };
+  }
+}
+
+export const invalidField = (field: string, message: string): OperationError =>
+  new OperationError('INVALID_REQUEST', `${field}: ${message}`, { fields: [{ field, message }] });
+
+export const unavailable = (detail: string, hint?: string): OperationError =>
+  new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, ...(hint === undefined ? {} : { hint }) });
+
+const FIELDS_NAMED_MAX = 20;
+
+/** Lists the first invalid fields, and counts the rest. */
+export function invalidInput(error: z.ZodError): OperationError {
+  const all = error.issues.flatMap((issue) =>
+    issue.code === 'unrecognized_keys'
+      ? issue.keys.map((key) => ({ path: [...issue.path, key], message: 'unknown field' }))
+      : [{ path: issue.path, message: issue.message }],
+  );
+  const fields = all
+    .slice(0, FIELDS_NAMED_MAX)
+    .map(({ path, message }) => ({ field: shortText(path.join('.')), message }));
+  const named = fields.map(({ field, message }) => (field === '' ? message : `${field}: ${message}`));
+  if (all.length > fields.length) named.push(`and ${all.length - fields.length} more`);
+  return new OperationError('INVALID_REQUEST', named.join('; '), { fields });
+}
+
+/** Converts any error: to UNAVAILABLE if it is retryable, otherwise to INTERNAL_ERROR. */
+export function asOperationError(error: unknown): OperationError {
+  if (error instanceof OperationError) return error;
+  if (error instanceof CodedError && error.next !== 'never') return unavailable(errorMessage(error));
+  return new OperationError('INTERNAL_ERROR', errorMessage(error));
+}

@@ -1,0 +1,9 @@
+// All operations. Each is a route of /api/v2, and needs a sample in test/operation-samples.ts.
+
+import type { Operation } from './operation.js';
+import { retainedMessageOperations } from './retained-messages.js';
+
+export const OPERATIONS: readonly Operation[] = [
+  // one line for each resource
+  ...retainedMessageOperations,
+];

@@ -1,0 +1,106 @@
+// An administrative operation. It exists once: the HTTP API and the commands only parse its input and format its
+// output. run-operation.ts is its only caller.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import type { Config } from '@robustmq/node-runtime';
+import type { Node } from '@robustmq/roles';
+import type { Clock } from '@robustmq/stdx/clock';
+import * as z from 'zod';
+import { type Method, Preview, type Role } from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+
+export interface Caller {
+  /** The name for the audit log: a user, an API token, or the system user of a command. */
+  readonly name: string;
+  readonly role: Role;
+  /** The remote address, or the host name of a command. */
+  readonly address: string;
+}
+
+interface MetadataServices {
+  /** The name of the running program, for suggested commands. */
+  readonly program: string;
+  readonly clock: Clock;
+  /** Returns the configuration, including reloaded settings. */
+  readonly config: () => Config;
+  /** Errors: UNAVAILABLE. */
+  readonly meta: () => Promise<MetaClient>;
+}
+
+interface ClusterServices extends MetadataServices {
+  readonly cluster: ClusterQueries;
+}
+
+interface NodeServices extends ClusterServices {
+  readonly node: Node;
+  /** Errors: UNAVAILABLE. */
+  readonly broker: () => RunningBroker;
+}
+
+/** What an operation uses. Each level includes those before it. Only `node` requires the process of a server. */
+export type Needs = 'metadata' | 'cluster' | 'node';
+
+export type Services<Level extends Needs> = {
+  metadata: MetadataServices;
+  cluster: ClusterServices;
+  node: NodeServices;
+}[Level];
+
+export type Context<Level extends Needs> = Services<Level> & {
+  readonly caller: Caller;
+  /** Writes an audit entry at once, for an effect that may be interrupted or that ends the process. */
+  readonly audit: (what: string) => Promise<void>;
+};
+
+/** The output of an operation that returns a file. */
+export const Download = z.custom<{
+  readonly filename: string;
+  readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+}>();
+export type Download = z.infer<typeof Download>;
+
+export interface Operation<
+  Level extends Needs = Needs,
+  Input extends z.ZodType = z.ZodType,
+  Output extends z.ZodType<object> = z.ZodType<object>,
+  PreviewOutput extends z.ZodType<Preview> = z.ZodType<Preview>,
+> {
+  /** Unique, such as `listClients`. It is the operation id in OpenAPI. */
+  readonly name: string;
+  readonly summary: string;
+  readonly method: Method;
+  /** The path under /api/v2. A segment such as `{clientId}` is a field of the input. */
+  readonly path: string;
+  /** The status of a successful response, if not 200. */
+  readonly status?: 201 | 202;
+  /** The minimum role. */
+  readonly role: Role;
+  readonly needs: Level;
+  /** A strict object without transforms. The router converts the text of a URL to its numbers, booleans and lists. */
+  readonly input: Input;
+  readonly output: Output;
+  readonly previewOutput: PreviewOutput;
+  run(input: z.output<Input>, context: Context<Level>): Promise<z.output<NoInfer<Output>>>;
+  /**
+   * Required for every change. Returns the audit entry, a sentence without a subject, or undefined if nothing changed
+   * or `run` has written the entry.
+   */
+  audit?(input: z.output<Input>, output: z.output<Output>): string | undefined;
+  /** Required if the operation can destroy data. It changes nothing, and fails where `run` would refuse. */
+  preview?(input: z.output<Input>, context: Context<Level>): Promise<Omit<z.output<NoInfer<PreviewOutput>>, 'dryRun'>>;
+}
+
+export function defineOperation<
+  Level extends Needs,
+  Input extends z.ZodType,
+  Output extends z.ZodType<object>,
+  PreviewOutput extends z.ZodType<Preview> = typeof Preview,
+>(
+  definition: Omit<Operation<Level, Input, Output, PreviewOutput>, 'previewOutput'> & {
+    readonly previewOutput?: PreviewOutput;
+  },
+): Operation<Level, Input, Output, PreviewOutput> {
+  const fallback: z.ZodType<Preview> = Preview;
+  return { previewOutput: fallback as PreviewOutput, ...definition }; // the default of the type parameter
+}

@@ -1,0 +1,35 @@
+// Cursors. A cursor contains the sort key of the last item of a page, so it stays valid while the list changes.
+
+import { invalidField } from './operation-error.js';
+
+export const encodeCursor = (key: string): string => Buffer.from(JSON.stringify(key)).toString('base64url');
+
+/** Returns the key. Errors: INVALID_REQUEST. */
+export function decodeCursor(cursor: string | undefined): string | undefined {
+  if (cursor === undefined) return undefined;
+  try {
+    const key: unknown = JSON.parse(Buffer.from(cursor, 'base64url').toString());
+    if (typeof key === 'string') return key;
+  } catch {
+    // reported below
+  }
+  throw invalidCursor();
+}
+
+export const invalidCursor = () => invalidField('cursor', 'must be the nextCursor of a previous response');
+
+/** Returns one page of a complete list, sorted by a unique key. */
+export function pageOf<Item>(
+  all: readonly Item[],
+  { limit, cursor }: { readonly limit: number; readonly cursor?: string | undefined },
+  keyOf: (item: Item) => string | number,
+): { items: Item[]; nextCursor: string | undefined } {
+  const textOf = (key: string | number) => (typeof key === 'number' ? String(key).padStart(16, '0') : key);
+  const after = decodeCursor(cursor);
+  const rest = all
+    .map((item) => ({ item, key: textOf(keyOf(item)) }))
+    .filter(({ key }) => after === undefined || key > after)
+    .sort((one, other) => (one.key < other.key ? -1 : 1));
+  const last = rest.length > limit ? rest[limit - 1] : undefined;
+  return { items: rest.slice(0, limit).map(({ item }) => item), nextCursor: last && encodeCursor(last.key) };
+}

@@ -1,0 +1,138 @@
+// Every broker has all retained messages, so these operations query no other node.
+
+import type { RunningBroker } from '@robustmq/mqtt-broker';
+import * as z from 'zod';
+import { PAGE, topicFilter, topicName, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { DeletedMessages, RetainedMessage, RetainedMessageList } from '../api-schemas/v2/index.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { type Context, defineOperation } from './operation.js';
+import { OperationError } from './operation-error.js';
+import { decodeCursor, encodeCursor } from './paging.js';
+import { toPayload } from './payloads.js';
+
+const LISTED_BYTES_MAX = 1024;
+
+type Stored = Awaited<ReturnType<RunningBroker['insight']['retained']['list']>>['messages'][number];
+
+const toRetainedMessage = (message: Stored, bytesMax?: number): RetainedMessage => ({
+  topic: message.topicName,
+  payload: toPayload(message.payload, bytesMax),
+  qos: message.qos,
+  clientId: message.publisherId || undefined,
+  publishedAt: toTimestamp(message.publishedAtMs),
+});
+
+export const listRetainedMessages = defineOperation({
+  name: 'listRetainedMessages',
+  summary: 'Lists retained messages',
+  method: 'GET',
+  path: '/retained-messages',
+  role: 'read',
+  needs: 'node',
+  input: z.strictObject({ topicFilter: topicFilter.default('#'), ...PAGE }),
+  output: RetainedMessageList,
+  run: async ({ topicFilter: filter, limit, cursor }, { broker }) => {
+    const after = decodeCursor(cursor);
+    const { total, messages } = await broker().insight.retained.list({ filter, limit, after });
+    const last = messages.length === limit ? messages.at(-1) : undefined;
+    const items = messages.map((message) => toRetainedMessage(message, LISTED_BYTES_MAX));
+    return { items, nextCursor: last && encodeCursor(last.topicName), total };
+  },
+});
+
+const getRetainedMessage = defineOperation({
+  name: 'getRetainedMessage',
+  summary: 'Returns the retained message of a topic',
+  method: 'GET',
+  path: '/retained-messages/{topic}',
+  role: 'read',
+  needs: 'node',
+  input: z.strictObject({ topic: topicName }),
+  output: RetainedMessage,
+  run: async ({ topic }, context) => toRetainedMessage(await findRetained(topic, context)),
+});
+
+const deleteRetainedMessage = defineOperation({
+  name: 'deleteRetainedMessage',
+  summary: 'Deletes the retained message of a topic',
+  method: 'DELETE',
+  path: '/retained-messages/{topic}',
+  role: 'operate',
+  needs: 'node',
+  input: z.strictObject({ topic: topicName }),
+  output: DeletedMessages,
+  preview: async ({ topic }, context) => {
+    await findRetained(topic, context);
+    return { message: `The retained message of ${topic} would be deleted.`, wouldDelete: { retainedMessages: 1 } };
+  },
+  run: async ({ topic }, context) => {
+    await findRetained(topic, context);
+    const deletedCount = await context.broker().insight.retained.remove(topic, 1);
+    return { message: `The retained message of ${topic} was deleted.`, deletedCount };
+  },
+  audit: ({ topic }) => `removed the retained message of ${topic}`,
+});
+
+const DeleteRequest = z.strictObject({
+  topicFilter,
+  expectedCount: z
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .describe('Deletes nothing unless exactly this many messages match.'),
+});
+
+export const deleteRetainedMessages = defineOperation({
+  name: 'deleteRetainedMessages',
+  summary: 'Deletes the retained messages that match a topic filter',
+  method: 'DELETE',
+  path: '/retained-messages',
+  role: 'operate',
+  needs: 'node',
+  input: DeleteRequest,
+  output: DeletedMessages,
+  preview: async (input, context) => {
+    const count = await countMatches(input, context);
+    const message = `${plural(count, 'retained message')} of ${input.topicFilter} would be deleted.`;
+    return { message, wouldDelete: { retainedMessages: count } };
+  },
+  run: async (input, context) => {
+    const count = await countMatches(input, context);
+    const deletedCount = await context.broker().insight.retained.remove(input.topicFilter, count);
+    return {
+      message: `${plural(deletedCount, 'retained message is', 'retained messages are')} removed.`,
+      deletedCount,
+    };
+  },
+  audit: ({ topicFilter: filter }, { deletedCount }) =>
+    `removed ${deletedCount} retained ${deletedCount === 1 ? 'message' : 'messages'} of ${filter}`,
+});
+
+/** Errors: NOT_FOUND. */
+async function findRetained(topic: string, { broker }: Context<'node'>): Promise<Stored> {
+  const [message] = (await broker().insight.retained.list({ filter: topic, limit: 1 })).messages;
+  if (message === undefined) throw new OperationError('NOT_FOUND', `${topic} has no retained message.`);
+  return message;
+}
+
+/** Errors: CONFLICT. */
+async function countMatches(
+  { topicFilter: filter, expectedCount }: z.output<typeof DeleteRequest>,
+  { broker }: Context<'node'>,
+): Promise<number> {
+  const { total } = await broker().insight.retained.list({ filter, limit: 1 });
+  if (expectedCount === undefined || total === expectedCount) return total;
+  const message = `${plural(total, 'retained message matches', 'retained messages match')} ${filter}, not ${expectedCount}`;
+  throw new OperationError('CONFLICT', `${message}.`, {
+    hint: 'List the messages again, and confirm the current count.',
+    fields: [{ field: 'expectedCount', message }],
+  });
+}
+
+export const retainedMessageOperations = [
+  listRetainedMessages,
+  getRetainedMessage,
+  deleteRetainedMessage,
+  deleteRetainedMessages,
+];
