@@ -1,10 +1,14 @@
 // Each change that a plug-in makes to a client, packet or subscription is applied completely, or refused with a reason.
 
-import { describe, expect, it } from '@jest/globals';
+import { inspect } from 'node:util';
+import { describe, expect, it, jest } from '@jest/globals';
+import { publishChange } from '../src/aedes/handler-changes.js';
+import { asPublish } from '../src/aedes/packet-conversion.js';
 import { type Aedes, assigning, install, start } from './plugin-fixture.js';
 
 const PERSISTENT = { clientId: 'reader', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
 const WILL = { topicName: 'state', payload: Buffer.from('off'), qos: 0, retain: false, properties: undefined } as const;
+const LARGE = 'k'.repeat(4096);
 const containing = (text: string) => expect.stringContaining(text);
 
 const authenticating = (fields: object) =>
@@ -107,22 +111,75 @@ describe('a message', () => {
     expect(watcher.pending.map((one) => Object(one).properties)).toEqual([expected, expected]);
   });
 
-  it('is changed by authorizeForward for one subscriber only, even in place', async () => {
-    const authorizeForward: Aedes['authorizeForward'] = ({ id }, packet) => {
-      if (id === 'guest') delete packet.properties?.userProperties;
-      if (id === 'guest' && Buffer.isBuffer(packet.payload)) packet.payload.fill('*');
-      return packet;
-    };
-    await using broker = await start([assigning({ authorizeForward })]);
-    const clients = [await broker.connect({ clientId: 'guest' }), await broker.connect()];
-    for (const client of clients) await client.subscribe('t');
-    clients[0]?.publish({ topicName: 't', payload: 'key', properties: { userProperties: [['internal', 'yes']] } });
-    const received = await Promise.all(clients.map((client) => client.receive('publish')));
-    expect(received.map(({ payload, properties }) => [String(payload), properties?.userProperties])).toEqual([
-      ['***', undefined],
-      ['key', [['internal', 'yes']]],
+  it('looks like a plain object to a handler that keeps it and reads it later', async () => {
+    const kept: object[] = [];
+    await using broker = await start([
+      assigning({
+        authorizePublish: (_client, packet, done) => done(void kept.push(packet)),
+        authorizeForward: (_client, packet) => (kept.push(packet) > 0 ? packet : null),
+      }),
     ]);
+    const client = await broker.connect();
+    await client.subscribe('t');
+    client.publish({ topicName: 't', payload: LARGE, properties: { contentType: 'text' } });
+    await client.receive('publish');
+    const [payload, correlationData] = [Buffer.from(LARGE), Buffer.from('id')];
+    await broker.broker.publish({ topicName: 't', payload, properties: { contentType: 'text', correlationData } });
+    await client.receive('publish');
+    for (const reused of [payload, correlationData]) reused.fill(0);
+    expect(kept).toHaveLength(3);
+    for (const packet of kept) {
+      expect(inspect(packet)).toMatch(/payload: <Buffer 6b 6b.*contentType: 'text'/s);
+      expect(JSON.parse(JSON.stringify(packet)).properties.contentType).toBe('text');
+      expect({ ...packet }).toMatchObject({ payload: Buffer.from(LARGE), properties: { contentType: 'text' } });
+    }
+    expect(String(Object(kept[2]).properties.correlationData)).toBe('id');
   });
+
+  it('has its properties converted only if a handler reads them', () => {
+    const iterate = jest.fn(() => [].values());
+    const userProperties = Object.assign([], { [Symbol.iterator]: iterate });
+    const packet = { ...WILL, dup: false, packetId: 0, properties: { userProperties } };
+    const given = asPublish(packet);
+    expect(publishChange(packet, given, () => {})).toBeUndefined();
+    expect(iterate).not.toHaveBeenCalled();
+    expect(given.properties).toBe(given.properties);
+    expect(iterate).toHaveBeenCalledTimes(1);
+  });
+
+  it.each<[string, (packet: { properties?: object | undefined }) => unknown, string | undefined]>([
+    ['deletes', (packet) => delete packet.properties, undefined],
+    ['clears', (packet) => Object.assign(packet, { properties: undefined }), undefined],
+    ['edits', (packet) => Object.assign(packet.properties ?? {}, { contentType: 'new' }), 'new'],
+  ])('is changed if authorizePublish %s its properties', async (_, change, contentType) => {
+    await using broker = await start([
+      assigning({ authorizePublish: (_client, packet, done) => done(void change(packet)) }),
+    ]);
+    const client = await broker.connect();
+    await client.subscribe('t');
+    client.publish({ topicName: 't', properties: { contentType: 'old' } });
+    expect((await client.receive('publish')).properties?.contentType).toBe(contentType);
+  });
+
+  it.each(['key', LARGE])(
+    'is changed by authorizeForward for one subscriber only, even in place (%#)',
+    async (sent) => {
+      const authorizeForward: Aedes['authorizeForward'] = ({ id }, packet) => {
+        if (id === 'guest') delete packet.properties?.userProperties;
+        if (id === 'guest' && Buffer.isBuffer(packet.payload)) packet.payload.fill('*');
+        return packet;
+      };
+      await using broker = await start([assigning({ authorizeForward })]);
+      const clients = [await broker.connect({ clientId: 'guest' }), await broker.connect()];
+      for (const client of clients) await client.subscribe('t');
+      clients[0]?.publish({ topicName: 't', payload: sent, properties: { userProperties: [['internal', 'yes']] } });
+      const received = await Promise.all(clients.map((client) => client.receive('publish')));
+      expect(received.map(({ payload, properties }) => [String(payload), properties?.userProperties])).toEqual([
+        ['*'.repeat(sent.length), undefined],
+        [sent, [['internal', 'yes']]],
+      ]);
+    },
+  );
 
   it.each([0, 1] as const)('that is withheld from a group member goes to another, at QoS %i', async (qos) => {
     const authorizeForward: Aedes['authorizeForward'] = ({ id }, packet) =>

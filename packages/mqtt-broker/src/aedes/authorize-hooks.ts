@@ -14,9 +14,13 @@ import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js'
 import type { Client, ClientOwner } from './client.js';
 import { asError, callHandler, DEFAULT_HANDLERS, type Handlers, resumed } from './default-handlers.js';
 import { forwardChange, grantedRequest, type Ignore, publishChange } from './handler-changes.js';
+import { defineLazy } from './lazy-field.js';
 import { asPublish, asSubscription, REFUSED } from './packet-conversion.js';
 import { naming, pluginOf, reactingTo } from './plugin-context.js';
 import type { WillClientTracker } from './will-client-tracker.js';
+
+/** Copying a smaller payload costs less than deferring the copy. */
+const LAZY_PAYLOAD_BYTES_MIN = 2048;
 
 type FindClient = (identity: ClientIdentity) => Client | undefined;
 
@@ -54,10 +58,14 @@ function refuse(client: Client, request: DeniedRequest, error: unknown): 'deny' 
   return 'deny';
 }
 
-export function checkPublish(client: Client, packet: PublishPacket): PublishAnswer | Promise<PublishAnswer> {
+export function checkPublish(
+  client: Client,
+  packet: PublishPacket,
+  handlers: Handlers,
+): PublishAnswer | Promise<PublishAnswer> {
   const given = asPublish(packet);
   return callHandler<[(Error | null)?], PublishAnswer>(
-    (done) => client.broker.authorizePublish(client, given, done),
+    (done) => handlers.authorizePublish.call(client.broker, client, given, done),
     (error) => {
       if (error) return refuse(client, { action: 'publish', topic: packet.topicName }, error);
       try {
@@ -117,7 +125,10 @@ export function checkForward(
   if (owner.authorizeForward === DEFAULT_HANDLERS.authorizeForward || isExempt(owner, client.id)) return 'send';
   const packet = owner.numbered(message);
   packet.retain = retain;
-  packet.payload = Buffer.from(message.payload); // a change in place must not reach other subscribers
+  // A change in place must not reach other subscribers. A program may reuse its buffer, so that is copied at once.
+  const { payload, publisherId } = message;
+  if (publisherId && payload.length >= LAZY_PAYLOAD_BYTES_MIN) defineLazy(packet, 'payload', payload, Buffer.from);
+  else packet.payload = Buffer.from(payload);
   const given = reactingTo(message, () => owner.authorizeForward(client, packet));
   if (!given) {
     if (pluginOf.has(owner.authorizeForward))

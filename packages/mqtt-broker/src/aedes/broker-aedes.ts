@@ -26,6 +26,7 @@ import { MqttError } from '../protocol/errors.js';
 import type { PublishPacket } from '../protocol/packets.js';
 import { transportOf } from '../transport/duplex-stream-adapter.js';
 import type { ClientTransport, PeerAddress } from '../transport/transport.js';
+import { ActiveHandlers } from './active-handlers.js';
 import { authorizerFor } from './authorize-hooks.js';
 import { Client, type ClientOwner } from './client.js';
 import { ConnectionAdapter, type ExtensionDeps } from './connection-adapter.js';
@@ -131,10 +132,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   /** When each recent warning was logged. */
   readonly #warnedMs = new Map<string, number>();
   #closing: Promise<void> | undefined;
-  // Messages and deliveries stay on the fast path until a handler or listener needs to see them.
-  checksMessages = false;
-  observesMessages = false;
-  observesAcks = false;
+  readonly active = new ActiveHandlers();
   #heartbeat: Timer | undefined;
 
   constructor(options: AedesOptions, deps: BrokerAedesDeps) {
@@ -156,28 +154,25 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   #onNewListener(event: unknown, listener: object): void {
     recordPlugin(event, listener);
     if (event === 'publish') this.#observeMessages();
-    if (event === 'ack') this.observesAcks = true;
+    if (event === 'ack') this.active.observesAcks = true;
   }
 
   #watchHandler<Name extends keyof Handlers>(name: Name): void {
-    let current: Handlers[Name] = this[name];
+    const { handlers } = this.active;
+    handlers[name] = this[name];
     const set = (handler: Handlers[Name]) => {
       const plugin = currentPlugin();
       const isNew = plugin !== undefined && handler !== DEFAULT_HANDLERS[name] && !pluginOf.has(handler);
-      current = isNew ? boundHandler(this, { plugin, name, handler }) : handler;
+      handlers[name] = isNew ? boundHandler(this, { plugin, name, handler }) : handler;
       this.#onHandlersChanged();
     };
-    Object.defineProperty(this, name, { get: () => current, set, enumerable: true, configurable: true });
+    Object.defineProperty(this, name, { get: () => handlers[name], set, enumerable: true, configurable: true });
   }
 
   #onHandlersChanged(): void {
-    this.checksMessages = this.hasHandler('authorizePublish') || this.hasHandler('published');
+    this.active.checksMessages = this.hasHandler('authorizePublish') || this.hasHandler('published');
     if (this.hasHandler('published')) this.#observeMessages();
     if (this.hasHandler('authorizeForward')) for (const one of Object.values(this.clients)) one.installForwardHandler();
-  }
-
-  get seesPublish(): boolean {
-    return this.checksMessages || this.observesMessages || this.isStandalone;
   }
 
   /** Called by the broker, once. */
@@ -335,8 +330,8 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
    * Observes the messages that this broker's clients publish. Messages passed to publish() are reported by that method.
    */
   #observeMessages(): void {
-    if (this.#broker === undefined || this.observesMessages) return;
-    this.observesMessages = true;
+    if (this.#broker === undefined || this.active.observesMessages) return;
+    this.active.observesMessages = true;
     const listener = (message: DeliveredMessage) => {
       const { publisherId = '' } = message;
       const client = this.clients[publisherId] ?? this.#wills.take(publisherId, message.topicName) ?? null;
@@ -387,7 +382,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   // Implementation of ClientOwner.
 
   hasHandler(name: keyof Handlers): boolean {
-    return this[name] !== DEFAULT_HANDLERS[name];
+    return this.active.handlers[name] !== DEFAULT_HANDLERS[name];
   }
 
   onJoined(client: Client): void {

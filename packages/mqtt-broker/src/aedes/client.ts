@@ -16,6 +16,7 @@ import type { ClientObserver } from '../delivery/session-connection-interface.js
 import { type LinkToSession, NO_PACKET } from '../engine-api/engine-contract.js';
 import type { ConnectPacket, PublishPacket, SubscriptionRequest, UnsubscribePacket } from '../protocol/packets.js';
 import { isFailure, ReasonCode } from '../protocol/reason-codes.js';
+import type { ActiveHandlers } from './active-handlers.js';
 import { asError, callHandler, type Done, type Handlers } from './default-handlers.js';
 import { checkedMessage } from './handler-changes.js';
 import { asSubscription, fromAedesSubscription, type PublishInput, REFUSED } from './packet-conversion.js';
@@ -37,14 +38,7 @@ export interface ClientOwner extends Handlers {
   readonly admitsAnonymous: boolean;
   /** Whether the program has replaced the default handler. */
   hasHandler(name: keyof Handlers): boolean;
-  /** Whether authorizePublish or published is set. */
-  readonly checksMessages: boolean;
-  /** Whether published or a listener of `publish` is set. */
-  readonly observesMessages: boolean;
-  /** Whether any handler or listener needs to see a PUBLISH. */
-  readonly seesPublish: boolean;
-  /** Whether the event `ack` has had a listener. */
-  readonly observesAcks: boolean;
+  readonly active: ActiveHandlers;
   /** Reports a message on a topic that begins with `$`, which the subscription to `#` does not match. */
   onUnobserved(client: Client | undefined, packet: PublishPacket): void;
   /** Runs a call of the program. The calls of plug-ins may be delayed or refused (plugin-scheduler.ts). */
@@ -164,6 +158,7 @@ export class Client extends EventEmitter implements ClientObserver {
   hasPlaceholder = false;
   // The types of aedes omit null.
   readonly #identity = { id: null, clean: true, version: null, username: undefined } as unknown as Identity;
+  readonly #active: ActiveHandlers;
   #isIdentified = false;
   #link: LinkToSession | undefined;
   #waiting: Waiting[] = [];
@@ -177,6 +172,7 @@ export class Client extends EventEmitter implements ClientObserver {
     Object.defineProperties(this, Client.#ACCESSORS);
     this.on('newListener', recordPlugin);
     this.broker = broker;
+    this.#active = broker.active;
     this.conn = conn;
     if (req !== undefined) this.req = req;
     this.connDetails = req === undefined ? null : (Reflect.get(req, 'connDetails') ?? null);
@@ -365,12 +361,12 @@ export class Client extends EventEmitter implements ClientObserver {
   }
 
   onSent(message: DeliveredMessage, packetId: number): void {
-    if (this.broker.observesAcks && message.qos === 1)
+    if (this.#active.observesAcks && message.qos === 1)
       this.#sent.set(packetId, { ...this.broker.numbered(message), messageId: packetId });
   }
 
   onAcknowledged(messageId: number, qos: 1 | 2): void {
-    if (!this.broker.observesAcks) return;
+    if (!this.#active.observesAcks) return;
     const packet =
       qos === 1 ? (this.#sent.get(messageId) ?? { cmd: 'puback', messageId }) : { cmd: 'pubrel', messageId };
     this.#sent.delete(messageId);

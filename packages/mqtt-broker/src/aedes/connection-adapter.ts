@@ -1,6 +1,7 @@
 // Connects an aedes instance to the connections of a broker.
 
 import type { ClientIdentity } from '../access/authorizer.js';
+import { isBridge } from '../access/bridge-client-id.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import type { Authorize, Checked, ExtendedConnection, Extension } from '../connection/aedes-extension-point.js';
 import type { ConnectionDeps } from '../connection/connection-deps.js';
@@ -10,9 +11,11 @@ import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-me
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { PeerAddress } from '../transport/transport.js';
+import type { ActiveHandlers } from './active-handlers.js';
 import { checkForward, checkPublish, checkSubscribe, isExempt } from './authorize-hooks.js';
 import { Client, type ClientOwner } from './client.js';
 import { ClientLifecycle } from './client-lifecycle.js';
+import { DEFAULT_HANDLERS } from './default-handlers.js';
 import { placeholderSocket } from './placeholder-socket.js';
 import { naming, pluginOf } from './plugin-context.js';
 
@@ -30,12 +33,16 @@ const HANDLERS = { publish: 'authorizePublish', subscribe: 'authorizeSubscribe' 
 
 export class ConnectionAdapter implements Extension {
   readonly #owner: ClientOwner;
+  readonly #active: ActiveHandlers;
+  readonly #isStandalone: boolean;
   readonly #deps: ExtensionDeps;
   readonly #hooks: HookRunner;
 
   constructor(owner: ClientOwner, deps: ExtensionDeps) {
     const { clients, clock, logger, timeoutMs } = deps;
     this.#owner = owner;
+    this.#active = owner.active;
+    this.#isStandalone = owner.isStandalone;
     this.#deps = deps;
     const hooks: HookRunnerDeps['hooks'] = {
       onSubscribe: (request, identity) => {
@@ -65,7 +72,7 @@ export class ConnectionAdapter implements Extension {
         action: 'receive',
         reason,
       });
-    if (!this.#owner.isStandalone)
+    if (!this.#isStandalone)
       client.maySubscribe = (request) => connections.authorizer.maySubscribe(connection, request);
     return new ClientLifecycle(client, connection, connections.authenticate);
   }
@@ -91,12 +98,12 @@ export class ConnectionAdapter implements Extension {
   }
 
   get seesPublish(): boolean {
-    return this.#owner.seesPublish;
+    return this.#active.checksMessages || this.#active.observesMessages || this.#isStandalone;
   }
 
   publish(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {
     const checked = this.#checkMessage(port, packet, authorize);
-    if (!this.#owner.observesMessages) return checked;
+    if (!this.#active.observesMessages) return checked;
     return andThen(checked, (allowed) => {
       if (allowed.topicName.startsWith('$')) this.#owner.onUnobserved(this.#deps.clients.get(port), allowed);
       return allowed;
@@ -105,7 +112,7 @@ export class ConnectionAdapter implements Extension {
 
   /** A standalone instance checks wills in its authorizer. */
   will(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {
-    const checked = this.#owner.isStandalone ? authorize(packet) : this.#checkMessage(port, packet, authorize);
+    const checked = this.#isStandalone ? authorize(packet) : this.#checkMessage(port, packet, authorize);
     return andThen(checked, (will) => {
       const settings = this.#deps.clients.get(port)?.willSettings;
       if (settings !== undefined) settings.topicName = will.topicName;
@@ -114,9 +121,8 @@ export class ConnectionAdapter implements Extension {
   }
 
   #checkMessage(port: SessionPort, packet: PublishPacket, authorize: Authorize<PublishPacket>): Checked<PublishPacket> {
-    const owner = this.#owner;
-    if (owner.isStandalone) return andThen(this.#callAuthorizePublish(port, packet), authorize);
-    if (!owner.checksMessages || isExempt(owner, port.clientId)) return authorize(packet);
+    if (this.#isStandalone) return andThen(this.#callAuthorizePublish(port, packet), authorize);
+    if (!this.#active.checksMessages || isBridge(port.clientId)) return authorize(packet);
     const allowed = authorize(packet);
     const handled =
       allowed === packet
@@ -129,9 +135,14 @@ export class ConnectionAdapter implements Extension {
   #callAuthorizePublish(port: SessionPort, packet: PublishPacket): Checked<PublishPacket> {
     const client = this.#deps.clients.get(port);
     if (client === undefined) return 'deny';
+    const { publishing } = client;
+    const { handlers } = this.#active;
+    const isDefault = !this.#isStandalone && handlers.authorizePublish === DEFAULT_HANDLERS.authorizePublish;
+    if (isDefault && publishing === undefined) return packet;
     let invoke: () => unknown;
     try {
-      const answer = client.publishing?.then(() => checkPublish(client, packet)) ?? checkPublish(client, packet);
+      const answer =
+        publishing?.then(() => checkPublish(client, packet, handlers)) ?? checkPublish(client, packet, handlers);
       if (answer === 'allow') return packet;
       invoke = () => answer;
     } catch (error) {

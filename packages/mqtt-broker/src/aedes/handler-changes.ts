@@ -11,6 +11,7 @@ import { canBeSent, changedRequest } from '../connection/hook-result-validation.
 import type { DeliveredMessage, DeliveryChange, LocalMessage } from '../delivery/in-process-message-types.js';
 import type { ConnectPacket, Properties, PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
 import { checkTopicName } from '../protocol/topic-filter.js';
+import { isUnread } from './lazy-field.js';
 import { asConnect, bytesOf, fromAedesPublish, type PublishInput } from './packet-conversion.js';
 import {
   type AedesProperties,
@@ -71,7 +72,7 @@ export function publishChange(before: PublishPacket, given: GivenPublish, ignore
   if (given.qos !== before.qos) ignore('change packet.qos');
   if (given.dup !== before.dup) ignore('change packet.dup');
   if (before.qos > 0 && given.messageId !== before.packetId) ignore('change packet.messageId');
-  const hasSame = hasSameProperties(before.properties, given.properties);
+  const hasSame = hasSameProperties(before.properties, given);
   if (hasSame && given.topic === before.topicName && given.payload === before.payload && given.retain === before.retain)
     return undefined;
   const change = checkedFields(given, 'packet', before.topicName);
@@ -90,14 +91,14 @@ export function forwardChange(
   if (given.dup) ignore('change packet.dup');
   if (given.messageId !== undefined) ignore('set packet.messageId');
   if (given.retain && !retain) ignore('set packet.retain, unless the subscription has Retain As Published');
-  const change = checkedFields(given, 'packet', before.topicName);
-  if (!hasSameProperties(before.properties, given.properties)) {
+  const payload = isUnread(given, 'payload', before.payload) ? before.payload : given.payload;
+  const change = checkedFields({ topic: given.topic, payload, retain: given.retain }, 'packet', before.topicName);
+  if (!hasSameProperties(before.properties, given)) {
     ignoreOthers(given.properties, FORWARDED, 'packet.properties', ignore);
     return { ...change, properties: checkedProperties(fromAedesProperties(given.properties), 'packet') };
   }
-  const isSame =
-    change.topicName === before.topicName && change.retain === retain && change.payload.equals(before.payload);
-  return isSame ? undefined : change;
+  const hasSamePayload = change.payload === before.payload || change.payload.equals(before.payload);
+  return hasSamePayload && change.topicName === before.topicName && change.retain === retain ? undefined : change;
 }
 
 /** Returns the subscription that authorizeSubscribe grants. Omitted options are unchanged. */

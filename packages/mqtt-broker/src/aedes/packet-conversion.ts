@@ -8,7 +8,7 @@ import type {
 } from 'aedes';
 import type { DeliveredMessage, LocalMessage } from '../delivery/in-process-message-types.js';
 import type { ConnectPacket, PublishPacket, QoS, SubscriptionRequest, Will } from '../protocol/packets.js';
-import { byName, fromAedesProperties, toAedesProperties } from './property-conversion.js';
+import { addProperties, byName, fromAedesProperties, toAedesProperties } from './property-conversion.js';
 
 /** The argument of `publish()`: a topic, and other fields of a PUBLISH packet as needed. */
 export type PublishInput = Partial<Omit<GivenPublish, 'topic'>> & Pick<GivenPublish, 'topic'>;
@@ -53,8 +53,7 @@ export function asPublish(packet: PublishPacket): GivenPublish {
   const { topicName: topic, payload, qos, retain, dup, packetId, properties } = packet;
   const given: GivenPublish = { cmd: 'publish', topic, payload, qos, retain, dup };
   if (qos > 0) given.messageId = packetId;
-  const more = toAedesProperties(properties);
-  if (more !== undefined) given.properties = more;
+  addProperties(given, properties);
   return given;
 }
 
@@ -71,9 +70,11 @@ export function asMessage(message: DeliveredMessage, { brokerId, brokerCounter }
     retain,
     dup: false,
   };
-  if (publisherId !== undefined && publisherId !== '') Object.assign(given, { clientId: publisherId });
-  const more = toAedesProperties(properties);
-  if (more !== undefined) given.properties = more;
+  if (publisherId) Object.assign(given, { clientId: publisherId });
+  // A program may reuse the objects that it has published, so only the properties of clients are converted later.
+  const converted = publisherId ? undefined : toAedesProperties(properties);
+  if (converted === undefined) addProperties(given, properties);
+  else given.properties = converted;
   return given;
 }
 

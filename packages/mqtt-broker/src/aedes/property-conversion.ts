@@ -3,15 +3,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AedesPublishPacket } from 'aedes';
 import type { MessageProperties, Properties, UserProperties } from '../protocol/packets.js';
+import { defineLazy, isUnread } from './lazy-field.js';
 
 export type AedesProperties = NonNullable<AedesPublishPacket['properties']>;
 
 /** Converts properties to the aedes format. Returns undefined if there are none. */
 export function toAedesProperties(properties: Properties | undefined): AedesProperties | undefined {
-  if (properties === undefined) return undefined;
+  if (!hasAedesProperties(properties)) return undefined;
   const { payloadFormatIndicator, messageExpiryInterval, contentType, responseTopic } = properties;
   const { correlationData, userProperties } = properties;
-  const given: AedesProperties = {
+  return {
     ...(payloadFormatIndicator !== undefined && { payloadFormatIndicator: payloadFormatIndicator === 1 }),
     ...(messageExpiryInterval !== undefined && { messageExpiryInterval }),
     ...(contentType !== undefined && { contentType }),
@@ -19,7 +20,19 @@ export function toAedesProperties(properties: Properties | undefined): AedesProp
     ...(correlationData !== undefined && { correlationData: Buffer.from(correlationData) }),
     ...(userProperties !== undefined && { userProperties: byName(userProperties) }),
   };
-  return Object.keys(given).length === 0 ? undefined : given;
+}
+
+function hasAedesProperties(properties: Properties | undefined): properties is Properties {
+  if (properties === undefined) return false;
+  const { payloadFormatIndicator, messageExpiryInterval, contentType, responseTopic } = properties;
+  const { correlationData, userProperties } = properties;
+  const first = payloadFormatIndicator ?? messageExpiryInterval ?? contentType ?? responseTopic;
+  return (first ?? correlationData ?? userProperties) !== undefined;
+}
+
+/** Sets `packet.properties`, if there are any. They are converted when they are first read. */
+export function addProperties(packet: object, properties: Properties | undefined): void {
+  if (hasAedesProperties(properties)) defineLazy(packet, 'properties', properties, toAedesProperties);
 }
 
 /** Converts the properties that are forwarded with a message. The message expiry is passed separately. */
@@ -46,8 +59,10 @@ export const FORWARDED = [
 ];
 
 /** Returns whether a handler has left the properties as they were. */
-export const hasSameProperties = (before: Properties | undefined, given: AedesProperties | undefined): boolean =>
-  (before === undefined && given === undefined) || isDeepStrictEqual(toAedesProperties(before) ?? {}, given ?? {});
+export function hasSameProperties(before: Properties | undefined, given: { properties?: AedesProperties }): boolean {
+  if (hasAedesProperties(before) ? isUnread(given, 'properties', before) : given.properties === undefined) return true;
+  return isDeepStrictEqual(toAedesProperties(before) ?? {}, given.properties ?? {});
+}
 
 /** Converts the properties of a PUBLISH or a will, including the message expiry. */
 export function publishedProperties(given: AedesProperties | undefined): Properties | undefined {

@@ -1,0 +1,15 @@
+// What a program has registered on an aedes instance. Every message reads this, so it is an object of its own: V8 stores
+// the properties of the instance in a hash table, and reading them there adds a tenth to the cost of a message.
+
+import { DEFAULT_HANDLERS, type Handlers } from './default-handlers.js';
+
+export class ActiveHandlers {
+  /** The values of the instance's handler properties. */
+  readonly handlers: Handlers = { ...DEFAULT_HANDLERS };
+  /** Whether authorizePublish or published is set. */
+  checksMessages = false;
+  /** Whether published or a listener of `publish` is set. */
+  observesMessages = false;
+  /** Whether the event `ack` has had a listener. */
+  observesAcks = false;
+}
