@@ -9,6 +9,7 @@ export {
   ProducerTable,
 } from './contract/idempotent-producer-table.js';
 export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
+export type { AppendedPage, AppendListener, PageDemand } from './contract/read-types.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
 export { boundsOf, configChange, SHARD_BOUNDS } from './contract/shard-config.js';
 export {

@@ -55,7 +55,8 @@ export class AppendQueueManager {
   readonly #options: AppendQueuesOptions;
   readonly #deps: AppendQueuesDeps;
   readonly #queues = new Map<ShardId, AppendQueue>();
-  readonly #producerId = randomUUID();
+  /** Identifies this client's appends in the journal. */
+  readonly producerId = randomUUID();
   #dirty: AppendQueue[] = [];
   #pendingBytes = 0;
   #giveUpMs: number;
@@ -147,7 +148,7 @@ export class AppendQueueManager {
       forgetWriter,
       onEnd,
       backoff: new Backoff(BACKOFF, prng),
-      producerId: this.#producerId,
+      producerId: this.producerId,
       onSettled: (bytes) => {
         this.#pendingBytes -= bytes;
         assert(this.#pendingBytes >= 0, 'an append settles once');

@@ -1,11 +1,21 @@
 // Notifies listeners when the log end of a shard advances. Appends by this client are reported immediately. Appends by
 // other clients are reported when the journal node announces them.
+//
+// Pages of new records go straight to the listeners of watch(). None is kept, so a read never returns a record that has
+// been trimmed or deleted.
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import { type EndListener, EndListeners, type ShardId } from '@robustmq/storage-adapter';
+import {
+  type AppendListener,
+  type EndListener,
+  EndListeners,
+  type PageDemand,
+  parseOffset,
+  type ShardId,
+} from '@robustmq/storage-adapter';
 import type { NodeConnection } from './node-connection.js';
-import type { TailConnection } from './tail-connection.js';
+import type { TailConnection, TailPage } from './tail-connection.js';
 
 /** Delay before resubscribing after a failure. This client's own appends are still reported in the meantime. */
 const RETRY_MS = 200;
@@ -13,13 +23,17 @@ const RETRY_MS = 200;
 /** The subscription for a shard that has listeners. */
 interface Watched {
   readonly shard: ShardId;
-  subscription: { readonly tail: TailConnection; readonly id: number } | undefined;
+  readonly pageListeners: Set<AppendListener>;
+  /** `demand` is the last one sent to the node. */
+  subscription: { readonly tail: TailConnection; readonly id: number; demand: PageDemand } | undefined;
   timer: Timer | undefined;
 }
 
 export interface LogEndWatchDeps {
   readonly clock: Clock;
-  readonly findWriter: (shard: ShardId) => Promise<NodeConnection>;
+  /** The producer id of this client's appends. */
+  readonly producerId: string;
+  readonly findWriter: (shard: ShardId) => Promise<Pick<NodeConnection, 'tail'>>;
   readonly forgetWriter: (shard: ShardId) => void;
 }
 
@@ -38,6 +52,20 @@ export class LogEndWatch {
   /** Adds a listener and returns a function that removes it. */
   listen(shard: ShardId, listener: EndListener): () => void {
     return this.#listeners.listen(shard, listener);
+  }
+
+  /** Adds a listener that also receives pages, and returns a function that removes it. */
+  watch(shard: ShardId, listener: AppendListener): () => void {
+    const stop = this.listen(shard, listener.onEnd);
+    const watched = this.#watched.get(shard);
+    assert(watched !== undefined, 'a shard with a listener is watched');
+    watched.pageListeners.add(listener);
+    this.#updateDemand(watched);
+    return () => {
+      watched.pageListeners.delete(listener);
+      stop();
+      this.#updateDemand(watched);
+    };
   }
 
   /** Records a log end. Listeners are called only if it has advanced. */
@@ -59,7 +87,7 @@ export class LogEndWatch {
 
   #start(shard: ShardId): void {
     assert(!this.#watched.has(shard), 'a shard is watched once');
-    const watched: Watched = { shard, subscription: undefined, timer: undefined };
+    const watched: Watched = { shard, pageListeners: new Set(), subscription: undefined, timer: undefined };
     this.#watched.set(shard, watched);
     void this.#subscribe(watched);
   }
@@ -76,16 +104,38 @@ export class LogEndWatch {
       assert(watched.subscription === undefined, 'a shard has one subscription at a time');
       const id = tail.subscribe({
         shard,
-        onEnd: (end) => this.grew(shard, end),
+        onEnd: (end) => {
+          this.grew(shard, end);
+          this.#updateDemand(watched);
+        },
+        onRecords: (page) => this.#onPage(watched, page),
         onOver: () => {
           this.#deps.forgetWriter(shard);
           this.#retry(watched);
         },
       });
-      watched.subscription = { tail, id };
+      watched.subscription = { tail, id, demand: 'none' };
+      this.#updateDemand(watched);
     } catch {
       this.#retry(watched); // the shard may be created later
     }
+  }
+
+  #onPage({ pageListeners }: Watched, { from, records, next }: TailPage): void {
+    const page = { from: parseOffset(from), records, next: parseOffset(next) };
+    for (const listener of pageListeners) listener.onPage(page);
+  }
+
+  /** Sends the highest demand of the listeners to the node, if it has changed. */
+  #updateDemand({ subscription, pageListeners }: Watched): void {
+    let demand: PageDemand = 'none';
+    for (const listener of pageListeners) {
+      const wanted = listener.demand();
+      if (demand === 'none' || wanted === 'immediate') demand = wanted;
+    }
+    if (subscription === undefined || subscription.demand === demand) return;
+    subscription.demand = demand;
+    subscription.tail.demand(subscription.id, demand, this.#deps.producerId);
   }
 
   #retry(watched: Watched): void {

@@ -19,6 +19,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import {
+  type AppendListener,
   type AppendOptions,
   type AppendRecord,
   type AppendResult,
@@ -139,11 +140,6 @@ export class RemoteShardStorage extends ShardStorage {
     this.#offsets = this.#offsetsOf(undefined);
     this.#nodes = nodes;
     this.#calls = parts.calls;
-    this.#watch = new LogEndWatch({
-      clock,
-      findWriter: (shard) => this.#findWriter(shard),
-      forgetWriter: (shard) => this.#writers.forget(shard),
-    });
     this.#queues = new AppendQueueManager(options, {
       clock,
       prng,
@@ -156,6 +152,12 @@ export class RemoteShardStorage extends ShardStorage {
       },
       hasMoved: (shard, from) => this.#writers.hasMoved(shard, from),
       onEnd: (shard, end) => this.#watch.grew(shard, end),
+    });
+    this.#watch = new LogEndWatch({
+      clock,
+      producerId: this.#queues.producerId,
+      findWriter: (shard) => this.#findWriter(shard),
+      forgetWriter: (shard) => this.#writers.forget(shard),
     });
   }
 
@@ -344,6 +346,10 @@ export class RemoteShardStorage extends ShardStorage {
 
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
     return this.#watch.listen(shard, listener);
+  }
+
+  protected override _watch(shard: ShardId, listener: AppendListener): () => void {
+    return this.#watch.watch(shard, listener);
   }
 
   protected override _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {

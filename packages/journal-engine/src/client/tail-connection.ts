@@ -5,8 +5,13 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
-import { type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
-import type { JournalServiceClient, TailRequest, TailResponse } from '../gen/robustmq/journal/v1/journal.js';
+import { type PageDemand, type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
+import type {
+  JournalServiceClient,
+  TailDemand,
+  TailRequest,
+  TailResponse,
+} from '../gen/robustmq/journal/v1/journal.js';
 import { type CallIdentity, callMetadata } from '../transport/call-metadata.js';
 import { decodePage } from '../transport/read-response-codec.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
@@ -26,6 +31,8 @@ export interface TailListener {
 }
 
 export interface TailPage {
+  /** The offset from which the page is complete. Set only for a subscription without a start offset. */
+  readonly from: number;
   readonly records: readonly StoredRecord[];
   readonly next: number;
   readonly end: number;
@@ -34,7 +41,7 @@ export interface TailPage {
 }
 
 export interface TailConnectionInit {
-  readonly client: JournalServiceClient;
+  readonly client: Pick<JournalServiceClient, 'tail'>;
   readonly identity: CallIdentity;
   readonly node: number;
   readonly where: () => string;
@@ -46,6 +53,8 @@ export interface TailConnectionInit {
 export class TailConnection {
   readonly #call: ReconnectingStream<TailRequest, TailResponse>;
   readonly #listeners = new Map<number, TailListener>();
+  /** The demands to send once the stream is established. */
+  readonly #demands = new Map<number, TailDemand>();
   #lastId = 0;
 
   constructor(init: TailConnectionInit) {
@@ -73,7 +82,16 @@ export class TailConnection {
     if (this.#listeners.has(id)) this.#write({ $case: 'credit', value: { subscription: id, creditBytes } });
   }
 
+  /** Asks for the new records of a subscription without a start offset, except those that `producer` appends. */
+  demand(id: number, demand: PageDemand, producer: string): void {
+    if (!this.#listeners.has(id)) return;
+    const value = { subscription: id, demand, producer };
+    if (this.#call.isUp) this.#write({ $case: 'demand', value });
+    else this.#demands.set(id, value);
+  }
+
   unsubscribe(id: number): void {
+    this.#demands.delete(id);
     if (this.#listeners.delete(id)) this.#write({ $case: 'unsubscribe', value: { subscription: id } });
   }
 
@@ -84,9 +102,9 @@ export class TailConnection {
 
   #onResponse({ ends, records, failures }: TailResponse): void {
     if (!this.#isEstablished) this.#onEstablished();
-    for (const { subscription, page, next, end } of records) {
+    for (const { subscription, page, from, next, end } of records) {
       const listener = this.#listeners.get(subscription);
-      listener?.onRecords?.({ records: decodePage(page), next, end, bytes: page.length });
+      listener?.onRecords?.({ from, records: decodePage(page), next, end, bytes: page.length });
     }
     for (const { subscription, end } of ends) this.#listeners.get(subscription)?.onEnd(end);
     for (const { subscription, code, message } of failures) {
@@ -102,6 +120,8 @@ export class TailConnection {
   #onEstablished(): void {
     this.#isEstablished = true;
     for (const [id, listener] of this.#listeners) this.#request(id, listener);
+    for (const value of this.#demands.values()) this.#write({ $case: 'demand', value });
+    this.#demands.clear();
   }
 
   #request(subscription: number, { shard, from, creditBytes = 0 }: TailListener): void {
@@ -116,6 +136,7 @@ export class TailConnection {
     this.#isEstablished = false;
     const listeners = [...this.#listeners.values()];
     this.#listeners.clear();
+    this.#demands.clear();
     for (const listener of listeners) listener.onOver(error);
   }
 }

@@ -15,6 +15,7 @@ import { type Outcome, OutcomeWriter, type ReceivedAppend, readAppends } from '.
 import { appendCapabilities } from '../transport/call-metadata.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import { closedToUnavailable } from './shutdown-error.js';
+import type { StoredAppend } from './tail-stream.js';
 
 /** Both directions carry raw frames; see grpc-service-definitions.ts. */
 export type AppendCall = ServerDuplexStream<Buffer, Buffer>;
@@ -23,6 +24,8 @@ export interface AppendStreamDeps {
   readonly storage: ShardStorage;
   readonly clock: Clock;
   readonly windowBytes: number;
+  /** Called for a committed append with a producer, before its outcome is sent. */
+  readonly onStored: (append: StoredAppend) => void;
 }
 
 export class AppendStream {
@@ -71,8 +74,8 @@ export class AppendStream {
   }
 
   #append(append: ReceivedAppend): void {
-    const { ordinal, bytes } = append;
-    const { storage, windowBytes } = this.#deps;
+    const { ordinal, bytes, shard, producer } = append;
+    const { storage, windowBytes, onStored } = this.#deps;
     // If nothing is in flight, any size is accepted. Otherwise an append larger than the window could never be sent.
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
       this.#fail(status.RESOURCE_EXHAUSTED, `more than ${windowBytes} bytes are in flight`);
@@ -86,7 +89,10 @@ export class AppendStream {
       this.#endIfIdle();
     };
     appendTo(storage, append).then(
-      ({ firstOffset }) => settled({ kind: 'done', ordinal, firstOffset }),
+      ({ firstOffset, lastOffset }) => {
+        if (producer) onStored({ shard, producer: producer.id, from: firstOffset, to: lastOffset + 1 });
+        settled({ kind: 'done', ordinal, firstOffset });
+      },
       (error: unknown) => settled(refusal(ordinal, closedToUnavailable(error))),
     );
   }

@@ -35,7 +35,7 @@ import { type AppendCall, AppendStream } from './append-stream.js';
 import { ReadResponseCache } from './read-response-cache.js';
 import { boundedRead, pageOf } from './read-size-limits.js';
 import { closedToUnavailable } from './shutdown-error.js';
-import { TailStream } from './tail-stream.js';
+import { type StoredAppend, TailStream } from './tail-stream.js';
 
 /** Maximum open streams of each kind. A cluster has tens of nodes with one stream each. */
 const STREAMS_MAX = 1024;
@@ -107,12 +107,15 @@ class ServedJournal implements JournalService {
     this.#claims = claims;
     const { windowBytes = RPC_LIMITS.windowBytes } = options;
     const pages = new ReadResponseCache({ storage, clock });
+    const onStored = (append: StoredAppend) => {
+      for (const stream of this.#tails) stream.onStored(append);
+    };
     this.implementation = {
       ...this.#shardCalls(),
       ...this.#readCalls(),
       append: (call) => {
         if (this.#refuses(call, this.#appends.size)) return;
-        const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes };
+        const deps = { storage: this.#storageFor(call.metadata), clock, windowBytes, onStored };
         const stream = new AppendStream(call as unknown as AppendCall, deps); // raw frames; see grpc-service-definitions.ts
         track(this.#appends, stream, call);
         stream.start();
@@ -162,7 +165,9 @@ class ServedJournal implements JournalService {
         },
       ),
       deleteShard: this.#unary(async ({ shard }: { shard: string }, storage) => {
-        await storage.deleteShard(parseShardId(shard));
+        const id = parseShardId(shard);
+        await storage.deleteShard(id);
+        for (const stream of this.#tails) stream.onShardDeleted(id);
         return {};
       }),
       listShards: this.#unary(async ({ prefix }: { prefix: string }, storage) => ({

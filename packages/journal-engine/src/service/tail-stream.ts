@@ -5,21 +5,26 @@
 //   - Record bytes exceed the granted credit by at most one page.
 //   - The output of one event-loop iteration is sent as one message, and nothing is sent while the connection applies
 //     backpressure.
-//   - Records that arrive in quick succession are batched for a few milliseconds. The first record after a pause is
-//     sent immediately.
+//   - A subscription with a start offset gets every record. Records that arrive in quick succession are batched for a
+//     few milliseconds. The first record after a pause is sent immediately.
+//   - A subscription without a start offset gets log ends, and new records on demand (record-feed.ts).
 
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { assert } from '@robustmq/stdx/assert';
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseShardId, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import type { TailRequest, TailResponse, TailSubscribe } from '../gen/robustmq/journal/v1/journal.js';
+import type { TailDemand, TailRequest, TailResponse, TailSubscribe } from '../gen/robustmq/journal/v1/journal.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import type { ReadResponseCache } from './read-response-cache.js';
+import { type FeedOutput, type OffsetRange, RecordFeed } from './record-feed.js';
 import { closedToUnavailable } from './shutdown-error.js';
 
 /** The batching delay. Sending a message costs more than encoding the records that accumulate in this time. */
 const GATHER_MS = 5;
+/** Feeds omit their records while this many bytes of their pages wait for the connection. */
+const UNSENT_BYTES_MAX = 2 * MiB;
 
 export type TailCall = ServerDuplexStream<TailRequest, TailResponse>;
 
@@ -28,7 +33,7 @@ interface Subscription {
   readonly shard: ShardId;
   stop: () => void;
   end: number;
-  /** The last end reported to the client. */
+  /** The last end that was reported to the client, or that the next message reports. */
   reported: number;
   creditBytes: number;
   /** The next offset to send, or undefined if the client wants only log ends. */
@@ -36,6 +41,16 @@ interface Subscription {
   reading: 'idle' | 'reading';
   /** The timer of the batching delay. */
   gathering: Timer | undefined;
+  /** The client's latest demand. It takes effect once the log end is known. */
+  demand: TailDemand | undefined;
+  isEndKnown: boolean;
+  feed: RecordFeed | undefined;
+}
+
+/** A committed append. */
+export interface StoredAppend extends OffsetRange {
+  readonly shard: string;
+  readonly producer: string;
 }
 
 export interface TailStreamDeps {
@@ -50,7 +65,13 @@ export class TailStream {
   readonly #pages: ReadResponseCache;
   readonly #clock: Clock;
   readonly #subscriptions = new Map<number, Subscription>();
+  /** The subscriptions that have a feed, by shard. */
+  readonly #fed = new Map<string, Set<Subscription>>();
   #response: TailResponse = emptyResponse();
+  /** The bytes of feed pages in `#response`. */
+  #responseBytes = 0;
+  /** The bytes of feed pages that the connection has not accepted yet, including those in `#response`. */
+  #unsentBytes = 0;
   readonly #moved = new Set<Subscription>();
   #flush: 'idle' | 'scheduled' | 'blocked' = 'idle';
   #state: 'open' | 'over' = 'open';
@@ -83,9 +104,23 @@ export class TailStream {
 
   /** Ends the subscriptions to a shard with NOT_LEADER, so that clients resubscribe at its new writer. */
   onShardMoved(shard: ShardId): void {
+    this.#endAll(shard, new StorageError('NOT_LEADER', `shard ${shard} is written by another node now`));
+  }
+
+  /** Ends the subscriptions to a shard, because their offsets mean nothing in a new shard of the same name. */
+  onShardDeleted(shard: ShardId): void {
+    this.#endAll(shard, new StorageError('SHARD_NOT_FOUND', `shard ${shard} was deleted`));
+  }
+
+  /** Called before the outcome of an append is sent. */
+  onStored(append: StoredAppend): void {
+    for (const { demand, feed } of this.#fed.get(append.shard) ?? [])
+      if (demand?.producer === append.producer) feed?.onOwnAppend(append);
+  }
+
+  #endAll(shard: ShardId, error: StorageError): void {
     for (const subscription of [...this.#subscriptions.values()])
-      if (subscription.shard === shard)
-        this.#end(subscription.id, new StorageError('NOT_LEADER', `shard ${shard} is written by another node now`));
+      if (subscription.shard === shard) this.#end(subscription.id, error);
   }
 
   #receive({ body }: TailRequest): void {
@@ -100,6 +135,13 @@ export class TailStream {
         const { tailCreditBytesMax } = RPC_LIMITS;
         subscription.creditBytes = Math.min(subscription.creditBytes + body.value.creditBytes, tailCreditBytesMax);
         this.#push(subscription);
+        return;
+      }
+      case 'demand': {
+        const subscription = this.#subscriptions.get(body.value.subscription);
+        if (!subscription || subscription.next !== undefined) return;
+        subscription.demand = body.value;
+        if (subscription.isEndKnown) this.#applyDemand(subscription);
         return;
       }
       case 'unsubscribe':
@@ -128,6 +170,9 @@ export class TailStream {
       next: from,
       reading: 'idle',
       gathering: undefined,
+      demand: undefined,
+      isEndKnown: false,
+      feed: undefined,
     };
     subscription.stop = this.#storage.onEnd(shard, (end) => this.#grew(subscription, end));
     this.#subscriptions.set(id, subscription);
@@ -136,16 +181,61 @@ export class TailStream {
     if (from !== undefined && from > end)
       throw new StorageError('NOT_YET', `offset ${from} of shard ${shard} is beyond the log end ${end} on this node`);
     this.#grew(subscription, end);
+    subscription.isEndKnown = true;
+    if (subscription.demand) this.#applyDemand(subscription);
+  }
+
+  /** Replaces the subscription's feed. The new feed starts with the records that the old one was batching. */
+  #applyDemand(subscription: Subscription): void {
+    const { shard, end, feed: old } = subscription;
+    const demand = subscription.demand?.demand;
+    this.#closeFeed(subscription);
+    if (demand !== 'immediate' && demand !== 'batched') {
+      this.#reportEnd(subscription);
+      return;
+    }
+    const from = old?.next ?? end;
+    this.#reportEnd(subscription, from); // the old feed may have omitted records without reporting their end yet
+    const deps = { storage: this.#storage, clock: this.#clock, output: this.#outputOf(subscription) };
+    subscription.feed = new RecordFeed({ shard, from, demand }, deps);
+    this.#fed.set(shard, (this.#fed.get(shard) ?? new Set()).add(subscription));
+    subscription.feed.onEnd(end);
+  }
+
+  #outputOf(subscription: Subscription): FeedOutput {
+    const hasRoom = () => this.#flush !== 'blocked' && this.#unsentBytes < UNSENT_BYTES_MAX;
+    return {
+      hasRoom,
+      scheduleWrite: () => this.#schedule(),
+      send: (pages, end) => {
+        for (const { page, from, next } of hasRoom() ? pages : []) {
+          this.#response.records.push({ subscription: subscription.id, page, from, next, end });
+          this.#responseBytes += page.length;
+          this.#unsentBytes += page.length;
+          this.#schedule();
+        }
+        this.#reportEnd(subscription, end);
+      },
+    };
+  }
+
+  #closeFeed(subscription: Subscription): void {
+    subscription.feed?.close();
+    subscription.feed = undefined;
+    const fed = this.#fed.get(subscription.shard);
+    if (fed?.delete(subscription) && fed.size === 0) this.#fed.delete(subscription.shard);
   }
 
   #grew(subscription: Subscription, end: number): void {
     subscription.end = Math.max(subscription.end, end); // the end never decreases
-    if (subscription.next === undefined || subscription.creditBytes <= 0) this.#reportEnd(subscription);
+    if (subscription.feed) subscription.feed.onEnd(end);
+    else if (subscription.next === undefined || subscription.creditBytes <= 0) this.#reportEnd(subscription);
     else this.#push(subscription); // a page includes the end
   }
 
-  #reportEnd(subscription: Subscription): void {
-    if (subscription.reported >= subscription.end) return;
+  #reportEnd(subscription: Subscription, end = subscription.end): void {
+    if (subscription.reported >= end) return;
+    subscription.reported = end;
     this.#moved.add(subscription);
     this.#schedule();
   }
@@ -165,7 +255,7 @@ export class TailStream {
         subscription.next = page.next;
         if (page.next === page.end) this.#gather(subscription);
         subscription.creditBytes -= page.page.length;
-        this.#response.records.push({ subscription: subscription.id, ...page });
+        this.#response.records.push({ subscription: subscription.id, from: 0, ...page });
         if (subscription.creditBytes <= 0) this.#reportEnd(subscription);
         this.#schedule();
       })
@@ -194,6 +284,7 @@ export class TailStream {
     if (!subscription) return;
     subscription.stop();
     subscription.gathering?.cancel();
+    this.#closeFeed(subscription);
     this.#moved.delete(subscription);
     this.#subscriptions.delete(id);
   }
@@ -207,16 +298,17 @@ export class TailStream {
   #write(): void {
     assert(this.#flush === 'scheduled', 'one message is written at a time');
     this.#flush = 'idle';
-    if (this.#state === 'over') return;
+    if (this.#state === 'over' || !this.#hasOutput) return;
     const response = this.#response;
+    const bytes = this.#responseBytes;
     this.#response = emptyResponse();
-    for (const subscription of this.#moved) {
-      assert(subscription.reported < subscription.end, 'the ends of a subscription increase');
-      subscription.reported = subscription.end;
-      response.ends.push({ subscription: subscription.id, end: subscription.end });
-    }
+    this.#responseBytes = 0;
+    for (const { id, reported } of this.#moved) response.ends.push({ subscription: id, end: reported });
     this.#moved.clear();
-    if (!this.#call.write(response)) {
+    const onAccepted = () => {
+      this.#unsentBytes -= bytes;
+    };
+    if (!this.#call.write(response, onAccepted)) {
       // Send nothing until the stream has drained. Only the latest log end of each subscription is sent then.
       this.#flush = 'blocked';
       this.#call.once('drain', () => this.#resume());
@@ -228,9 +320,12 @@ export class TailStream {
   #resume(): void {
     assert(this.#flush === 'blocked', 'a drain follows backpressure');
     this.#flush = 'idle';
-    if (this.#moved.size > 0 || this.#response.failures.length > 0 || this.#response.records.length > 0)
-      this.#schedule();
+    if (this.#hasOutput) this.#schedule();
     this.#pushAll();
+  }
+
+  get #hasOutput(): boolean {
+    return this.#moved.size > 0 || this.#response.failures.length > 0 || this.#response.records.length > 0;
   }
 
   #pushAll(): void {

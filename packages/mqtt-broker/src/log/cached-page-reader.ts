@@ -13,6 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import {
+  type AppendedPage,
   type Offset,
   type ShardId,
   type ShardStorage,
@@ -101,6 +102,13 @@ export class CachedPageReader {
     const page = await this.read(shard, { from: offset, maxRecords: RESEND_PAGE_RECORDS, consumer });
     const [first] = page.messages;
     return first?.offset === offset ? first.message : undefined;
+  }
+
+  /** Decodes a page that storage has sent unasked, and caches it for the sessions that are slightly behind. */
+  accept(shard: number, { from, records, next }: AppendedPage): MessagePage {
+    const page = { messages: this.#decode(at(this.#shards, shard), records), next };
+    this.#cache[shard] = { shard, from, page };
+    return page;
   }
 
   /** Logs a consumer's read failure. */

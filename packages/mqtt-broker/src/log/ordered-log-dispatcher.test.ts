@@ -14,7 +14,7 @@ describe('A log with several writers', () => {
     const follower = new OrderedLogDispatcher({
       reader: messages as unknown as CachedPageReader, // only what a single-shard reader calls
       dispatched,
-      onRead: (_, { offset }) => void got.push(offset),
+      onRead: (_, { offset }) => got.push(offset) > 0,
     });
     follower.onGrown({ shard: 0, offset: 9 });
     for (const offset of [5, 6]) expect(follower.onStored({ shard: 0, offset })).toBe('now');

@@ -1,21 +1,31 @@
 // Dispatches the messages of each shard in offset order, regardless of which broker appended them.
 //
 // If all earlier messages have been dispatched, a local message is dispatched as soon as it is stored, without a read.
-// If peers have appended earlier messages, the shard is read to its end, once for all sessions of this broker.
+// The messages of peers normally arrive in pages that storage sends with the log end. A page is dispatched when it is
+// next in order. What no page has is read from the shard, once for all sessions of this broker.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { AppendedPage, PageDemand } from '@robustmq/storage-adapter';
+import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { CachedPageReader } from './cached-page-reader.js';
 import type { DispatchedOffsets } from './dispatched-offsets.js';
 import type { StoredAt } from './message-position.js';
 import { type LogConsumer, ShardReader } from './shard-reader.js';
 import type { UnreadRange } from './unread-offset-tracker.js';
 
+/** Maximum size of the pages that wait for earlier records, for all shards together. */
+const WAITING_BYTES_MAX = 4 * MiB;
+/** The approximate memory of a record's objects. */
+const RECORD_BYTES = 200;
+/** After this many pages without a message that anyone awaits, storage may batch the pages of the shard. */
+const UNAWAITED_PAGES_MAX = 32;
+
 export interface OrderedLogDispatcherDeps {
   readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
-  /** Receives the next message of a shard. */
-  readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => void;
+  /** Receives the next message of a shard. Returns whether a connected client or a stream consumer may await it. */
+  readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => boolean;
 }
 
 /** Decides for each stored record whether it is dispatched immediately or after earlier records. */
@@ -23,6 +33,7 @@ export class OrderedLogDispatcher {
   readonly #deps: OrderedLogDispatcherDeps;
   /** One reader for each shard to which peers have appended since startup. */
   readonly #reading = new Map<number, ShardConsumer>();
+  readonly #waiting = { bytes: 0 };
 
   constructor(deps: OrderedLogDispatcherDeps) {
     this.#deps = deps;
@@ -35,8 +46,11 @@ export class OrderedLogDispatcher {
   onStored(at: StoredAt): 'now' | 'later' {
     const { dispatched } = this.#deps;
     const next = { shard: at.shard, offset: at.offset + 1 };
+    const reading = this.#reading.get(at.shard);
+    if (at.offset > dispatched.endOf(at.shard)) reading?.dispatchPages();
     if (at.offset === dispatched.endOf(at.shard)) {
       dispatched.moveTo(next);
+      reading?.dispatchPagesSoon();
       return 'now';
     }
     this.onGrown(next);
@@ -47,18 +61,37 @@ export class OrderedLogDispatcher {
   pass({ shard, offset }: StoredAt): void {
     const { dispatched } = this.#deps;
     if (offset === dispatched.endOf(shard)) dispatched.moveTo({ shard, offset: offset + 1 });
+    this.#reading.get(shard)?.dispatchPagesSoon();
   }
 
   /** Called when peers have appended messages up to this position, exclusive. */
   onGrown({ shard, offset }: StoredAt): void {
     this.#deps.dispatched.recordEnd({ shard, offset });
-    const reading = this.#reading.get(shard) ?? new ShardConsumer(shard, this.#deps);
-    this.#reading.set(shard, reading);
-    reading.readTo(offset);
+    this.#consumerOf(shard).readTo(offset);
+  }
+
+  /** Called with records that storage has sent unasked. */
+  onPage(shard: number, page: AppendedPage): void {
+    this.#deps.dispatched.recordEnd({ shard, offset: page.next });
+    this.#consumerOf(shard).add(page);
+  }
+
+  /** Returns how this broker wants the shard's new records. It wants none while it would have to drop them. */
+  demandOf(shard: number): PageDemand {
+    if (this.#waiting.bytes >= WAITING_BYTES_MAX) return 'none';
+    return (this.#reading.get(shard)?.unawaitedPages ?? 0) < UNAWAITED_PAGES_MAX ? 'immediate' : 'batched';
   }
 
   close(): void {
     for (const reading of this.#reading.values()) reading.close();
+  }
+
+  #consumerOf(shard: number): ShardConsumer {
+    const known = this.#reading.get(shard);
+    if (known !== undefined) return known;
+    const consumer = new ShardConsumer(shard, this.#deps, this.#waiting);
+    this.#reading.set(shard, consumer);
+    return consumer;
   }
 }
 
@@ -67,9 +100,16 @@ class ShardConsumer implements LogConsumer {
   readonly #shard: number;
   readonly #deps: OrderedLogDispatcherDeps;
   readonly #reader: ShardReader;
+  /** The size of the waiting pages of all shards. */
+  readonly #waiting: { bytes: number };
+  /** The pages that wait for earlier records, in order of arrival. */
+  readonly #pages: { readonly page: AppendedPage; readonly bytes: number }[] = [];
   #to = 0;
+  /** The number of pages since the last awaited message. */
+  unawaitedPages = 0;
 
-  constructor(shard: number, deps: OrderedLogDispatcherDeps) {
+  constructor(shard: number, deps: OrderedLogDispatcherDeps, waiting: { bytes: number }) {
+    this.#waiting = waiting;
     this.#shard = shard;
     this.#deps = deps;
     this.#reader = new ShardReader(deps.reader, this);
@@ -80,14 +120,57 @@ class ShardConsumer implements LogConsumer {
     this.#reader.start();
   }
 
+  /** Dispatches a page or lets it wait. A page beyond the limit is dropped, and its records are read later. */
+  add(page: AppendedPage): void {
+    const isNext = page.from <= this.#deps.dispatched.endOf(this.#shard);
+    if (isNext) this.#dispatch(page);
+    else if (this.#waiting.bytes < WAITING_BYTES_MAX) {
+      const bytes = page.records.reduce((sum, { payload }) => sum + RECORD_BYTES + payload.length, RECORD_BYTES);
+      this.#pages.push({ page, bytes });
+      this.#waiting.bytes += bytes;
+    }
+    this.dispatchPages();
+  }
+
+  /** Dispatches the waiting pages that are next in order. */
+  dispatchPages(): void {
+    for (let first = this.#nextPage(); first !== undefined; first = this.#nextPage()) {
+      this.#pages.shift();
+      this.#waiting.bytes -= first.bytes;
+      this.#dispatch(first.page);
+    }
+  }
+
+  /** Like dispatchPages(), but only after the caller has dispatched its own message. */
+  dispatchPagesSoon(): void {
+    if (this.#nextPage() !== undefined) queueMicrotask(() => this.dispatchPages());
+  }
+
+  #nextPage() {
+    const first = this.#pages[0];
+    return first !== undefined && first.page.from <= this.#deps.dispatched.endOf(this.#shard) ? first : undefined;
+  }
+
+  #dispatch(page: AppendedPage): void {
+    const { reader } = this.#deps;
+    const shard = this.#shard;
+    this.unawaitedPages++;
+    for (const { offset, message } of reader.accept(shard, page).messages)
+      this.offer(message, { shard, offset }, expiryNow(reader.clock, message));
+    this.#advanceTo({ shard, offset: page.next });
+  }
+
   close(): void {
     this.#to = 0;
+    for (const { bytes } of this.#pages.splice(0)) this.#waiting.bytes -= bytes;
     this.#reader.cancelRetry();
   }
 
   next(): UnreadRange | undefined {
     const offset = this.#deps.dispatched.endOf(this.#shard);
-    return offset < this.#to ? { shard: this.#shard, offset, to: this.#to } : undefined;
+    const paged = this.#pages[0]?.page.from ?? 0;
+    const to = paged > offset ? Math.min(paged, this.#to) : this.#to;
+    return offset < to ? { shard: this.#shard, offset, to } : undefined;
   }
 
   endOfRange(): number | undefined {
@@ -96,14 +179,19 @@ class ShardConsumer implements LogConsumer {
 
   offer(message: OutgoingMessage, at: StoredAt, nowMs: number): 'taken' {
     assert(at.shard === this.#shard, 'a record must belong to the reader’s shard');
-    // Already dispatched, because its append completed while the page was being read.
+    // Already dispatched, because its append completed or another page arrived while this page was in transit.
     if (at.offset < this.#deps.dispatched.endOf(at.shard)) return 'taken';
-    this.moveTo({ shard: at.shard, offset: at.offset + 1 });
-    this.#deps.onRead(message, at, nowMs);
+    this.#advanceTo({ shard: at.shard, offset: at.offset + 1 });
+    if (this.#deps.onRead(message, at, nowMs)) this.unawaitedPages = 0;
     return 'taken';
   }
 
   moveTo(at: StoredAt): void {
+    this.#advanceTo(at);
+    this.dispatchPages();
+  }
+
+  #advanceTo(at: StoredAt): void {
     const { dispatched } = this.#deps;
     // Local messages may have advanced the offset beyond this page.
     if (at.offset > dispatched.endOf(at.shard)) dispatched.moveTo(at);

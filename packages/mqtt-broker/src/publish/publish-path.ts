@@ -523,13 +523,24 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     if (end > this.#deps.dispatched.endOf(shard)) this.#follower.onGrown({ shard, offset: end });
   }
 
-  /** Dispatches a message read from the log. It is either a peer's message, or a local one stored after a peer's. */
-  #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): void {
+  /** Receives the pages of new records that storage sends unasked. */
+  get pages(): Pick<OrderedLogDispatcher, 'onPage' | 'demandOf'> {
+    return this.#follower;
+  }
+
+  /**
+   * Dispatches a message read from the log. It is either a peer's message, or a local one stored after a peer's. Returns
+   * whether a connected client or a stream consumer may await it.
+   */
+  #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): boolean {
     const { dispatcher, stats, retained, onDispatched } = this.#deps;
+    const match = dispatcher.match(message.topicName);
     if (message.retain) retained.recordInTransit(message);
     if (message.qos > 0 && checkExpiry(message, nowMs, stats))
-      dispatcher.dispatchBy('log', message, dispatcher.match(message.topicName), { at: place });
+      dispatcher.dispatchBy('log', message, match, { at: place });
     onDispatched(message, place);
+    if (match.groups.length > 0 || dispatcher.audience(match).kind === 'stream') return true;
+    return match.receivers.some(({ session }) => session.openPort !== undefined);
   }
 
   /**

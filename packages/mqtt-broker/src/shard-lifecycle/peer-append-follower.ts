@@ -41,9 +41,13 @@ export class PeerAppendFollower {
       }
     };
     this.#stops.push(
-      storage.onEnd(id, (end) => {
-        dispatched.recordEnd({ shard, offset: end });
-        if (state === 'quiet') look();
+      storage.watch(id, {
+        onEnd: (end) => {
+          dispatched.recordEnd({ shard, offset: end });
+          if (state === 'quiet') look();
+        },
+        onPage: (page) => publishPath.pages.onPage(shard, page),
+        demand: () => publishPath.pages.demandOf(shard),
       }),
     );
   }

@@ -20,3 +20,25 @@ export interface ReadResult {
 
 /** Called with the new log end when records become readable. Must not throw or block. */
 export type EndListener = (end: Offset) => void;
+
+/** All records of a shard from `from` to `next`, exclusive. */
+export interface AppendedPage {
+  readonly from: Offset;
+  readonly records: readonly StoredRecord[];
+  readonly next: Offset;
+}
+
+/**
+ * How a listener wants new records. With `batched`, a driver may delay records and log ends by a few milliseconds to
+ * send fewer messages.
+ */
+export type PageDemand = 'immediate' | 'batched' | 'none';
+
+/** The listener of watch(). Its methods must not throw or block. */
+export interface AppendListener {
+  readonly onEnd: EndListener;
+  /** Receives committed records. Pages may leave gaps or overlap. */
+  onPage(page: AppendedPage): void;
+  /** Called after each notification. A change takes effect with a delay. */
+  demand(): PageDemand;
+}

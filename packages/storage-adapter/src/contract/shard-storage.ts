@@ -30,7 +30,7 @@ import {
 } from './argument-validation.js';
 import type { Capabilities } from './capabilities.js';
 import { StorageError } from './errors.js';
-import type { EndListener, ReadOptions, ReadResult } from './read-types.js';
+import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
 import { assertConfig, type ShardConfig } from './shard-config.js';
 import { type FollowListener, ShardFollower } from './shard-tailer.js';
@@ -253,6 +253,15 @@ export abstract class ShardStorage implements AsyncDisposable {
     return this._onEnd(shard, listener);
   }
 
+  /**
+   * Like onEnd(), but a driver may also pass new records to the listener, which saves a read. It may omit any of them, so
+   * the listener must read what it has not received. Returns an unsubscribe function.
+   */
+  watch(shard: ShardId, listener: AppendListener): () => void {
+    this.#assertOpen();
+    return this._watch(shard, listener);
+  }
+
   /** Delivers existing and future records from an offset. Returns a function that stops following. */
   follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
     this.#assertOpen();
@@ -354,6 +363,10 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   protected async _fence(_claim: WriterClaim): Promise<void> {
     throw unsupported('multiple concurrent writers');
+  }
+
+  protected _watch(shard: ShardId, listener: AppendListener): () => void {
+    return this._onEnd(shard, listener.onEnd);
   }
 
   protected _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {

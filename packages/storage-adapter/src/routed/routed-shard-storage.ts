@@ -4,6 +4,7 @@
 
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
+import type { AppendListener } from '../contract/read-types.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
@@ -134,6 +135,10 @@ export class RoutedShardStorage extends ShardStorage {
 
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
     return this.#of(shard).onEnd(shard, listener);
+  }
+
+  protected override _watch(shard: ShardId, listener: AppendListener): () => void {
+    return this.#of(shard).watch(shard, listener);
   }
 
   protected override _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {

@@ -188,10 +188,12 @@ export interface FindOffsetResponse {
 }
 
 export interface TailRequest {
-  body: { $case: "subscribe"; value: TailSubscribe } | { $case: "credit"; value: TailCredit } | {
-    $case: "unsubscribe";
-    value: TailUnsubscribe;
-  } | undefined;
+  body:
+    | { $case: "subscribe"; value: TailSubscribe }
+    | { $case: "credit"; value: TailCredit }
+    | { $case: "unsubscribe"; value: TailUnsubscribe }
+    | { $case: "demand"; value: TailDemand }
+    | undefined;
 }
 
 export interface TailSubscribe {
@@ -204,6 +206,18 @@ export interface TailSubscribe {
     | undefined;
   /** The initial flow-control credit, in record bytes. A page is sent as long as any credit remains. */
   creditBytes: number;
+}
+
+/**
+ * Asks for the new records of a subscription without `from`, to be sent with the log ends. They need no credit. The
+ * server may omit any record, and a server that does not know this message omits all.
+ */
+export interface TailDemand {
+  subscription: number;
+  /** none, batched (the server may gather records for a few milliseconds) or immediate. */
+  demand: string;
+  /** The client's producer id. The records that it appends are omitted. */
+  producer: string;
 }
 
 export interface TailCredit {
@@ -233,6 +247,8 @@ export interface TailRecords {
   page: Buffer;
   next: number;
   end: number;
+  /** The page has all records from this offset to `next`. Set only in response to a TailDemand. */
+  from: number;
 }
 
 /** Ends a subscription with an error. */
@@ -1746,6 +1762,9 @@ export const TailRequest: MessageFns<TailRequest> = {
       case "unsubscribe":
         TailUnsubscribe.encode(message.body.value, writer.uint32(26).fork()).join();
         break;
+      case "demand":
+        TailDemand.encode(message.body.value, writer.uint32(34).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1785,6 +1804,14 @@ export const TailRequest: MessageFns<TailRequest> = {
             }
 
             message.body = { $case: "unsubscribe", value: TailUnsubscribe.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.body = { $case: "demand", value: TailDemand.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1864,6 +1891,74 @@ export const TailSubscribe: MessageFns<TailSubscribe> = {
             }
 
             message.creditBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTailDemand(): TailDemand {
+  return { subscription: 0, demand: "", producer: "" };
+}
+
+export const TailDemand: MessageFns<TailDemand> = {
+  encode(message: TailDemand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.subscription !== 0) {
+      writer.uint32(8).uint32(message.subscription);
+    }
+    if (message.demand !== "") {
+      writer.uint32(18).string(message.demand);
+    }
+    if (message.producer !== "") {
+      writer.uint32(26).string(message.producer);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TailDemand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTailDemand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.subscription = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.demand = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.producer = reader.string();
             continue;
           }
         }
@@ -2108,7 +2203,7 @@ export const TailEnd: MessageFns<TailEnd> = {
 };
 
 function createBaseTailRecords(): TailRecords {
-  return { subscription: 0, page: Buffer.alloc(0), next: 0, end: 0 };
+  return { subscription: 0, page: Buffer.alloc(0), next: 0, end: 0, from: 0 };
 }
 
 export const TailRecords: MessageFns<TailRecords> = {
@@ -2124,6 +2219,9 @@ export const TailRecords: MessageFns<TailRecords> = {
     }
     if (message.end !== 0) {
       writer.uint32(32).uint64(message.end);
+    }
+    if (message.from !== 0) {
+      writer.uint32(40).uint64(message.from);
     }
     return writer;
   },
@@ -2171,6 +2269,14 @@ export const TailRecords: MessageFns<TailRecords> = {
             }
 
             message.end = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.from = longToNumber(reader.uint64());
             continue;
           }
         }

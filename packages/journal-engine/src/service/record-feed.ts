@@ -1,0 +1,174 @@
+// Sends a shard's new records to one subscriber together with the log end, so that the subscriber need not read them.
+//
+// Invariants:
+//   - A page has all records from its `from` to its `next`. It is read just before it is sent, and is not kept.
+//   - The feed has no backlog. It omits large records, and all records while the subscriber is slow. The subscriber
+//     learns the log end in any case, and reads what is missing.
+//   - The subscriber's own appends are omitted, because their outcomes tell it their offsets. The records before such an
+//     append are sent before its outcome.
+//   - Records wait for a timer only if the demand is `batched` and a page was sent within the last BATCH_MS.
+
+import { KiB } from '@robustmq/stdx/byte-size';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
+import type { PageDemand, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import { recordBytes } from '../batch/batch-encoder.js';
+import { encodePage } from '../transport/read-response-codec.js';
+import { boundedRead } from './read-size-limits.js';
+
+/** The interval between pages under a `batched` demand. It also bounds the age of the subscriber's log end. */
+const BATCH_MS = 5;
+/** The delay before a log end is reported that only the subscriber's own appends moved, in case an outcome is lost. */
+const OWN_END_MS = 100;
+/** Maximum encoded size of a page. Beyond it, the overhead of a read is negligible. */
+const PAGE_BYTES_MAX = 512 * KiB;
+
+/** The offsets from `from` to `to`, exclusive. */
+export interface OffsetRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface FeedPage {
+  readonly page: Buffer;
+  readonly from: number;
+  readonly next: number;
+}
+
+/** The subscriber's stream. */
+export interface FeedOutput {
+  /** Returns whether the stream accepts pages. */
+  hasRoom(): boolean;
+  /** Schedules a write at the end of this event-loop iteration, after the callbacks that are already scheduled. */
+  scheduleWrite(): void;
+  send(pages: readonly FeedPage[], end: number): void;
+}
+
+export interface RecordFeedDeps {
+  readonly storage: ShardStorage;
+  readonly clock: Clock;
+  readonly output: FeedOutput;
+}
+
+export class RecordFeed {
+  readonly #shard: ShardId;
+  readonly #deps: RecordFeedDeps;
+  readonly #demand: Exclude<PageDemand, 'none'>;
+  /** The first offset that has been neither sent nor omitted. */
+  #next: number;
+  #end: number;
+  /** The subscriber's own appends from `#next` on, in offset order. */
+  #own: OffsetRange[] = [];
+  #state: 'idle' | 'scheduled' | 'reading' | 'closed' = 'idle';
+  #batching: Timer | undefined;
+  #ownEnd: Timer | undefined;
+
+  constructor(
+    start: { readonly shard: ShardId; readonly from: number; readonly demand: Exclude<PageDemand, 'none'> },
+    deps: RecordFeedDeps,
+  ) {
+    this.#shard = start.shard;
+    this.#demand = start.demand;
+    this.#next = start.from;
+    this.#end = start.from;
+    this.#deps = deps;
+  }
+
+  /** The offset at which a feed that replaces this one continues. */
+  get next(): number {
+    return this.#next;
+  }
+
+  onEnd(end: number): void {
+    this.#end = Math.max(this.#end, end);
+    this.#schedule();
+  }
+
+  /** Called when an append of the subscriber is committed, before its outcome is sent. */
+  onOwnAppend(range: OffsetRange): void {
+    // A retried append has an old offset. During a read the list must not grow, because the read may be slow.
+    if (range.from < (this.#own.at(-1)?.to ?? this.#next) || this.#state === 'reading') return;
+    this.#own.push(range);
+    this.onEnd(range.to);
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    this.#batching?.cancel();
+    this.#ownEnd?.cancel();
+  }
+
+  #schedule(): void {
+    if (this.#state !== 'idle' || this.#next >= this.#end) return;
+    if (this.#batching !== undefined && this.#own.length === 0) return;
+    this.#state = 'scheduled';
+    // The deferral lets onOwnAppend() follow onEnd(). A read from the tail cache completes before the write.
+    this.#deps.clock.setImmediate(() => this.#advance());
+    this.#deps.output.scheduleWrite();
+  }
+
+  #advance(): void {
+    if (this.#state === 'closed') return;
+    const { clock, output } = this.#deps;
+    const ranges = rangesBetween(this.#own, { from: this.#next, to: this.#end });
+    this.#own = [];
+    this.#next = this.#end;
+    if (ranges.length > 0) {
+      void this.#send(ranges, this.#end);
+      return;
+    }
+    this.#state = 'idle';
+    this.#ownEnd ??= clock.setTimer(OWN_END_MS, () => {
+      this.#ownEnd = undefined;
+      if (this.#state !== 'reading') output.send([], this.#next);
+    });
+  }
+
+  async #send(ranges: readonly OffsetRange[], end: number): Promise<void> {
+    const { clock, output } = this.#deps;
+    this.#state = 'reading';
+    const pages: FeedPage[] = [];
+    let maxBytes = output.hasRoom() ? PAGE_BYTES_MAX : 0;
+    for (const range of ranges) {
+      // The subscriber's own read will report the error.
+      const page = maxBytes > 0 ? await this.#read(range, maxBytes).catch(() => undefined) : undefined;
+      if (page === undefined) break;
+      pages.push(page);
+      maxBytes -= page.page.length;
+    }
+    if (this.#state !== 'reading') return;
+    this.#state = 'idle';
+    output.send(pages, end);
+    if (this.#demand === 'batched')
+      this.#batching ??= clock.setTimer(BATCH_MS, () => {
+        this.#batching = undefined;
+        this.#schedule();
+      });
+    this.#schedule();
+  }
+
+  /** Returns as much of the range as fits, or undefined if its first record is too large. */
+  async #read({ from, to }: OffsetRange, maxBytes: number): Promise<FeedPage | undefined> {
+    const options = boundedRead({ from, maxRecords: to - from, maxBytes });
+    const { records, next } = await this.#deps.storage.read(this.#shard, options);
+    if (recordBytes(records) <= maxBytes) return { page: encodePage(records), from, next };
+    let bytes = 0;
+    const count = records.findIndex((record) => {
+      bytes += recordBytes([record]);
+      return bytes > maxBytes;
+    });
+    const cut = records[count];
+    return count > 0 && cut ? { page: encodePage(records.slice(0, count)), from, next: cut.offset } : undefined;
+  }
+}
+
+/** Returns the parts of `whole` that are not in `omitted`. */
+function rangesBetween(omitted: readonly OffsetRange[], whole: OffsetRange): OffsetRange[] {
+  const ranges: OffsetRange[] = [];
+  let { from } = whole;
+  for (const range of omitted) {
+    if (from < range.from) ranges.push({ from, to: range.from });
+    from = range.to;
+  }
+  if (from < whole.to) ranges.push({ from, to: whole.to });
+  return ranges;
+}
