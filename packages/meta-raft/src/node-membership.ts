@@ -156,8 +156,7 @@ export class NodeCluster implements ClusterAccess {
     return [...addresses].flatMap(([node, address]) => {
       const known = addressIn(this.membership(), node);
       if (known === undefined || known === address) return [];
-      const update = `etcdctl --endpoints=HOST:PORT member update ${node.toString(16)} --peer-urls=http://${address}`;
-      return `Node ${node} is at ${address} according to meta.peers, but the cluster has it at ${known}. If it has moved: \`${update}\`.`;
+      return `Node ${node} is at ${address} according to meta.peers, but the cluster has it at ${known}. If it has moved: \`members update ${node} ${address}\`.`;
     });
   }
 

@@ -152,7 +152,7 @@ describe('a node that lost its directory', () => {
     const four = await nodes.node(4, three_.port);
     await expect(nodes.start(four, [one, two, four], { join: true })).rejects.toMatchObject({
       code: 'MEMBER_EXISTS',
-      message: expect.stringMatching(/address of node 3\. If that node is lost, remove it first .*member remove 3`/),
+      message: expect.stringMatching(/address of node 3\. If that node is lost, remove it first .*members remove 3`/),
     });
     await call((done) => nodes.cluster(one).memberRemove({ ID: '3' }, done));
     const again = await nodes.again(four);
@@ -213,7 +213,7 @@ describe('nodes whose addresses change', () => {
     const lines: string[] = [];
     await Promise.all(moved.map((node) => nodes.start(node, moved, { logger: recording(lines) })));
     for (const { id, service } of moved) await service?.client.put(`from ${id}`, Buffer.from('x')); // one of them leads
-    const told = moved.map(({ id, port }) => `member update ${id} --peer-urls=http://127.0.0.1:${port}`);
+    const told = moved.map(({ id, port }) => `members update ${id} 127.0.0.1:${port}`);
     for (const command of told) expect(lines.filter((line) => line.includes(command))).toHaveLength(2);
 
     for (const { id, port } of moved) {
@@ -237,11 +237,11 @@ describe('nodes whose addresses change', () => {
     await call((done) => nodes.cluster(one).memberUpdate(request, done));
     const lines: string[] = [];
     await nodes.start(moved, [one, two, moved], { logger: recording(lines) });
-    expect(lines.filter((line) => line.includes('member update'))).toEqual([]);
+    expect(lines.filter((line) => line.includes('members update'))).toEqual([]);
 
     const again = await nodes.again(one);
     await nodes.start(again, [], { peers: { 1: `localhost:${one.port}` }, logger: recording(lines) });
-    expect(lines.filter((line) => line.includes('member update'))).toEqual([]);
+    expect(lines.filter((line) => line.includes('members update'))).toEqual([]);
   }, 30_000);
 });
 

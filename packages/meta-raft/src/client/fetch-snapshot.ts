@@ -2,8 +2,8 @@ import { Metadata, type ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
 import { MaintenanceClient, type SnapshotResponse } from '../gen/etcdserverpb/rpc.js';
+import type { AskedNode } from './call-member.js';
 import { CHANNEL_OPTIONS } from './endpoint-connections.js';
-import type { AskedNode } from './fetch-cluster-id.js';
 import { channelCredentials } from './first-byte-timeout.js';
 import { fromRpcFailure } from './rpc-status.js';
 

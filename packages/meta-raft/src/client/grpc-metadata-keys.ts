@@ -5,3 +5,5 @@
 export const GROUP_KEY = 'robustmq-group';
 /** If `true`, requires a member that has a leader and whose state is not stalled. */
 export const REQUIRE_LEADER_KEY = 'hasleader';
+/** The MemberAdd metadata key for the new node's configured id. Stock clients do not send it. */
+export const NODE_ID_KEY = 'robustmq-node';

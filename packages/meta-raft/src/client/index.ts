@@ -1,17 +1,25 @@
 export type { GroupName } from '../driver/group-id.js';
 export { MetaError, type MetaErrorCode } from '../errors.js';
+export type { AskedNode } from './call-member.js';
 export { keepClockSteps, loadClockSteps } from './clock-step-store.js';
 export { connectEtcd } from './connect-etcd.js';
 export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
 export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';
 export { CHANNEL_OPTIONS } from './endpoint-connections.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
-export { type AskedNode, clusterIdAt } from './fetch-cluster-id.js';
 export { fetchSnapshot } from './fetch-snapshot.js';
 export { channelCredentials } from './first-byte-timeout.js';
 export { type CampaignOptions, campaign, type Leadership } from './leader-election.js';
 export { LeaseRenewer } from './lease-renewer.js';
 export type { KnownMembers } from './member-discovery.js';
+export { addLearner, removeMember, transferLeadership, updateMember } from './membership-changes.js';
+export {
+  clusterIdAt,
+  fetchMembership,
+  type MemberStatus,
+  type MembershipStatus,
+  memberAt,
+} from './membership-status.js';
 export {
   type CallOptions,
   type Compare,
@@ -31,6 +39,5 @@ export {
   type WatchEvent,
   type WatchOptions,
 } from './meta-client-interface.js';
-export { removeMember } from './remove-member.js';
 export { reasonOf } from './rpc-status.js';
 export { type TlsFiles, tlsCredentials } from './tls-credentials.js';

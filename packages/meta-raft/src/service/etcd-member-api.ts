@@ -4,6 +4,7 @@
 // A voter without the log would raise the quorum without helping to reach it. That would block a single-node cluster
 // permanently. RobustMQ nodes request their own promotion.
 
+import { NODE_ID_KEY } from '../client/grpc-metadata-keys.js';
 import { allMembers, incarnationOf, isMember, isVoter, NO_MEMBERSHIP } from '../core/membership.js';
 import type { MembershipStep, NodeId } from '../core/types.js';
 import { wrongIncarnation } from '../driver/peer-incarnations.js';
@@ -13,8 +14,6 @@ import { type ClusterCall, forward, onLeader, type ServedCall } from './forward-
 import type { ClusterAccess } from './membership-operations-interface.js';
 import { responseHeader, type ServiceContext } from './service-context.js';
 
-/** The MemberAdd metadata key for the new node's configured id. Stock clients do not send it. */
-export const NODE_ID_KEY = 'robustmq-node';
 /**
  * The metadata key for the new node's incarnation, which is added to the membership before the node receives any entry.
  */
@@ -151,6 +150,11 @@ function idToAdd(context: ServiceContext, { call, isRepeated }: Served, address:
   const holder = holderOf(context, address);
   const joinsAgain = given === undefined ? isRepeated : holder === node;
   if (joinsAgain && holder !== undefined && learners.includes(holder)) return holder;
+  if (learners.includes(node) && incarnationOf(membership, node) === undefined) {
+    const added = context.view().members.find(({ id }) => id === node)?.address;
+    const why = `Node ${node} was added with the address ${added}, not ${address}. Correct its meta.peers, or run \`members update ${node} ${address}\`.`;
+    throw new MetaError('MEMBER_EXISTS', why);
+  }
   if (isMember(membership, node)) {
     const why = `Node ${node} is a member already. A node that lost its directory must rejoin with a new id.`;
     throw new MetaError('MEMBER_EXISTS', why);
@@ -165,9 +169,7 @@ function holderOf(context: ServiceContext, address: string): NodeId | undefined 
 }
 
 function addressTaken(address: string, holder: NodeId): MetaError {
-  // etcdctl expects hexadecimal ids
-  const remove = `etcdctl --endpoints=HOST:PORT member remove ${holder.toString(16)}`;
-  const todo = `If that node is lost, remove it first with \`${remove}\`, and try again. If not, choose another address.`;
+  const todo = `If that node is lost, remove it first with \`members remove ${holder}\`, and try again. If not, choose another address.`;
   return new MetaError('MEMBER_EXISTS', `${address} is the address of node ${holder}. ${todo}`);
 }
 

@@ -9,12 +9,13 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
+import { NODE_ID_KEY } from '../client/grpc-metadata-keys.js';
 import { fromRpcFailure } from '../client/rpc-status.js';
 import type { Incarnation, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
 import { ClusterClient, type MemberAddResponse } from '../gen/etcdserverpb/rpc.js';
 import type { RpcCredentials } from '../rpc-credentials.js';
-import { CLUSTER_KEY, INCARNATION_KEY, NODE_ID_KEY, STOPS_KEY } from './etcd-member-api.js';
+import { CLUSTER_KEY, INCARNATION_KEY, STOPS_KEY } from './etcd-member-api.js';
 
 export interface JoinOptions {
   readonly node: NodeId;

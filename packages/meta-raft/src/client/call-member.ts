@@ -1,0 +1,46 @@
+// Sends one call to one specific metadata node, without failover.
+
+import { type CallOptions, type ChannelCredentials, Metadata, type ServiceError } from '@grpc/grpc-js';
+import type { Clock } from '@robustmq/stdx/clock';
+import { ClusterClient, MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
+import { CHANNEL_OPTIONS } from './endpoint-connections.js';
+import { channelCredentials } from './first-byte-timeout.js';
+
+export interface AskedNode {
+  /** host:port */
+  readonly address: string;
+  readonly secret?: string | undefined;
+  readonly credentials?: ChannelCredentials | undefined;
+}
+
+export interface MemberCall<Response> {
+  readonly cluster: ClusterClient;
+  readonly maintenance: MaintenanceClient;
+  readonly metadata: Metadata;
+  readonly options: Partial<CallOptions>;
+  readonly done: (failure: ServiceError | null, response: Response) => void;
+}
+
+/** Rejects with the ServiceError of the call. */
+export async function callMember<Response>(
+  { address, secret, credentials }: AskedNode,
+  { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
+  send: (call: MemberCall<Response>) => void,
+): Promise<Response> {
+  // A private connection, because the backoff of another channel would hide a node that has just returned.
+  const channel = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 };
+  const cluster = new ClusterClient(address, channelCredentials(credentials), channel);
+  const shared = { channelOverride: cluster.getChannel() };
+  const maintenance = new MaintenanceClient(address, channelCredentials(credentials), shared);
+  const metadata = new Metadata();
+  if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
+  try {
+    return await new Promise((resolve, reject) => {
+      const options = { deadline: clock.wallTime() + timeoutMs };
+      const done: MemberCall<Response>['done'] = (failure, response) => (failure ? reject(failure) : resolve(response));
+      send({ cluster, maintenance, metadata, options, done });
+    });
+  } finally {
+    cluster.close();
+  }
+}
