@@ -9,7 +9,7 @@ const SEPARATE = [
   'roles/src/start/config-check.ts',
   'mosquitto-import/src/import-command.ts',
   'mosquitto-import/src/import-bridges.ts',
-  'backup/src/backups/create-command.ts',
+  'backup/src/backups/run-backup.ts',
   'backup/src/backups/read-commands.ts',
   'backup/src/recovery/restore-command.ts',
   'backup/src/recovery/meta-restore.ts',

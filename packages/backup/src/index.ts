@@ -1,6 +1,7 @@
-export type { BackupTerminal } from './backups/backup-output.js';
-export { type BackupCluster, createCommand } from './backups/create-command.js';
-export { checkCommand, listCommand } from './backups/read-commands.js';
+export { formatBytes, formatResult, progressReporter } from './backups/backup-output.js';
+export { type BackupRun, readBackupRun } from './backups/backup-run.js';
+export { checkCommand, findBackups, formatRows, listCommand } from './backups/read-commands.js';
+export { backupsToDelete, backupTarget, runBackup } from './backups/run-backup.js';
 export { type RepairFlags, repairMeta } from './recovery/meta-repair.js';
 export { type RestoreFlags, restoreMeta } from './recovery/meta-restore.js';
 export { type RecoverFlags, recoverCluster } from './recovery/recover-command.js';

@@ -27,7 +27,7 @@ import { snapshotChanges } from '@robustmq/meta-raft';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { StoredMessage } from '@robustmq/mqtt-broker/cluster';
 import { loadConfig, printConfig } from '@robustmq/node-runtime';
-import { BACKUP_KEYS, openStandalone } from '@robustmq/roles';
+import { BACKUP_KEYS, createTerminal, openStandalone } from '@robustmq/roles';
 import { readRequest, readTierPrefix } from '@robustmq/roles/testing';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nodeDisk } from '@robustmq/wal';
@@ -35,7 +35,7 @@ import { isBackupSource, openSource, openTarget } from '../src/backups/backup-lo
 import { openBackup } from '../src/backups/catalog.js';
 import { checkBackup } from '../src/backups/check-backup.js';
 import { DirectoryStore } from '../src/backups/directory-store.js';
-import { listCommand } from '../src/backups/read-commands.js';
+import { checkCommand, listCommand } from '../src/backups/read-commands.js';
 import { restoreBackup } from '../src/backups/restore-backup.js';
 import { differingSettings } from '../src/backups/settings-difference.js';
 import { restoreCluster } from '../src/recovery/restore-command.js';
@@ -177,9 +177,35 @@ describe('a restore', () => {
 it('refuses a snapshot whose Raft groups differ from meta.groups', async () => {
   const from = join(directory, 'metadata.snapshot');
   await cp(join(FORMAT_1, (await openBackup(new DirectoryStore(FORMAT_1))).metadata.name), from);
-  const terminal = { print: () => {}, remark: () => {}, stop: signal };
-  const restoring = restoreCluster(configWith('meta.groups=metadata,offset'), { from }, terminal);
+  const restoring = restoreCluster(configWith('meta.groups=metadata,offset'), { from }, jsonTerminal().terminal);
   await expect(restoring).rejects.toThrow('Set meta.groups');
+});
+
+function jsonTerminal() {
+  const [output, auditOffline] = [jest.fn<(line: string) => void>(), jest.fn(async (..._: unknown[]) => {})];
+  const streams = { writeOutput: output, writeError: () => {}, isOutputTerminal: false, input: process.stdin };
+  const terminal = { ...createTerminal({ json: true }, { ...streams, stop: signal }), auditOffline };
+  return { terminal, json: () => JSON.parse(output.mock.calls.join('\n')) };
+}
+
+it('audits a restore, and reports it as JSON', async () => {
+  const { terminal, json } = jsonTerminal();
+  await restoreCluster(configWith(), { from: FORMAT_1 }, terminal);
+  expect(json()).toMatchObject({ backup: expect.stringMatching(/5f3a9c1e$/), counts: { sessions: 2 } });
+  expect(terminal.auditOffline.mock.calls).toEqual([
+    [expect.anything(), expect.stringMatching(/^restored the backup/)],
+  ]);
+});
+
+it('reports a valid and a damaged backup as JSON', async () => {
+  const [valid, damaged] = [jsonTerminal(), jsonTerminal()];
+  await cp(FORMAT_1, directory, { recursive: true });
+  await checkCommand(configWith(`backup.location=${directory}`), {}, valid.terminal);
+  expect(valid.json()).toMatchObject({ items: [{ valid: true, counts: { sessions: 2 }, notIncluded: [] }] });
+  const { metadata } = await openBackup(new DirectoryStore(directory));
+  await writeFile(join(directory, metadata.name), 'x');
+  await expect(checkCommand(configWith(), { from: directory }, damaged.terminal)).rejects.toThrow();
+  expect(damaged.json()).toMatchObject({ items: [{ valid: false, problem: expect.stringContaining(metadata.name) }] });
 });
 
 (process.getuid?.() === 0 ? describe : describe.skip)('as root', () => {
@@ -260,7 +286,11 @@ describe('a backup directory', () => {
     await cp(FORMAT_1, directory, { recursive: true });
     await writeFile(join(directory, '2026-01-01T00-00-00Z-0000000a.json'), '{');
     const print = jest.fn();
-    await listCommand(configWith(), { from: directory }, { print, remark: print, stop: signal });
+    await listCommand(
+      configWith(),
+      { from: directory },
+      { print, remark: print, result: (_, text) => void [text].flat().map((line) => print(line)), stop: signal },
+    );
     expect(print.mock.calls.flat()).toEqual([
       'cluster 5f3a9c1e (robustmq):',
       expect.stringContaining('Z-5f3a9c1e   2 sessions'),

@@ -105,7 +105,7 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
       tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
-      ...backupCommands({ version: app.version, load, running, terminal: stoppable }),
+      ...backupCommands(app.version, open),
       ...recoveryCommands(open),
     ],
     examples: [

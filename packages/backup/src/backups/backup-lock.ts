@@ -16,6 +16,9 @@ export interface BackupLockDeps {
 }
 
 export interface BackupLock {
+  readonly lease: string;
+  /** The revision at which the lock was taken. */
+  readonly revision: number;
   /** Aborts when the lease has expired. */
   readonly lost: AbortSignal;
   /** Rejects unless the lock is still held. */
@@ -38,12 +41,12 @@ export async function withBackupLock<Result extends { readonly success: BackupSu
   const renewer = new LeaseRenewer({ ttlMs: TTL_MS, renewEveryMs: RENEW_EVERY_MS }, { meta, clock, onExpired });
   try {
     const lease = await renewer.acquire();
-    await takeLock(deps, lease);
+    const revision = await takeLock(deps, lease);
     const confirm = async () => {
       if ((await meta.get(BACKUP_KEYS.running))?.lease !== lease) onExpired();
       lost.signal.throwIfAborted();
     };
-    const result = await work({ lost: lost.signal, confirm }).catch(async (error: unknown) => {
+    const result = await work({ lease, revision, lost: lost.signal, confirm }).catch(async (error: unknown) => {
       const attempt = { atMs: clock.wallTime(), error: errorMessage(error) };
       await confirm()
         .then(async () => writeBackupStatus(meta, { ...(await readBackupStatus(meta)), attempt }))
@@ -57,18 +60,18 @@ export async function withBackupLock<Result extends { readonly success: BackupSu
   }
 }
 
-async function takeLock({ meta, clock, self, isAlive }: BackupLockDeps, lease: string): Promise<void> {
+async function takeLock({ meta, clock, self, isAlive }: BackupLockDeps, lease: string): Promise<number> {
   const key = BACKUP_KEYS.running;
   const found = await meta.get(key);
   const { host, pid, sinceMs } = holderIn(found);
   const hasExited = host === self.host && typeof pid === 'number' && pid !== self.pid && !isAlive(pid);
   if (!found || hasExited) {
     const value = Buffer.from(JSON.stringify({ ...self, sinceMs: clock.wallTime() }));
-    const { succeeded } = await meta.transact({
+    const { succeeded, revision } = await meta.transact({
       when: [unchanged(key, found)],
       then: [{ put: { key, value, lease } }],
     });
-    if (succeeded) return;
+    if (succeeded) return revision;
   }
   const holder =
     typeof sinceMs === 'number' && !hasExited

@@ -1,16 +1,13 @@
 // Formats the output and the progress of the backup commands.
 
+import type { Terminal } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { BackupResult } from './backup-run.js';
 import type { BackupStore } from './backup-store.js';
 import type { Manifest } from './manifest.js';
 import { isStream, otherStoragesOf } from './shard-kinds.js';
 
-export interface BackupTerminal {
-  readonly print: (line: string) => unknown;
-  /** Writes to standard error. */
-  readonly remark: (line: string) => unknown;
-  readonly stop: AbortSignal;
-}
+export type BackupTerminal = Pick<Terminal, 'print' | 'remark' | 'result' | 'stop'>;
 
 const PROGRESS_EVERY_MS = 5_000;
 
@@ -24,7 +21,7 @@ export function formatBytes(bytes: number): string {
   return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
 
-export function formatContent({ sessions, messages, retained, users, rules }: Manifest['counts']): string {
+export function formatContent({ sessions, messages, retained, users, rules }: BackupResult['counts']): string {
   return [
     counted(sessions, 'session'),
     counted(messages, 'message'),
@@ -32,6 +29,19 @@ export function formatContent({ sessions, messages, retained, users, rules }: Ma
     counted(users, 'user'),
     counted(rules, 'access rule'),
   ].join(', ');
+}
+
+/** The output of `backup create`. */
+export function formatResult(result: BackupResult, tookMs: number): string[] {
+  const { manifest, counts, sizeBytes, newBytes, notIncluded, deleted, warnings } = result;
+  return [
+    formatContent(counts),
+    `${formatBytes(sizeBytes)}, of which ${formatBytes(newBytes)} are new`,
+    ...notIncluded,
+    ...(deleted.length > 0 ? [`deleted ${counted(deleted.length, 'old backup')}: ${deleted.join(', ')}`] : []),
+    ...warnings,
+    `done: ${manifest}, in ${Math.ceil(tookMs / 1000)} s`,
+  ];
 }
 
 /** Returns a warning for each storage and each offset range whose messages the backup lacks. */

@@ -33,9 +33,13 @@ export interface ListedBackup {
 }
 
 /** Yields the backups among the entries of a store, newest first. By default, lists the store. */
-export async function* listBackups(store: BackupStore, entries?: readonly StoreEntry[]): AsyncGenerator<ListedBackup> {
+export async function* listBackups(
+  store: BackupStore,
+  entries?: readonly StoreEntry[],
+  isWanted = (_name: string) => true,
+): AsyncGenerator<ListedBackup> {
   const sizes = sizesOf(entries ?? (await store.list()));
-  for (const name of backupNames(sizes)) yield await inspect(store, name, sizes);
+  for (const name of backupNames(sizes).filter(isWanted)) yield await inspect(store, name, sizes);
 }
 
 interface OwnFile extends StoreEntry {
@@ -117,6 +121,17 @@ export async function assertComplete(store: BackupStore, manifest: Manifest): Pr
   if (problem) throw problem;
 }
 
+/** Returns the backups of a cluster that one more backup would displace, newest first. */
+export async function expiringBackups(store: BackupStore, clusterId: string, keep: number): Promise<string[]> {
+  const expiring: string[] = [];
+  let kept = 1;
+  for await (const { name, manifest, problem } of listBackups(store, await listOwnFiles(store, clusterId))) {
+    if (manifest && kept >= keep) expiring.push(name);
+    if (!problem) kept++;
+  }
+  return expiring;
+}
+
 export interface PruneOptions {
   /** The name of the running backup. The files of other clusters and of newer runs are never deleted. */
   readonly run: string;
@@ -124,6 +139,8 @@ export interface PruneOptions {
   readonly keep?: number | undefined;
   /** Rejects if this run has lost the backup lock. */
   readonly confirm: () => Promise<void>;
+  /** Called before backups are deleted, so that an interrupted deletion is recorded too. */
+  readonly onDelete?: ((names: readonly string[]) => Promise<void>) | undefined;
 }
 
 export interface Pruned {
@@ -175,6 +192,7 @@ export async function prune(store: BackupStore, options: PruneOptions): Promise<
     return name.endsWith('.tmp') || writer > unknown || isUnfinished(writer);
   });
   if (expired.length + unused.length > 0) await confirm();
+  if (expired.length > 0) await options.onDelete?.(expired);
   // In this order, the next run can complete an interrupted deletion.
   for (const name of [...snapshots, ...expired.map((one) => `${one}.json`)]) await store.delete(name);
   await deleteMarkersLast(store, unused);

@@ -5,7 +5,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseOffset, type ShardId } from '@robustmq/storage-adapter';
 import { MemoryBackupStore } from '../testing/memory-backup-store.js';
 import { omissionsOf } from './backup-output.js';
-import { listBackups, openBackup, prune } from './catalog.js';
+import { expiringBackups, listBackups, openBackup, prune } from './catalog.js';
 import { checkBackup } from './check-backup.js';
 import { type BackupDeps, type BackupOptions, createBackup } from './create-backup.js';
 import { encodeManifest, filesOf, type Manifest } from './manifest.js';
@@ -268,6 +268,18 @@ describe('several backups in one store', () => {
     expect(manifest.counts.messages).toBe(3);
     expect(await cluster.payloads(MESSAGES)).toEqual(['b', 'c', 'd']);
     expect(cluster.store.files.size).toBe(filesOf(manifest).length + 1);
+  });
+
+  it('are announced before they are deleted, even if the new backup then fails', async () => {
+    const cluster = await Cluster.with('a');
+    const names: string[] = [];
+    for (let i = 0; i < 3; i++) names.unshift((await cluster.backup()).manifest.name);
+    expect(await expiringBackups(cluster.store, '0000000a', 2)).toEqual(names.slice(1));
+    const announced: string[] = [];
+    const onDelete = async (deleted: readonly string[]) => void announced.push(...deleted);
+    cluster.beforeRead = () => Promise.reject(new Error('node lost'));
+    await expect(cluster.backup({ keep: 2 }, { onDelete })).rejects.toThrow('node lost');
+    expect(announced).toEqual(names.slice(2));
   });
 
   it.each([

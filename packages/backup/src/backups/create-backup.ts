@@ -17,7 +17,15 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type BackupFile, putFile, readFile } from './backup-store.js';
-import { assertComplete, discardRun, listBackups, listOwnFiles, type Pruned, prune } from './catalog.js';
+import {
+  assertComplete,
+  discardRun,
+  listBackups,
+  listOwnFiles,
+  type Pruned,
+  type PruneOptions,
+  prune,
+} from './catalog.js';
 import { type SnapshotDecoder, takeInventory } from './inventory.js';
 import {
   type BackupShard,
@@ -49,6 +57,7 @@ export interface BackupDeps extends ShardCopierDeps {
   readonly metadata: { readonly snapshot: () => AsyncIterable<Buffer>; readonly keys: SnapshotDecoder };
   /** Rejects if this run has lost the backup lock. Called before the manifest is written and before pruning. */
   readonly confirm?: () => Promise<void>;
+  readonly onDelete?: PruneOptions['onDelete'];
 }
 
 export interface CreatedBackup extends Pruned {
@@ -66,7 +75,7 @@ export async function createBackup(options: BackupOptions, deps: BackupDeps): Pr
   const { newestMs, previous } = await inspectStore(options, deps);
   // Names stay unique and ordered, even within one second or after the clock has moved back.
   const name = backupNameAt(Math.max(clock.wallTime(), newestMs + 1000), options.clusterId);
-  const pruning = { run: name, keep: options.keep, confirm };
+  const pruning = { run: name, keep: options.keep, confirm, onDelete: deps.onDelete };
   // Prune before copying too. This deletes the files of an interrupted run. If the disk is full, the operator can also
   // free space for this backup by lowering `keep`.
   const before = await prune(store, pruning);

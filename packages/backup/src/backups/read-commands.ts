@@ -23,29 +23,60 @@ import {
   renamedBackups,
 } from './catalog.js';
 import { checkBackup } from './check-backup.js';
-import { bytesOf, clusterIdOf, type Manifest } from './manifest.js';
+import { bytesOf, clusterIdOf, type Manifest, timeOfBackupName } from './manifest.js';
+import type { OfflineTerminal } from './offline-terminal.js';
 import { restoreBackup } from './restore-backup.js';
 import { nextSteps } from './restore-node.js';
 import { differingSettings } from './settings-difference.js';
 
+/** Returns `from`, or else backup.location. Errors: USAGE. */
+function sourceOf({ config }: LoadedConfig, from = config.backup.location): string {
+  if (from !== undefined) return from;
+  throw new RuntimeError('USAGE', 'no backup location: pass --from, or set backup.location in the configuration');
+}
+
+export interface BackupListing {
+  readonly location: string;
+  /** Newest first. */
+  readonly rows: readonly BackupRow[];
+  /** Advice on renamed manifests. */
+  readonly warnings: readonly string[];
+  /** Explains an empty list. */
+  readonly absence: RuntimeError | undefined;
+}
+
+/** Reads the manifests of at most `limit` backups that are older than `after`. Errors: USAGE, BACKUP_FAILED. */
+export async function findBackups(
+  loaded: LoadedConfig,
+  { from, after, limit }: { from?: string | undefined; after?: string | undefined; limit?: number },
+  stop: AbortSignal,
+): Promise<BackupListing> {
+  const { store, name } = openSource(sourceOf(loaded, from), loaded, stop);
+  const entries = await store.list();
+  const isWanted = (one: string) => (name ?? one) === one && (after === undefined || one < after);
+  const rows: BackupRow[] = [];
+  for await (const backup of listBackups(store, entries, isWanted)) if (rows.push(rowOf(backup)) === limit) break;
+  return {
+    location: store.location,
+    rows,
+    warnings: name === undefined ? (await renamedBackups(store, entries)).map(({ advice }) => advice) : [],
+    absence: rows.length === 0 ? await noBackup(store, entries) : undefined,
+  };
+}
+
 export async function listCommand(
   loaded: LoadedConfig,
-  { from, json }: { readonly from: string; readonly json?: boolean | undefined },
-  { print, remark, stop }: BackupTerminal,
+  { from, json }: { readonly from?: string | undefined; readonly json?: boolean | undefined },
+  { result, remark, stop }: BackupTerminal,
 ): Promise<undefined> {
-  const { store, name } = openSource(from, loaded, stop);
-  const entries = await store.list();
-  const rows: BackupRow[] = [];
-  for await (const backup of listBackups(store, entries))
-    if ((name ?? backup.name) === backup.name) rows.push(rowOf(backup));
-  if (json) print(JSON.stringify(rows, undefined, 2));
-  else if (rows.length === 0) throw await noBackup(store, entries);
-  else for (const line of formatRows(rows)) print(line);
-  for (const { advice } of name === undefined ? await renamedBackups(store, entries) : []) remark(advice);
+  const { rows, warnings, absence } = await findBackups(loaded, { from }, stop);
+  if (absence && !json) throw absence;
+  result(rows, formatRows(rows));
+  for (const warning of warnings) remark(warning);
 }
 
 /** Groups the backups by cluster if there are several. */
-function formatRows(rows: readonly BackupRow[]): string[] {
+export function formatRows(rows: readonly ListedRow[]): string[] {
   const ids = [...new Set(rows.map(({ clusterId }) => clusterId))];
   if (ids.length === 1) return rows.map(formatRow);
   return ids.flatMap((id, index) => {
@@ -58,28 +89,52 @@ function formatRows(rows: readonly BackupRow[]): string[] {
   });
 }
 
-type BackupRow = ReturnType<typeof rowOf>;
+export type BackupRow = ReturnType<typeof rowOf>;
+
+type ListedRow = Pick<BackupRow, 'name' | 'clusterId'> &
+  Partial<Pick<BackupRow, 'cluster' | 'counts' | 'sizeBytes' | 'problem'>>;
 
 function rowOf({ name, manifest, problem }: ListedBackup) {
   const { cluster, createdMs, version, counts } = manifest ?? {};
   const bytes = manifest && bytesOf(manifest);
-  return { name, cluster, clusterId: clusterIdOf(name), createdMs, version, counts, bytes, problem: problem?.message };
+  const createdAt = new Date(createdMs ?? (timeOfBackupName(name) || 0)).toISOString();
+  const clusterId = clusterIdOf(name);
+  const row = { name, cluster, clusterId, createdAt, version, counts, sizeBytes: bytes, problem: problem?.message };
+  return { ...row, createdMs, bytes }; // `backup list --json` also has these aliases
 }
 
-function formatRow({ name, counts, bytes = 0, problem }: BackupRow): string {
-  return `${name}   ${counts && !problem ? `${formatContent(counts)}, ${formatBytes(bytes)}` : `UNUSABLE: ${problem}`}`;
+function formatRow({ name, counts, sizeBytes = 0, problem }: ListedRow): string {
+  return `${name}   ${counts && !problem ? `${formatContent(counts)}, ${formatBytes(sizeBytes)}` : `UNUSABLE: ${problem}`}`;
 }
 
+interface CheckFlags {
+  readonly from?: string | undefined;
+  readonly restore?: boolean | undefined;
+}
+
+/** In JSON, a damaged backup is an item with `valid: false`, and the command then fails as usual. */
 export async function checkCommand(
   loaded: LoadedConfig,
-  { from, restore }: { readonly from: string; readonly restore?: boolean | undefined },
+  { from, restore }: CheckFlags,
   terminal: BackupTerminal,
 ): Promise<undefined> {
-  const { store, name } = openSource(from, loaded, terminal.stop);
+  const { store, name } = openSource(sourceOf(loaded, from), loaded, terminal.stop);
   const entries = await store.list();
   const names = name === undefined ? newestOfEachCluster(entries) : [name];
   if (names.length === 0) throw await noBackup(store, entries);
-  for (const one of names) await checkOne(loaded, { store, name: one, restore }, terminal);
+  const items: object[] = [];
+  try {
+    for (const one of names) {
+      const found = await checkOne(loaded, { store, name: one, restore }, terminal).catch((error: unknown) => {
+        if (error instanceof RuntimeError && error.code === 'BACKUP_DAMAGED')
+          items.push({ name: one, valid: false, problem: error.message });
+        throw error;
+      });
+      items.push(found);
+    }
+  } finally {
+    if (items.length > 0) terminal.result({ items }, []);
+  }
 }
 
 async function checkOne(
@@ -87,27 +142,28 @@ async function checkOne(
   {
     store,
     name,
-    restore,
+    restore = false,
   }: { readonly store: BackupStore; readonly name: string; readonly restore: boolean | undefined },
   terminal: BackupTerminal,
-): Promise<void> {
+): Promise<object> {
   const manifest = await openBackup(store, name);
   const checking = withProgress('checking', { store, manifest }, terminal);
-  const counts = await checkBackup(manifest, { store: checking, keys: snapshotChanges, clock });
-  terminal.print(formatContent({ ...manifest.counts, ...counts }));
-  for (const line of omissionsOf(manifest)) terminal.print(line);
+  const found = await checkBackup(manifest, { store: checking, keys: snapshotChanges, clock });
+  const [counts, notIncluded] = [{ ...manifest.counts, ...found }, omissionsOf(manifest)];
+  for (const line of [formatContent(counts), ...notIncluded]) terminal.print(line);
   if (restore) {
     const { trialRestore } = await import('./trial-restore.js');
     await trialRestore(loaded, manifest, { store: withProgress('restoring', { store, manifest }, terminal), clock });
     terminal.print('restored into a temporary directory: all sessions and messages are present');
   }
-  terminal.print(`${manifest.name} is valid: all files are intact, and every cursor is within the copied messages`);
+  terminal.print(`${name} is valid: all files are intact, and every cursor is within the copied messages`);
+  return { name, valid: true, restored: restore, counts, sizeBytes: bytesOf(manifest), notIncluded };
 }
 
 export async function restoreCommand(
   loaded: LoadedConfig,
   { from, takeOver }: { readonly from: string; readonly takeOver: boolean },
-  terminal: BackupTerminal,
+  terminal: OfflineTerminal,
 ): Promise<ExitCode> {
   const { store, name } = openSource(from, loaded, terminal.stop);
   const manifest = await openBackup(store, name);
@@ -130,7 +186,20 @@ export async function restoreCommand(
       'this cluster neither uses nor deletes the objects of the original cluster in tiered storage (docs/backup.md)',
     ...nextSteps(loaded, restored),
   ];
-  for (const line of lines) if (line) terminal.print(line);
+  await terminal.auditOffline(loaded.config, `restored the backup ${store.location}/${manifest.name}.json`);
+  terminal.result(
+    {
+      nodeId: loaded.config.node_id,
+      backup: manifest.name,
+      takeOver,
+      counts: { ...manifest.counts, ...counts },
+      replicationFactor: restored.replicationFactor,
+      notIncluded: omissionsOf(manifest),
+      differingSettings: differences.map((line) => line.trim()),
+      warnings: [...restored.ageWarnings, ...restored.separation],
+    },
+    lines.filter((line) => line !== false),
+  );
   return EXIT_CODES.ok;
 }
 

@@ -68,7 +68,8 @@ export async function separateCluster(
   await forgetAllHolders(meta);
   // Leases restart with their full TTL, so the keys of the original's processes would outlive the restore.
   for (const prefix of [BROKER_KEYS.brokers, 'mqtt/broker-arriving/']) await meta.delete({ prefix });
-  for (const key of ['stopping-node', BACKUP_KEYS.running, BACKUP_KEYS.clusterId]) await meta.delete({ key });
+  for (const key of ['stopping-node', BACKUP_KEYS.running, BACKUP_KEYS.run, BACKUP_KEYS.clusterId])
+    await meta.delete({ key });
   return record;
 }
 

@@ -7,7 +7,7 @@ import { metaDirectoryError, preserveOwnership, randomSeed } from '@robustmq/rol
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
-import type { OfflineTerminal } from './offline-terminal.js';
+import type { OfflineTerminal } from '../backups/offline-terminal.js';
 
 export interface RepairFlags {
   readonly yes?: boolean | undefined;

@@ -12,8 +12,8 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { assertNotArchive } from '../backups/backup-location.js';
+import type { OfflineTerminal } from '../backups/offline-terminal.js';
 import { assertMayRestore, separateCluster } from '../backups/separate-cluster.js';
-import type { OfflineTerminal } from './offline-terminal.js';
 
 export interface RestoreFlags {
   readonly from: string;

@@ -43,7 +43,7 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { type Disk, directoryHolder, isHeldElsewhere, nodeDisk } from '@robustmq/wal';
-import type { OfflineTerminal } from './offline-terminal.js';
+import type { OfflineTerminal } from '../backups/offline-terminal.js';
 import { findLostNodes, nothingToRecover, type Survey } from './select-lost-nodes.js';
 
 export interface RecoverFlags {

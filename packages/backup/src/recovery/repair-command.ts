@@ -10,8 +10,8 @@ import {
   repairDirectory,
 } from '@robustmq/roles';
 import { nodeDisk } from '@robustmq/wal';
+import type { OfflineTerminal } from '../backups/offline-terminal.js';
 import { describeDamage, repairPrompt } from './damage-messages.js';
-import type { OfflineTerminal } from './offline-terminal.js';
 
 export interface RepairDirectoryFlags {
   readonly yes?: boolean | undefined;

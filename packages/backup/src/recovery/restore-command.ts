@@ -7,7 +7,7 @@ import { fillDataDirectory } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { type Disk, directoryHolder, nodeDisk } from '@robustmq/wal';
 import { isBackupSource } from '../backups/backup-location.js';
-import type { BackupTerminal } from '../backups/backup-output.js';
+import type { OfflineTerminal } from '../backups/offline-terminal.js';
 import { restoreCommand } from '../backups/read-commands.js';
 import { nextSteps, type RestoredNode, restoreNode } from '../backups/restore-node.js';
 import { assertMayRestore } from '../backups/separate-cluster.js';
@@ -21,7 +21,7 @@ export interface RestoreClusterFlags {
 export async function restoreCluster(
   loaded: LoadedConfig,
   { from, journal = [], takeOver = false }: RestoreClusterFlags,
-  terminal: BackupTerminal,
+  terminal: OfflineTerminal,
 ): Promise<ExitCode> {
   if (isBackupSource(from)) {
     if (journal.length === 0) return await restoreCommand(loaded, { from, takeOver }, terminal);
@@ -49,7 +49,20 @@ export async function restoreCluster(
       for (const at of journal.keys()) await rm(walCopyOf(at), { recursive: true, force: true });
     }
   });
-  for (const line of [...describe(restored, journal), ...nextSteps(loaded, restored)]) terminal.print(line);
+  await terminal.auditOffline(loaded.config, `restored the cluster from ${[from, ...journal].join(', ')}`);
+  const { state, replicationFactor, separation: warnings } = restored;
+  const { shards, records, lost, unknownShards: skippedShards } = restored.journal;
+  terminal.result(
+    {
+      nodeId: loaded.config.node_id,
+      takeOver,
+      metadata: { keys: state.keys, revision: state.revision },
+      journal: { shards, records, lost, skippedShards },
+      replicationFactor,
+      warnings,
+    },
+    [...describe(restored, journal), ...nextSteps(loaded, restored)],
+  );
   return EXIT_CODES.ok;
 }
 

@@ -183,6 +183,15 @@ const shutdown = z
 
 const backup = z
   .strictObject({
+    location: setting(
+      z.string().min(1, 'must not be empty').optional(),
+      'The directory or s3://BUCKET/PREFIX for backups that the dashboard or the HTTP API starts, and the default for the `backup` commands.',
+    ),
+    keep: setting(z.int().min(1).optional(), {
+      description:
+        'The number of backups of this cluster to retain in backup.location. A new backup deletes older ones.',
+      defaultText: 'all',
+    }),
     pace: setting(
       z.number().min(0.01).max(1).prefault(0.25),
       'The fraction of time that `backup create` spends reading messages from the servers. It pauses for the rest, to limit its load. With 1 it never pauses.',

@@ -1,13 +1,19 @@
 // The metadata keys of backups. Values are JSON, and times are Unix milliseconds.
 //
 //   backup/running   {"host":"a","pid":17,"sinceMs":1766…}   the lock of the running backup, attached to its lease
+//   backup/run       the progress or outcome of the latest backup (backup/src/backups/backup-run.ts)
 //   backup/last      BackupStatus
 //   backup/id        eight hexadecimal digits, not JSON (backup/src/backups/cluster-id.ts)
 
 import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
 
-export const BACKUP_KEYS = { running: 'backup/running', last: 'backup/last', clusterId: 'backup/id' } as const;
+export const BACKUP_KEYS = {
+  running: 'backup/running',
+  run: 'backup/run',
+  last: 'backup/last',
+  clusterId: 'backup/id',
+} as const;
 
 const statusSchema = z.object({
   /** The latest run that has ended. It succeeded unless it has `error`. */
