@@ -1,6 +1,43 @@
 // The schemas of /api/v2. An exported schema has its name in the OpenAPI document. This directory imports no Node.js
 // modules, so that apps/dashboard can use it.
 
+export {
+  Client,
+  ClientList,
+  ClientState,
+  ClientSummary,
+  Rewind,
+  RewindPreview,
+  Subscription,
+  SubscriptionList,
+} from './clients.js';
 export { type ErrorCode, Payload, Preview, ProblemDetails, Result, Role, UnreachableNode } from './common-fields.js';
+export { Diagnosis, DiagnosisCheck } from './diagnosis.js';
+export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-stream.js';
+export { BrokerEvent, EventList, EventType } from './events.js';
 export { API_V2, hasBody, httpRequest, ID_IN_QUERY, type Method } from './http-request.js';
+export { CurrentUser, LoginRequest } from './login.js';
+export {
+  Alarm,
+  AlarmList,
+  BackupStatus,
+  CurrentMetrics,
+  Metrics,
+  MetricsHistory,
+  NodeSummary,
+  Overview,
+  Recommendation,
+} from './overview.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
+export {
+  LiveMessages,
+  Message,
+  MessageFlow,
+  PublishResult,
+  Topic,
+  TopicHistory,
+  TopicList,
+  TopicSampling,
+  TopicSummary,
+} from './topics.js';
+export { Trace, TraceEntry, TraceEntryList, TraceList } from './traces.js';

@@ -1,0 +1,73 @@
+import * as z from 'zod';
+import {
+  clientId,
+  listOf,
+  nodeId,
+  Payload,
+  Preview,
+  qos,
+  Result,
+  timestamp,
+  total,
+  unreachableNodes,
+} from './common-fields.js';
+import { BrokerEvent } from './events.js';
+
+export const ClientState = z
+  .enum(['healthy', 'slow', 'dropping', 'offline'])
+  .describe('A `slow` client is connected and has queued messages. A `dropping` one is connected and loses messages.');
+export type ClientState = z.infer<typeof ClientState>;
+
+const measuredRate = z.number().optional().describe('Measured between two requests, so absent from the first.');
+
+export const ClientSummary = z.object({
+  clientId,
+  username: z.string().optional(),
+  nodeId: nodeId.describe('The node that has the connection or session.'),
+  connected: z.boolean(),
+  state: ClientState,
+  remoteAddress: z.string().optional().describe('host:port.'),
+  protocolVersion: z.string().optional().describe('3.1, 3.1.1 or 5.0.'),
+  connectedAt: timestamp.optional(),
+  disconnectedAt: timestamp.optional(),
+  queuedMessages: z.number(),
+  publishedPerSecond: measuredRate,
+  deliveredPerSecond: measuredRate,
+});
+export type ClientSummary = z.infer<typeof ClientSummary>;
+
+export const ClientList = listOf(ClientSummary).extend({ total, unreachableNodes });
+export type ClientList = z.infer<typeof ClientList>;
+
+export const Subscription = z.object({ clientId, topicFilter: z.string(), qos, noLocal: z.boolean(), nodeId });
+export type Subscription = z.infer<typeof Subscription>;
+
+export const SubscriptionList = listOf(Subscription).extend({ unreachableNodes });
+export type SubscriptionList = z.infer<typeof SubscriptionList>;
+
+export const Client = ClientSummary.extend({
+  keepAliveSeconds: z.number().optional(),
+  sessionExpirySeconds: z.number().nullable().describe('`null` if the session never expires.'),
+  oldestQueuedAt: timestamp.optional().describe('The publish time of the oldest queued message.'),
+  subscriptions: z.array(Subscription.omit({ clientId: true, nodeId: true })),
+  willMessage: z
+    .object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload.optional() })
+    .optional()
+    .describe('Its payload requires the role read.'),
+  recentEvents: z.array(BrokerEvent).describe('Up to 20, newest first.'),
+  unreachableNodes,
+});
+export type Client = z.infer<typeof Client>;
+
+export const Rewind = Result.extend({
+  rewound: z.boolean().describe('False for a dry run, and if there is no message to deliver.'),
+  nodeId: nodeId.describe('The node that has the session.'),
+  from: z.string().describe('The start in absolute form. Send it as `from` to confirm a dry run.'),
+  messageCount: z.number().describe('The number of messages from the start on, including those still queued.'),
+  messageCountIsExact: z.boolean().describe('If false, counting stopped at its limit, and there are more messages.'),
+  warnings: z.array(z.string()).describe('Messages that are not delivered again, and why.'),
+});
+export type Rewind = z.infer<typeof Rewind>;
+
+export const RewindPreview = Preview.extend(Rewind.shape);
+export type RewindPreview = z.infer<typeof RewindPreview>;

@@ -1,0 +1,42 @@
+import * as z from 'zod';
+import { listOf, nodeId, timestamp, unreachableNodes } from './common-fields.js';
+
+export const EventType = z.enum([
+  'connected',
+  'disconnected',
+  'disconnectedByBroker',
+  'takenOver',
+  'refused',
+  'dropped',
+  'limitReached',
+  'topicSilent',
+  'rewound',
+]);
+export type EventType = z.infer<typeof EventType>;
+
+export const BrokerEvent = z.object({
+  id: z.string().describe('Unique in the cluster. It does not change when the event repeats.'),
+  type: EventType,
+  message: z.string(),
+  reason: z.string().optional().describe('For a dropped message, it equals the metric label.'),
+  count: z.number().describe('Events with the same client, topic and reason within ten seconds are merged.'),
+  firstOccurredAt: timestamp,
+  lastOccurredAt: timestamp,
+  nodeId,
+  clientId: z.string().optional(),
+  username: z.string().optional(),
+  remoteAddress: z.string().optional(),
+  topic: z.string().optional().describe('A topic, or the filter of a subscription.'),
+});
+export type BrokerEvent = z.infer<typeof BrokerEvent>;
+
+export const completeSince = timestamp
+  .optional()
+  .describe('Earlier events may be missing, because a node started then or evicted older events.');
+
+export const recentlyStartedNodes = z
+  .array(z.object({ nodeId, startedAt: timestamp }))
+  .describe('Nodes that started within the period of this response. Their earlier data is not available.');
+
+export const EventList = listOf(BrokerEvent).extend({ completeSince, recentlyStartedNodes, unreachableNodes });
+export type EventList = z.infer<typeof EventList>;

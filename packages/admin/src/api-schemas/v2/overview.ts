@@ -1,0 +1,93 @@
+import * as z from 'zod';
+import { listOf, nodeId, timestamp, unreachableNodes } from './common-fields.js';
+import { recentlyStartedNodes } from './events.js';
+
+export const Recommendation = z.object({
+  message: z.string(),
+  command: z.string().optional().describe('To be run on the server host.'),
+});
+export type Recommendation = z.infer<typeof Recommendation>;
+
+export const Alarm = z.object({
+  id: z.string().describe('Stable while the alarm lasts, such as `node-3-unreachable`.'),
+  severity: z.enum(['critical', 'warning']),
+  message: z.string().describe('A summary without a full stop: "Node 3 is unreachable".'),
+  details: z.string().optional().describe('The cause or the consequences.'),
+  activeSince: timestamp.optional(),
+  occurredAt: timestamp.optional().describe('Replaces `activeSince` for an event rather than a state.'),
+  recommendations: z.array(Recommendation),
+  clientId: z.string().optional(),
+});
+export type Alarm = z.infer<typeof Alarm>;
+
+export const AlarmList = listOf(Alarm).extend({ unreachableNodes });
+export type AlarmList = z.infer<typeof AlarmList>;
+
+export const Metrics = z
+  .object({
+    connectedClients: z.number().nullable(),
+    publishedPerSecond: z.number().nullable(),
+    deliveredPerSecond: z.number().nullable(),
+    ackLatencyMs: z.number().nullable().describe('The mean acknowledgement latency of QoS 1 and 2 messages.'),
+  })
+  .describe('Totals over all responding nodes. `null` means unknown.');
+export type Metrics = z.infer<typeof Metrics>;
+
+export const CurrentMetrics = Metrics.extend({ offlineSessions: z.number(), unreachableNodes });
+export type CurrentMetrics = z.infer<typeof CurrentMetrics>;
+
+export const MetricsHistory = z.object({
+  intervalSeconds: z.number(),
+  points: z.array(Metrics.extend({ time: timestamp })).describe('Oldest first, one for each interval.'),
+  recentlyStartedNodes,
+  unreachableNodes,
+});
+export type MetricsHistory = z.infer<typeof MetricsHistory>;
+
+export const NodeSummary = z.object({
+  nodeId,
+  ready: z.boolean(),
+  status: z.string().describe('`ready`, or the reason why the node is not ready.'),
+  unreachableSince: timestamp.optional(),
+  roles: z.array(z.string()),
+  version: z.string().optional(),
+  connectedClients: z.number().optional(),
+  diskUsageRatio: z.number().optional().describe('From 0 to 1.'),
+  drained: z.boolean().optional().describe('An operator has drained the node, and it refuses new connections.'),
+  metadataRole: z.enum(['leader', 'voter', 'learner']).optional().describe('Present if there are several members.'),
+});
+export type NodeSummary = z.infer<typeof NodeSummary>;
+
+export const BackupStatus = z.object({
+  lastSuccess: z
+    .object({
+      name: z.string(),
+      location: z.string().describe('The directory or `s3://` URL that contains the backup.'),
+      createdAt: timestamp,
+      sizeBytes: z.number().describe('Includes the files that it shares with other backups.'),
+      restoredAt: timestamp.optional().describe('When this cluster was restored from it.'),
+    })
+    .optional(),
+  lastFailure: z
+    .object({ failedAt: timestamp, error: z.string() })
+    .optional()
+    .describe('The last attempt, if it failed.'),
+  problem: z.enum(['failed', 'overdue']).optional().describe('`overdue`: older than `backup.max_age_ms`.'),
+});
+export type BackupStatus = z.infer<typeof BackupStatus>;
+
+export const Overview = z.object({
+  clusterName: z.string(),
+  respondingNodeId: nodeId,
+  measuredAt: timestamp,
+  listeners: z.array(z.string()).describe('The URLs of the responding node, such as `mqtt://127.0.0.1:1883`.'),
+  authenticationPolicy: z.string(),
+  alarms: z.array(Alarm).describe('Most severe first. Empty if the cluster is healthy.'),
+  metrics: Metrics,
+  offlineSessions: z.number(),
+  silentTopics: z.number().optional().describe('The number of watched topics whose messages are overdue.'),
+  nodes: z.array(NodeSummary).describe('Includes unreachable nodes.'),
+  backup: BackupStatus.optional(),
+  unreachableNodes,
+});
+export type Overview = z.infer<typeof Overview>;
