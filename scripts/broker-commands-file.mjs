@@ -9,6 +9,7 @@ const SEPARATE = [
   'roles/src/start/config-check.ts',
   'mosquitto-import/src/import-command.ts',
   'mosquitto-import/src/import-bridges.ts',
+  'admin/src/cli/backup-handlers.ts',
   'backup/src/backups/run-backup.ts',
   'backup/src/backups/read-commands.ts',
   'backup/src/recovery/restore-command.ts',
