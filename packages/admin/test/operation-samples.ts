@@ -23,7 +23,42 @@ const RETAINED_MESSAGES: Samples = {
   deleteRetainedMessages: withRetained({ topicFilter: 'a/#' }),
 };
 
+const withStream = (input: object) => async (api: DashboardFixture) => {
+  await api.whileTimePasses(api.broker.broker.streams.set(['logs logs/#']));
+  await api.broker.broker.publish({ topicName: 'logs/1', payload: Buffer.from('1'), qos: 1 });
+  return { input };
+};
+
+const STORED_MESSAGES: Samples = {
+  listQueuedMessages: async (api) => {
+    await api.broker.connect({ clientId: 'reader' });
+    return { input: { clientId: 'reader' } };
+  },
+  listStreams: withStream({}),
+  getStream: withStream({ name: 'logs' }),
+  listStreamMessages: withStream({ name: 'logs', order: 'desc' }),
+};
+
+async function withWatched(api: DashboardFixture, topicName: string): Promise<Sample> {
+  api.broker.broker.insight.silence.configure(['#']);
+  await api.broker.broker.publish({ topicName, payload: Buffer.from('1') });
+  return { input: { topicFilter: topicName } };
+}
+
+const WATCHED_TOPICS: Samples = {
+  listSilentTopics: { input: {} },
+  listWatchedTopics: (api) => withWatched(api, 'watched/1'),
+  forgetWatchedTopics: (api) => withWatched(api, 'watched/2'),
+  resumeWatchedTopics: async (api) => {
+    const sample = await withWatched(api, 'watched/3');
+    await api.broker.broker.insight.silence.forget('watched/3');
+    return sample;
+  },
+};
+
 export const SAMPLES: Samples = {
   // one line for each resource
   ...RETAINED_MESSAGES,
+  ...STORED_MESSAGES,
+  ...WATCHED_TOPICS,
 };

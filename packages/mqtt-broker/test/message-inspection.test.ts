@@ -184,11 +184,9 @@ it('Watched topics are listed with their limits [alone: the oldest broker watche
   expect(silence.watched({ search: 'freezer', limit: 10 })).toMatchObject({
     topics: [{ topic: 'cellar/Freezer', state: 'watched', limitMs: 600_000, limitSource: 'configured' }],
   });
-  expect(silence.watched({ search: '+', after: 'cellar/Freezer', limit: 1 })).toMatchObject({
+  expect(silence.watched({ topicFilter: '+', after: 'cellar/Freezer', limit: 1 })).toMatchObject({
     topics: [{ topic: 'door', state: 'learning' }],
     total: 2,
   });
-  expect(silence.watched({ search: '', state: 'dismissed', limit: 10 })?.topics).toEqual([
-    { topic: 'garden', state: 'dismissed' },
-  ]);
+  expect(silence.watched({ state: 'forgotten', limit: 10 })?.topics).toEqual([{ topic: 'garden', state: 'forgotten' }]);
 });

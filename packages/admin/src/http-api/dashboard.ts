@@ -28,7 +28,6 @@ import { type ApiRoute, route } from './routes/legacy-route.js';
 import { createLoginApi } from './routes/login-routes.js';
 import { nodeRoutes } from './routes/node-routes.js';
 import { rewindRoute } from './routes/rewind-route.js';
-import { silentRoutes } from './routes/silent-routes.js';
 import { topicRoutes } from './routes/topic-routes.js';
 import { traceRoutes } from './routes/trace-routes.js';
 import { servePages } from './static-files.js';
@@ -113,7 +112,6 @@ function createApi(node: Node, cluster: ClusterQueries) {
     bridgeRoute(cluster),
     ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),
-    ...silentRoutes(cluster),
     ...traceRoutes(cluster, clock),
     historyRoute({ clock, cluster, broker }),
     flowRoute(cluster),

@@ -7,6 +7,7 @@ import { runningBroker } from '@robustmq/roles';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { EarlierEventKind } from '../api-schemas/index.js';
 import { closestMatch } from './closest-match.js';
+import { inspectionHandlers } from './inspection-query-handlers.js';
 import { messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
@@ -50,6 +51,7 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
     ...eventHandlers(node),
     ...permissionHandlers(node),
     ...flowHandlers(node),
+    ...inspectionHandlers(node),
   };
   let previous = Promise.resolve();
   return async (query, input) => {

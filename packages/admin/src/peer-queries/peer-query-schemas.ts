@@ -16,6 +16,7 @@ import {
   TraceEntry,
   TraceOf,
 } from '../api-schemas/index.js';
+import { INSPECTION_QUERIES } from './inspection-query-schemas.js';
 
 const topicRow = z.object({
   path: z.string(),
@@ -197,6 +198,7 @@ export const QUERIES = {
     }),
   },
   'silent topics': { input: z.object({ limit: z.number() }), answer: silentTopics },
+  ...INSPECTION_QUERIES,
   'resume topics': { input: z.object({ filter: z.string() }), answer: z.object({ resumed: z.number() }) },
   'forget topics': { input: z.object({ filter: z.string() }), answer: z.object({ forgotten: z.number() }) },
   /** Rows of the topic tree. */

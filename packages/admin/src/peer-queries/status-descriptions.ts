@@ -155,3 +155,7 @@ export function eventOf(event: BrokerEvent, node: number): ApiEvent {
   const { number, action: _, ...fields } = event;
   return { ...fields, id: `${node}-${number}`, node, say: describeEvent(event) };
 }
+
+/** Returns a sentence for each node, with a leading space. */
+export const describeMissing = (missing: readonly { readonly node: number; readonly reason: string }[]): string =>
+  missing.map(({ node, reason }) => ` Node ${node} did not respond: ${reason}.`).join('');

@@ -8,6 +8,7 @@ import type { RecordCounter } from '../log/record-counter.js';
 import { DEFAULT_STORAGE } from '../log/storage-rules.js';
 import type { Stream } from '../log/stream-shards.js';
 import { topicMatches } from '../protocol/topic-filter.js';
+import type { StreamInfo, StreamReader } from '../streams/stream-reader.js';
 import {
   type InspectedMessage,
   inspectRecords,
@@ -21,6 +22,7 @@ import {
 export interface StreamQueriesDeps extends LogInspectionDeps {
   readonly shards: Pick<MessageShards, 'streams' | 'storages'>;
   readonly counter: RecordCounter;
+  readonly streamReader: Pick<StreamReader, 'streams'>;
 }
 
 export interface StreamSummary extends Omit<Stream, 'shard'> {
@@ -72,8 +74,6 @@ const SAMPLE_MS = 30_000;
 /** Keeps the response within the timeout of a query between nodes. */
 const WAIT_MS_MAX = 400;
 
-type Listed = Stream & Pick<StreamSummary, 'state'>;
-
 export class StreamQueries {
   readonly #deps: StreamQueriesDeps;
   readonly #samples = new Map<number, SizeSample>();
@@ -85,34 +85,24 @@ export class StreamQueries {
 
   /** Errors: StorageError. */
   async list(): Promise<StreamSummary[]> {
-    const all = await Promise.all(this.#streams().map((stream) => this.#summarize(stream)));
+    const all = await Promise.all(this.#deps.streamReader.streams().map((stream) => this.#summarize(stream)));
     return all.filter(({ state, messages }) => state === 'active' || messages > 0);
   }
 
-  /** A former stream whose name is in use is named `<name>.<storage>`. */
-  #streams(): Listed[] {
-    const { streams, storages } = this.#deps.shards;
-    const listed = streams.active.map((stream): Listed => ({ ...stream, state: 'active' }));
-    for (const { shard, label, topicFilter } of streams.former.toReversed()) {
-      if (listed.some((one) => one.shard === shard)) continue;
-      const [plain, storage] = [label.replace(/\..*/, ''), at(storages, shard)];
-      const name = listed.some((one) => one.name === plain) ? `${plain}.${storage}` : plain;
-      const store = storage === DEFAULT_STORAGE ? 'strict' : storage;
-      listed.push({ state: 'former', name, shard, topicFilter, store, retentionMs: 0, retentionBytes: 0 });
-    }
-    return listed;
-  }
-
-  async #summarize({ shard, ...stream }: Listed): Promise<StreamSummary> {
-    const { storage, ids, clock, counter } = this.#deps;
+  async #summarize({ name, shard, state, topicFilters }: StreamInfo): Promise<StreamSummary> {
+    const { storage, ids, clock, counter, shards } = this.#deps;
     const described = await storage.describeShard(at(ids, shard));
     const { logStart, end, config } = described;
     await waitAtMost(clock, WAIT_MS_MAX, this.#refreshSample(shard, described));
     const messages = counter.count(shard, logStart, end);
     const sample = this.#samples.get(shard);
+    const [active, backend] = [shards.streams.active.find((one) => one.shard === shard), at(shards.storages, shard)];
     return {
-      ...stream,
-      store: config.durability?.kind ?? stream.store,
+      name,
+      state,
+      topicFilter: at(topicFilters, 0),
+      sinceMs: active?.sinceMs,
+      store: active?.store ?? (backend === DEFAULT_STORAGE ? (config.durability?.kind ?? 'strict') : backend),
       retentionMs: config.retentionMs ?? 0,
       retentionBytes: config.retentionBytes ?? 0,
       logStart,
@@ -165,9 +155,9 @@ export class StreamQueries {
 
   /** Returns undefined if there is no such stream. Expired messages are included. Errors: StorageError. */
   async messages(query: StreamQuery): Promise<StreamPage | undefined> {
-    const { storage, ids } = this.#deps;
+    const { storage, ids, streamReader } = this.#deps;
     const { name, order, from } = query;
-    const shard = this.#streams().find((stream) => stream.name === name)?.shard;
+    const shard = streamReader.streams().find((stream) => stream.name === name)?.shard;
     if (shard === undefined) return undefined;
     const id = at(ids, shard);
     // The boundary lies before the first message of an ascending page, and after that of a descending one.

@@ -678,7 +678,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     liveTopics,
     silence,
     dispatcher,
-    log: { clock, storage, ids, shards, replays, permissions, endOf, counter: reader.counter },
+    log: { clock, storage, ids, shards, replays, permissions, streamReader, endOf, counter: reader.counter },
     endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });

@@ -16,14 +16,15 @@ export interface SilentTopic {
 
 export interface WatchedTopic extends Partial<SilentTopic> {
   readonly topic: string;
-  /** `learning`: it has no limit yet, and `limitMs` is 0. `dismissed`: it was forgotten, and has no history. */
-  readonly state: 'silent' | 'watched' | 'learning' | 'dismissed';
+  /** `learning`: it has no limit yet, and `limitMs` is 0. `forgotten`: it has no history. */
+  readonly state: 'silent' | 'watched' | 'learning' | 'forgotten';
   readonly clientId?: string;
 }
 
 export interface WatchedQuery {
-  /** A part of the topic name, in any case, or a topic filter with + or #. */
-  readonly search: string;
+  /** A part of the topic name, in any case. */
+  readonly search?: string | undefined;
+  readonly topicFilter?: string | undefined;
   readonly state?: WatchedTopic['state'] | undefined;
   /** The list starts after this topic. */
   readonly after?: string | undefined;

@@ -116,9 +116,9 @@ export class SilenceWatch {
     return this.#monitor?.report() ?? { ...NO_TOPICS, state, waitingFor: [], graceMs: 0, alarms: [] };
   }
 
-  /** Lists the known topics with their limits. Returns undefined on a `standby` broker. */
-  watched(query: WatchedQuery): WatchedTopics | undefined {
-    return this.#monitor?.watched(query);
+  /** Lists the known topics with their limits, and the rules. Returns undefined on a `standby` broker. */
+  watched(query: WatchedQuery): (WatchedTopics & { readonly rules: readonly WatchRule[] }) | undefined {
+    return this.#monitor && { ...this.#monitor.watched(query), rules: this.#rules };
   }
 
   /**

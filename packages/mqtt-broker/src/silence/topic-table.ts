@@ -7,7 +7,6 @@
 
 import { DistinctCount } from '../diagnostics/distinct-count.js';
 import { TopK } from '../diagnostics/top-k.js';
-import { whyInvalid } from '../log/stream-config-parser.js';
 import { MqttError } from '../protocol/errors.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type {
@@ -243,12 +242,13 @@ export class TopicTable {
       .map(([alarm, topics]) => ({ clientId: alarm.client, isRetained: this.#isRaised(alarm), topics }));
   }
 
-  list({ search, state: wanted, after, limit }: WatchedQuery, now: number): WatchedTopics {
-    const [isFilter, part] = [/[+#]/.test(search) && whyInvalid(search) === undefined, search.toLowerCase()];
+  list({ search = '', topicFilter, state: wanted, after, limit }: WatchedQuery, now: number): WatchedTopics {
+    const part = search.toLowerCase();
     const first = new TopK<string>(limit, (one, other) => (one < other ? -1 : 1));
     let total = 0;
     for (const name of [...this.#topics.keys(), ...this.dismissed]) {
-      if (!(isFilter ? topicMatches(search, name) : part === '' || name.toLowerCase().includes(part))) continue;
+      if (part !== '' && !name.toLowerCase().includes(part)) continue;
+      if (topicFilter !== undefined && !topicMatches(topicFilter, name)) continue;
       if (wanted !== undefined && this.#stateOf(name) !== wanted) continue;
       total++;
       if (after === undefined || name > after) first.offer(name);
@@ -262,7 +262,7 @@ export class TopicTable {
 
   #stateOf(name: string): WatchedTopic['state'] {
     const history = this.#topics.get(name);
-    if (history === undefined) return 'dismissed';
+    if (history === undefined) return 'forgotten';
     if (this.#silent.has(name)) return 'silent';
     return history.limit === undefined ? 'learning' : 'watched';
   }

@@ -14,7 +14,7 @@ import { DAY, LEARNED } from './topic-history.js';
 
 export interface WatchRule {
   readonly filter: string;
-  /** In seconds, LEARNED or OFF. */
+  /** In seconds, LEARNED (0) or OFF (negative). */
   readonly limit: number;
 }
 

@@ -30,6 +30,16 @@ export {
 } from './overview.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
 export {
+  PendingStreamChange,
+  QueuedMessage,
+  QueuedMessageList,
+  type StoredMessage,
+  Stream,
+  StreamList,
+  StreamMessage,
+  StreamMessageList,
+} from './stored-messages.js';
+export {
   LiveMessages,
   Message,
   MessageFlow,
@@ -41,3 +51,11 @@ export {
   TopicSummary,
 } from './topics.js';
 export { Trace, TraceEntry, TraceEntryList, TraceList } from './traces.js';
+export {
+  SilenceAlarm,
+  SilentTopic,
+  SilentTopicList,
+  WatchedTopic,
+  WatchedTopicList,
+  WatchRule,
+} from './watched-topics.js';

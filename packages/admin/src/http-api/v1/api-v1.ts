@@ -5,10 +5,12 @@ import { jsonBody, queryOf } from '../request-validation.js';
 import type { ApiVersion, Route } from '../route.js';
 import { toV1Error } from './errors.js';
 import { retainedRoutes } from './retained.js';
+import { silentTopicRoutes } from './silent-topics.js';
 
 const ROUTES: readonly Route[] = [
   // one line for each resource
   ...retainedRoutes,
+  ...silentTopicRoutes,
 ];
 
 /** `httpRoutes` are the routes that make sense only over HTTP, such as the login. */

@@ -1,0 +1,150 @@
+// One broker watches the topics of all nodes. Each operation asks all brokers, because that role moves on a failover.
+
+import { shortText } from '@robustmq/stdx/rate-limited-log';
+import * as z from 'zod';
+import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { Result, SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { Input } from '../peer-queries/peer-query-schemas.js';
+import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.js';
+import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
+import { defineOperation } from './operation.js';
+import { OperationError, unavailable } from './operation-error.js';
+import { decodeCursor, encodeCursor, pageOf } from './paging.js';
+
+const AFTERWARDS =
+  'A topic with a configured limit is watched again from its next message, and any other once it is resumed.';
+
+export const listSilentTopics = defineOperation({
+  name: 'listSilentTopics',
+  summary: 'Lists silent topics, grouped by client',
+  method: 'GET',
+  path: '/silent-topics',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject(PAGE),
+  output: SilentTopicList,
+  run: async (input, { cluster }) => {
+    const { answers, missing } = await cluster.query('silent topics', { limit: LISTED_TOPICS_MAX });
+    const report = leadingReport(answers);
+    if (report === undefined) throw unavailable('No node is serving clients.');
+    const off = answers.filter(({ state }) => state === 'off' && report.state !== 'off');
+    const offline = (await cluster.offlineBrokers())
+      .filter(({ node }) => ![...answers, ...missing].some((one) => one.node === node))
+      .map(({ node, since }) => ({ node, reason: `it has been offline since ${since}` }));
+    const { items, nextCursor } = pageOf([...report.items.entries()], input, ([index]) => index);
+    return {
+      message: report.say,
+      state: report.state,
+      silentTopicCount: report.silent,
+      items: items.map(([, { clientId, topicCount, topics }]) => ({
+        clientId: clientId || undefined,
+        topicCount,
+        topics: topics.map(({ topic, say, lastPublishedAtMs, silentMs, limitMs }) => ({
+          topic,
+          message: say,
+          lastPublishedAt: toTimestamp(lastPublishedAtMs),
+          silentSeconds: silentMs / 1000,
+          limitSeconds: limitMs / 1000,
+        })),
+      })),
+      nextCursor,
+      forgottenTopics: report.dismissed,
+      notes: [...report.notes, ...off.map(({ node }) => `Node ${node} has mqtt.topics.watch = [].`)],
+      unreachableNodes: toUnreachableNodes([...missing, ...offline]),
+    };
+  },
+});
+
+/** Returns no page if the watching broker is unreachable or not upgraded. */
+async function findWatched(cluster: ClusterQueries, query: Input<'watched topics'>) {
+  const { answers, missing } = await cluster.query('watched topics', query);
+  return { page: answers.find(({ page }) => page !== undefined)?.page, missing };
+}
+
+const listWatchedTopics = defineOperation({
+  name: 'listWatchedTopics',
+  summary: 'Lists the topics that are watched for silence, with their limits',
+  method: 'GET',
+  path: '/watched-topics',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({
+    search: z.string().max(1024).optional().describe('A part of the topic name, in any case.'),
+    topicFilter: topicFilter.optional(),
+    state: WatchedTopic.shape.state.optional(),
+    ...PAGE,
+  }),
+  output: WatchedTopicList,
+  run: async ({ cursor, limit, ...query }, { cluster }) => {
+    const { page, missing } = await findWatched(cluster, { ...query, after: decodeCursor(cursor), limit: limit + 1 });
+    if (page === undefined) throw unavailable(`No watching broker was found.${describeMissing(missing)}`);
+    const last = page.items.length > limit ? page.items[limit - 1] : undefined;
+    const items = page.items.slice(0, limit);
+    return { items, nextCursor: last && encodeCursor(last.topic), total: page.total, rules: page.rules };
+  },
+});
+
+const TopicSelection = z.strictObject({ topicFilter: topicFilter.describe('A topic, or a filter with + or #.') });
+
+const noMatch = (kind: string, filter: string) =>
+  new OperationError('NOT_FOUND', `No ${kind} topic matches ${JSON.stringify(shortText(filter))}.`);
+
+export const forgetWatchedTopics = defineOperation({
+  name: 'forgetWatchedTopics',
+  summary: 'Forgets topics: clears their alarms, and deletes what was learned about them',
+  method: 'DELETE',
+  path: '/watched-topics',
+  role: 'operate',
+  needs: 'cluster',
+  input: TopicSelection,
+  output: Result,
+  preview: async (input, { cluster }) => {
+    const [all, forgotten] = await Promise.all([
+      findWatched(cluster, { ...input, limit: 1 }),
+      findWatched(cluster, { ...input, state: 'forgotten', limit: 1 }),
+    ]);
+    const describe = (topics: string) => `The alarms and learned limits of ${topics} would be deleted. ${AFTERWARDS}`;
+    if (all.page === undefined) {
+      const warnings = [`The topics could not be counted.${describeMissing(all.missing)}`];
+      return { message: describe('the matching topics'), wouldDelete: {}, warnings };
+    }
+    const count = all.page.total - (forgotten.page?.total ?? 0);
+    if (count <= 0) throw noMatch('watched', input.topicFilter);
+    return { message: describe(plural(count, 'topic')), wouldDelete: { topicHistories: count } };
+  },
+  run: async ({ topicFilter: filter }, { cluster }) => {
+    const { answers, missing } = await cluster.query('forget topics', { filter });
+    const count = answers.reduce((sum, { forgotten }) => sum + forgotten, 0);
+    const nodes = describeMissing(missing);
+    if (count > 0) return { message: `Forgot ${plural(count, 'topic')}. ${AFTERWARDS}${nodes}` };
+    throw nodes === ''
+      ? noMatch('watched', filter)
+      : new OperationError('UNAVAILABLE', `No topic was forgotten.${nodes}`);
+  },
+  audit: ({ topicFilter: filter }) => `forgot the watched topics of ${filter}`,
+});
+
+export const resumeWatchedTopics = defineOperation({
+  name: 'resumeWatchedTopics',
+  summary: 'Watches forgotten topics again',
+  method: 'POST',
+  path: '/watched-topics/resume',
+  role: 'operate',
+  needs: 'cluster',
+  input: TopicSelection,
+  output: Result,
+  run: async ({ topicFilter: filter }, { cluster }) => {
+    const { answers, missing } = await cluster.query('resume topics', { filter });
+    const count = answers.reduce((sum, { resumed }) => sum + resumed, 0);
+    const nodes = describeMissing(missing);
+    if (count > 0)
+      return { message: `Resumed ${plural(count, 'topic')}. Learning starts with the next message.${nodes}` };
+    throw nodes === ''
+      ? noMatch('forgotten', filter)
+      : new OperationError('UNAVAILABLE', `No topic was resumed.${nodes}`);
+  },
+  audit: ({ topicFilter: filter }) => `resumed watching the topics of ${filter}`,
+});
+
+export const watchedTopicOperations = [listSilentTopics, listWatchedTopics, forgetWatchedTopics, resumeWatchedTopics];

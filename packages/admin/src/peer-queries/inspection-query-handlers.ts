@@ -1,0 +1,89 @@
+// Handles the queries of inspection-query-schemas.ts.
+
+import type { InspectedMessage, RunningBroker } from '@robustmq/mqtt-broker';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { runningBroker } from '@robustmq/roles';
+import { toTimestamp } from '../api-schemas/v2/common-fields.js';
+import type { Stream, WatchedTopic } from '../api-schemas/v2/index.js';
+import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas.js';
+import { messageOf } from './message-to-json.js';
+import type { NodeWithHistory } from './node-status.js';
+import type { Input, QueryResult } from './peer-query-schemas.js';
+
+type Inspection = RunningBroker['insight'];
+
+type Handlers = {
+  readonly [Name in keyof typeof INSPECTION_QUERIES]: (input: Input<Name>) => Promise<QueryResult<Name>>;
+};
+
+/** A standby has no sessions and watches no topics, which is no error. */
+export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
+  'queued messages': async ({ clientId, ...query }) => {
+    const page = await runningBroker(node)?.insight.queue(clientId, query);
+    return { page: page && { ...page, messages: page.messages.map((one) => ({ ...toPeer(one), state: one.state })) } };
+  },
+  'stream status': async () => {
+    const status = runningBroker(node)?.streams.status;
+    const pending = status?.pending && { changes: [...status.pending.changes], reason: status.pending.reason };
+    return { isServing: status !== undefined, pending };
+  },
+  streams: async () => ({ streams: (await streamsOf(node).list()).map(toStream) }),
+  'stream messages': async (query) => {
+    const page = await streamsOf(node).messages(query);
+    return {
+      page: page && { ...page, messages: page.messages.map((one) => ({ ...toPeer(one), offset: one.offset })) },
+    };
+  },
+  'watched topics': async (query) => {
+    const found = runningBroker(node)?.insight.silence.watched(query);
+    const rules = (found?.rules ?? []).map(({ filter, limit }) => ({
+      topicFilter: filter,
+      excluded: limit < 0,
+      limitSeconds: limit > 0 ? limit : undefined,
+    }));
+    return { page: found && { items: found.topics.map(toWatchedTopic), total: found.total, rules } };
+  },
+});
+
+function streamsOf(node: NodeWithHistory): Inspection['streams'] {
+  const broker = runningBroker(node);
+  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
+  return broker.insight.streams;
+}
+
+const toPeer = (message: InspectedMessage): PeerMessage => ({
+  ...messageOf(message, message.publishedAtMs),
+  topic: message.topicName,
+  expiresAtMs: message.expiresAtMs,
+});
+
+/** 0 stands for no limit. */
+const toSeconds = (ms: number | undefined): number | undefined => (ms ? ms / 1000 : undefined);
+
+const toStream = (stream: Awaited<ReturnType<Inspection['streams']['list']>>[number]): Stream => ({
+  name: stream.name,
+  topicFilter: stream.topicFilter,
+  state: stream.state === 'active' ? 'active' : 'removed',
+  activeSince: toTimestamp(stream.sinceMs),
+  store: stream.store,
+  retentionSeconds: toSeconds(stream.retentionMs),
+  retentionBytes: stream.retentionBytes || undefined,
+  messageCount: stream.messages,
+  sizeBytes: stream.bytes,
+  sizeEstimated: !stream.isSizeExact,
+  firstOffset: stream.logStart,
+  nextOffset: stream.logEnd,
+  oldestMessageAt: toTimestamp(stream.oldestMs),
+});
+
+const toWatchedTopic = (
+  topic: NonNullable<ReturnType<Inspection['silence']['watched']>>['topics'][number],
+): WatchedTopic => ({
+  topic: topic.topic,
+  state: topic.state,
+  limitSeconds: toSeconds(topic.limitMs),
+  limitSource: topic.limitMs ? topic.limitSource : undefined,
+  usualIntervalSeconds: toSeconds(topic.intervalMs),
+  lastPublishedAt: toTimestamp(topic.lastPublishedAtMs),
+  clientId: topic.clientId || undefined,
+});
