@@ -27,6 +27,18 @@ export {
 export { ErrorCode, errorName } from './error-codes.js';
 export { KAFKA_WIRE_ERRORS, KafkaWireError } from './errors.js';
 export {
+  DeleteGroups,
+  DescribeGroups,
+  FindCoordinator,
+  Heartbeat,
+  JoinGroup,
+  LeaveGroup,
+  ListGroups,
+  OffsetCommit,
+  OffsetFetch,
+  SyncGroup,
+} from './group-apis.js';
+export {
   encodeRecordBatch,
   type KafkaRecord,
   type ProducerId,

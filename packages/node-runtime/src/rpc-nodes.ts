@@ -4,6 +4,7 @@ import { type ChannelCredentials, Metadata, type ServiceError, type sendUnaryDat
 import { CHANNEL_OPTIONS, channelCredentials, reasonOf } from '@robustmq/meta-raft/client';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { onAbort } from '@robustmq/stdx/on-abort';
 import { RuntimeError } from './errors.js';
 import {
   type AskResponse,
@@ -39,6 +40,8 @@ export interface NodeAnswers {
   readonly change: (order: BrokerOrder) => Promise<void>;
   /** Handles a dashboard query by name. The input is not validated yet. */
   readonly ask?: (question: string, input: unknown) => Promise<object>;
+  /** Handles a Kafka consumer group request that another node has forwarded. Both are JSON. */
+  readonly coordinateGroup?: (request: string) => Promise<string>;
 }
 
 /** The gRPC metadata key for the id of the intended node. Earlier versions do not send it. */
@@ -47,7 +50,8 @@ const TARGET_NODE_KEY = 'robustmq-to';
 /**
  * Creates the service. An address may be misconfigured, so a call fails if it is meant for a node other than `node`.
  */
-export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?: number): NodeServiceServer {
+export function nodeService(answers: NodeAnswers, node?: number): NodeServiceServer {
+  const { broker, clients, change, ask, coordinateGroup } = answers;
   const settle = <Answer>(
     { metadata }: { readonly metadata: Metadata },
     answer: sendUnaryData<Answer>,
@@ -64,6 +68,10 @@ export function nodeService({ broker, clients, change, ask }: NodeAnswers, node?
         const { question, input } = call.request;
         return { answer: JSON.stringify(await ask(question, JSON.parse(input))) };
       });
+    },
+    coordinateGroup: (call, answer) => {
+      if (coordinateGroup === undefined) return answer({ code: status.UNIMPLEMENTED });
+      settle(call, answer, async () => ({ result: await coordinateGroup(call.request.request) }));
     },
     getBroker: (call, answer) => settle(call, answer, broker),
     listClients: (call, answer) =>
@@ -157,9 +165,7 @@ export class NodeCalls {
       answered: (error: ServiceError | null, answer: Answer) => void,
     ) => unknown,
   ): Promise<Answer> {
-    const headers = new Metadata();
-    if (this.#secret !== undefined) headers.set('authorization', `Bearer ${this.#secret}`);
-    if (to !== undefined) headers.set(TARGET_NODE_KEY, String(to));
+    const headers = headersOf(this.#secret, to);
     const client = new NodeServiceClient(address, this.#credentials, CHANNEL_OPTIONS);
     const asked = new Promise<Answer>((resolve, reject) => {
       const deadline = systemClock.wallTime() + CALL_TIMEOUT_MS;
@@ -167,6 +173,46 @@ export class NodeCalls {
     });
     return asked.finally(() => client.close());
   }
+}
+
+/** Forwards consumer group requests. They are frequent, so the connection to each node stays open. */
+export class GroupForwarder {
+  readonly #options: NodeCallOptions;
+  readonly #clients = new Map<number, { readonly address: string; readonly client: NodeServiceClient }>();
+
+  constructor(options: NodeCallOptions) {
+    this.#options = options;
+  }
+
+  /** Has no timeout: the caller aborts it. Errors: NO_ANSWER, USAGE. */
+  forward(address: string, to: number, request: string, signal: AbortSignal): Promise<string> {
+    const { secret, credentials } = this.#options;
+    let open = this.#clients.get(to);
+    if (open?.address !== address) {
+      open?.client.close();
+      open = { address, client: new NodeServiceClient(address, channelCredentials(credentials), CHANNEL_OPTIONS) };
+      this.#clients.set(to, open);
+    }
+    const { client } = open;
+    return new Promise((resolve, reject) => {
+      const call = client.coordinateGroup({ request }, headersOf(secret, to), (error, response) =>
+        error ? reject(errorOf(error)) : resolve(response.result),
+      );
+      onAbort(signal, () => call.cancel());
+    });
+  }
+
+  close(): void {
+    for (const { client } of this.#clients.values()) client.close();
+    this.#clients.clear();
+  }
+}
+
+function headersOf(secret: string | undefined, to: number | undefined): Metadata {
+  const headers = new Metadata();
+  if (secret !== undefined) headers.set('authorization', `Bearer ${secret}`);
+  if (to !== undefined) headers.set(TARGET_NODE_KEY, String(to));
+  return headers;
 }
 
 function errorOf(failure: ServiceError): RuntimeError {

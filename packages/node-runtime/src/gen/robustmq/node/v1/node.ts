@@ -42,6 +42,16 @@ export namespace BrokerChange {
   export type SEND_AWAY = typeof BrokerChange.SEND_AWAY;
 }
 
+export interface CoordinateGroupRequest {
+  /** JSON, defined in packages/kafka-server/src/groups/group-requests.ts. */
+  request: string;
+}
+
+export interface CoordinateGroupResponse {
+  /** JSON. */
+  result: string;
+}
+
 export interface AskRequest {
   /** A query name from packages/admin/src/peer-queries/peer-query-schemas.ts. */
   question: string;
@@ -99,6 +109,98 @@ export interface ChangeBrokerRequest {
 
 export interface ChangeBrokerResponse {
 }
+
+function createBaseCoordinateGroupRequest(): CoordinateGroupRequest {
+  return { request: "" };
+}
+
+export const CoordinateGroupRequest: MessageFns<CoordinateGroupRequest> = {
+  encode(message: CoordinateGroupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.request !== "") {
+      writer.uint32(10).string(message.request);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CoordinateGroupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCoordinateGroupRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.request = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCoordinateGroupResponse(): CoordinateGroupResponse {
+  return { result: "" };
+}
+
+export const CoordinateGroupResponse: MessageFns<CoordinateGroupResponse> = {
+  encode(message: CoordinateGroupResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.result !== "") {
+      writer.uint32(10).string(message.result);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CoordinateGroupResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCoordinateGroupResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
 function createBaseAskRequest(): AskRequest {
   return { question: "", input: "" };
@@ -658,6 +760,18 @@ export const NodeServiceService = {
     responseSerialize: (value: AskResponse): Buffer => Buffer.from(AskResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AskResponse => AskResponse.decode(value),
   },
+  /** A Kafka consumer group request for its coordinator. It may wait until a rebalance ends. */
+  coordinateGroup: {
+    path: "/robustmq.node.v1.NodeService/CoordinateGroup" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CoordinateGroupRequest): Buffer =>
+      Buffer.from(CoordinateGroupRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CoordinateGroupRequest => CoordinateGroupRequest.decode(value),
+    responseSerialize: (value: CoordinateGroupResponse): Buffer =>
+      Buffer.from(CoordinateGroupResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CoordinateGroupResponse => CoordinateGroupResponse.decode(value),
+  },
 } as const;
 
 export interface NodeServiceServer extends UntypedServiceImplementation {
@@ -667,6 +781,8 @@ export interface NodeServiceServer extends UntypedServiceImplementation {
   changeBroker: handleUnaryCall<ChangeBrokerRequest, ChangeBrokerResponse>;
   /** A dashboard query. Fails with FAILED_PRECONDITION and a reason if this node cannot serve it. */
   ask: handleUnaryCall<AskRequest, AskResponse>;
+  /** A Kafka consumer group request for its coordinator. It may wait until a rebalance ends. */
+  coordinateGroup: handleUnaryCall<CoordinateGroupRequest, CoordinateGroupResponse>;
 }
 
 export interface NodeServiceClient extends Client {
@@ -728,6 +844,22 @@ export interface NodeServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AskResponse) => void,
+  ): ClientUnaryCall;
+  /** A Kafka consumer group request for its coordinator. It may wait until a rebalance ends. */
+  coordinateGroup(
+    request: CoordinateGroupRequest,
+    callback: (error: ServiceError | null, response: CoordinateGroupResponse) => void,
+  ): ClientUnaryCall;
+  coordinateGroup(
+    request: CoordinateGroupRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: CoordinateGroupResponse) => void,
+  ): ClientUnaryCall;
+  coordinateGroup(
+    request: CoordinateGroupRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: CoordinateGroupResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -1,0 +1,49 @@
+// A group's committed offsets in one stream, and how they carry over when the partition count changes.
+
+import { at } from '@robustmq/stdx/at';
+
+/** A stream as the groups see it. */
+export interface GroupTopic {
+  readonly name: string;
+  /** The name of its shard. A stream that moves to another backend has a new id, and unrelated offsets. */
+  readonly id: string;
+  readonly partitions: number;
+  /** Increases with each change of the partition count. */
+  readonly epoch: number;
+  readonly retentionMs: number;
+}
+
+export interface Commit {
+  readonly offset: number;
+  readonly metadata: string;
+}
+
+export interface TopicOffsets extends Pick<GroupTopic, 'id' | 'epoch'> {
+  /** By partition. Null if nothing is committed. */
+  readonly commits: readonly (Commit | null)[];
+}
+
+const greatestCommonDivisor = (a: number, b: number): number => (b === 0 ? a : greatestCommonDivisor(b, a % b));
+
+/**
+ * Returns the offsets under the topic's current partition count, such that no unread record is skipped.
+ *
+ * A record's partition is its hash modulo the count. So a new partition receives records from exactly those old
+ * partitions that are congruent to it modulo the greatest common divisor of both counts, and it resumes at the lowest
+ * of their offsets. An old partition without a commit counts as unread.
+ */
+export function currentOffsets(stored: TopicOffsets | undefined, topic: GroupTopic, logStart: number): TopicOffsets {
+  const { id, epoch, partitions } = topic;
+  if (stored?.epoch === epoch) return stored;
+  const before = stored?.commits ?? [];
+  const divisor = greatestCommonDivisor(before.length, partitions);
+  const commits = Array.from({ length: partitions }, (_, partition) => {
+    if (stored === undefined) return null;
+    let lowest = Number.POSITIVE_INFINITY;
+    for (let source = partition % divisor; source < before.length; source += divisor)
+      lowest = Math.min(lowest, at(before, source)?.offset ?? 0);
+    // Below the log start, the client would apply auto.offset.reset, which by default skips to the end.
+    return { offset: Math.max(lowest, logStart), metadata: '' };
+  });
+  return { id, epoch, commits };
+}
