@@ -200,7 +200,11 @@ module.exports = {
       'sys',
       'aedes',
     ]),
-    layer('roles', [...SERVICES, 'bridges'], 'starting a node needs no administration, backup or import'),
+    layer(
+      'roles',
+      [...SERVICES, 'bridges', 'kafka-server'],
+      'starting a node needs no administration, backup or import',
+    ),
     ...order('roles', [
       'terminal',
       'broker-election',
@@ -224,7 +228,14 @@ module.exports = {
       from: { path: '^packages/admin/src/api-schemas/', ...production },
       to: { pathNot: ['^packages/admin/src/api-schemas/', 'node_modules/zod/'] },
     },
-    layer('bridges', ['stdx', 'mqtt-broker/src/client/'], 'a bridge is a client of its own broker'),
+    layer('kafka-wire', ['stdx'], 'the codec knows neither side of a connection'),
+    layer(
+      'kafka-server',
+      ['stdx', 'kafka-wire', 'mqtt-broker/src/index\\.ts', META_CLIENT],
+      'it reads streams through the broker',
+    ),
+    ...order('kafka-server', ['api', 'connection', 'topics', 'groups', 'cluster']),
+    layer('bridges', ['stdx', 'kafka-wire', 'mqtt-broker/src/client/'], 'a bridge is a client of its own broker'),
     ...order('bridges', ['contract', 'client', 'queue', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka']),
     layer('node-runtime', ['stdx', 'wal', META_CLIENT], 'the runtime does not know what a service does'),
     {

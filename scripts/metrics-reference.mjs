@@ -23,6 +23,7 @@ const SECTIONS = [
     head: 'Bridges',
     about: 'Only with [bridges](../bridges.md), on the node that currently runs the `bridge`.',
   },
+  { prefix: 'kafka_', head: 'Kafka', about: 'Only with a [Kafka listener](../kafka.md).' },
   { prefix: 'meta_', head: 'Metadata', about: 'The Raft group and the key-value store on this node.' },
   { prefix: 'journal_', head: 'Journal', about: 'All shards that this node writes.' },
   {

@@ -135,7 +135,7 @@ export function encodeRequest<A extends AnyApi>(
 /** `sizeHint` is the expected size in bytes. It saves copying a large response while its buffer grows. */
 export function encodeResponse<A extends AnyApi>(
   api: A,
-  { version, correlationId, sizeHint }: Pick<RequestHeader, 'version' | 'correlationId'> & { sizeHint?: number },
+  { version, correlationId, sizeHint }: Pick<RequestHeader, 'version' | 'correlationId'> & { sizeHint?: number | undefined },
   body: ResponseInput<A>,
 ): Buffer {
   const writer = new ByteWriter(sizeHint).u32(0);

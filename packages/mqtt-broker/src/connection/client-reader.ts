@@ -14,6 +14,7 @@ import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ConnectPacket } from '../protocol/packets.js';
 import { quoted } from '../protocol/quote-client-text.js';
+import { ReasonCode } from '../protocol/reason-codes.js';
 import { topicMatches } from '../protocol/topic-filter.js';
 import type { StreamInfo } from '../streams/stream-reader.js';
 import type { PeerAddress } from '../transport/transport.js';
@@ -134,7 +135,7 @@ export class ClientReader implements ClientIdentity {
     if (extended === undefined && proved !== undefined) return proved;
     const result = extended?.result ?? (await authenticate(credentialsOf(connect, this.peer)));
     this.clientId = extended?.modified?.clientId ?? this.clientId;
-    if (result.kind !== 'accepted') throw refused(result.why ?? 'unknown');
+    if (result.kind !== 'accepted') throw refused(result.why ?? 'unknown', result.kind === 'refused' ? result : {});
     return result;
   }
 
@@ -241,4 +242,5 @@ export class ClientReader implements ClientIdentity {
   }
 }
 
-const refused = (why: string): MqttError => new MqttError('NOT_AUTHORIZED', why);
+const refused = (why: string, { reasonCode = ReasonCode.notAuthorized }: { reasonCode?: ReasonCode } = {}): MqttError =>
+  new MqttError('NOT_AUTHORIZED', why, { reasonCode });

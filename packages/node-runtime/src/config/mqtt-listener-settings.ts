@@ -15,12 +15,12 @@ const networks = z
   .array(z.string().regex(/^[0-9A-Fa-f.:]+(\/\d{1,3})?$/, 'must be addresses or networks, such as 10.0.0.0/8'))
   .prefault([]);
 
-const proxyProtocol = setting(
+export const proxyProtocol = setting(
   networks,
   'The addresses and networks of load balancers. Connections from them must start with a PROXY protocol header (version 1 or 2), which supplies the client address.',
 );
 
-const proxyCertificates = setting(
+export const proxyCertificates = setting(
   z.enum(['ignored', 'trusted']).prefault('ignored'),
   'Whether to trust a client certificate that a load balancer has verified and reported in a PROXY protocol version 2 header (HAProxy: send-proxy-v2-ssl-cn). The header carries the common name.',
 );
@@ -46,7 +46,7 @@ const path = setting(
 
 const pemFiles = z.array(z.string().min(1, 'must not be empty')).prefault([]);
 
-const tlsSettings = {
+export const tlsSettings = {
   cert: setting(
     pemFiles,
     'PEM files, each with a certificate chain. The certificate is selected by SNI, and the first is the default. The files are reloaded every 10 seconds, and changes apply to new connections.',
@@ -191,7 +191,7 @@ export function* listenerConflicts(all: Listeners): Iterable<Conflict> {
   if (listeners.length > NAMED_LISTENERS_MAX)
     yield { path: ['mqtt', 'listeners'], message: `may have at most ${NAMED_LISTENERS_MAX} named listeners` };
   for (const listener of listeners) yield* namedConflicts(listener);
-  for (const listener of enabledListeners(all)) yield* certificateConflicts(listener);
+  for (const listener of enabledListeners(all)) yield* credentialConflicts(listener);
 }
 
 const conflict = (name: string, key: string, message: string): Conflict => ({
@@ -218,16 +218,26 @@ function* namedConflicts(listener: ReturnType<typeof namedListeners>[number]): I
   }
 }
 
-function* certificateConflicts(listener: ListenerSettings): Iterable<Conflict> {
+function* credentialConflicts(listener: ListenerSettings): Iterable<Conflict> {
   const { name } = listener;
   const required = `is required because mqtt.listeners.${name}.bind is not "off"`;
   if (listener.protocol === 'quic')
     for (const key of ['cert', 'key'] as const) if (listener[key] === undefined) yield conflict(name, key, required);
-  if (listener.protocol !== 'tls' && listener.protocol !== 'wss') return;
-  const { cert, key, ca, psk_file: pskFile, client_certificate: clientCertificate } = listener;
-  if (cert.length === 0 && pskFile === undefined) yield conflict(name, 'cert', required);
+  if (listener.protocol === 'tls' || listener.protocol === 'wss')
+    yield* certificateConflicts(['mqtt', 'listeners', name], listener);
+}
+
+/** `table` is the path of a TLS listener that is not off. */
+export function* certificateConflicts(
+  table: readonly string[],
+  settings: Pick<Listeners['tls'], keyof typeof tlsSettings>,
+): Iterable<Conflict> {
+  const { cert, key, ca, psk_file: pskFile, client_certificate: clientCertificate } = settings;
+  const at = (name: string, message: string): Conflict => ({ path: [...table, name], message });
+  if (cert.length === 0 && pskFile === undefined)
+    yield at('cert', `is required because ${table.join('.')}.bind is not "off"`);
   if (cert.length !== key.length)
-    yield conflict(name, 'key', `must list one key for each file in cert (${key.length} for ${cert.length})`);
+    yield at('key', `must list one key for each file in cert (${key.length} for ${cert.length})`);
   if (clientCertificate !== 'none' && ca === undefined)
-    yield conflict(name, 'ca', `is required because client_certificate is "${clientCertificate}"`);
+    yield at('ca', `is required because client_certificate is "${clientCertificate}"`);
 }

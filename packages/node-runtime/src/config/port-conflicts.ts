@@ -4,11 +4,15 @@ import { enabledListeners } from './mqtt-listener-settings.js';
 
 /** Returns an error message for each pair of settings that bind the same port. */
 export function collidingListeners(
-  config: Pick<Config, 'grpc' | 'http' | 'mqtt' | 'roles'>,
+  config: Pick<Config, 'grpc' | 'http' | 'mqtt' | 'kafka' | 'roles'>,
   platform: string,
 ): string[] {
   const { brokers, bind: brokersPort } = config.mqtt.cluster;
   const brokerListeners = config.roles.includes('broker') ? enabledListeners(config.mqtt.listeners) : [];
+  const kafkaBinds = [
+    { setting: 'kafka.bind', bind: config.kafka.bind },
+    { setting: 'kafka.tls.bind', bind: config.kafka.tls.bind },
+  ];
   const binds = [
     { setting: 'grpc.bind', bind: config.grpc.bind },
     { setting: 'http.bind', bind: config.http.bind },
@@ -16,6 +20,7 @@ export function collidingListeners(
     ...brokerListeners
       .filter(({ protocol }) => protocol !== 'quic')
       .map(({ name, bind }) => ({ setting: `mqtt.listeners.${name}.bind`, bind })),
+    ...(config.roles.includes('broker') ? kafkaBinds : []),
   ].flatMap(({ setting, bind }) => (bind === 'off' || bind.port === 0 ? [] : [{ setting, bind }]));
   return binds.flatMap(({ setting, bind }, index) =>
     binds

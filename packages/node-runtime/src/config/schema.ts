@@ -10,6 +10,7 @@ import * as z from 'zod';
 import { bridgeConflicts, bridges } from './bridge-settings.js';
 import { BROKER_OPTIONS } from './broker-options.js';
 import { settingConflicts } from './cross-field-validation.js';
+import { kafka, kafkaConflicts } from './kafka-settings.js';
 import { meta } from './meta-settings.js';
 import { listenerConflicts } from './mqtt-listener-settings.js';
 import { mqtt } from './mqtt-settings.js';
@@ -238,6 +239,7 @@ const settings = z.strictObject({
   storage,
   journal,
   mqtt,
+  kafka,
   bridges,
   backup,
   log,
@@ -250,6 +252,7 @@ export const configSchema = settings.superRefine((config, context) => {
   const conflicts = [
     ...settingConflicts(config),
     ...listenerConflicts(config.mqtt.listeners),
+    ...kafkaConflicts(config.kafka),
     ...bridgeConflicts(config.bridges),
   ];
   for (const { path, message } of conflicts) context.addIssue({ code: 'custom', path: [...path], message });

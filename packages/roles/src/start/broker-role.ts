@@ -45,6 +45,7 @@ import { BrokerDrain } from './broker-drain.js';
 import { processCount, thisMachine } from './choose-process-count.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
+import { startKafkaRole } from './kafka-role.js';
 import { listenerOptions } from './listener-options.js';
 import { startListenerProcesses } from './listener-processes.js';
 import type { MetaRole } from './meta-role.js';
@@ -157,8 +158,13 @@ export async function startBrokerRole(
     await listening?.close();
     throw await withAllTakenPorts(withSettingName(error, config), config, node.addresses.values());
   });
+  const kafka = await startKafkaRole(node, { instance, broker }).catch(async (error: unknown) => {
+    await broker.close();
+    throw error;
+  });
   if (signal.aborted) {
     // The next instance may have started, so this instance must close what it has opened.
+    await kafka?.[Symbol.asyncDispose]();
     await broker.close();
     throw signal.reason;
   }
@@ -183,6 +189,7 @@ export async function startBrokerRole(
   return {
     // The bridges close first, so that their messages in flight are acknowledged or stay queued for the next owner.
     [Symbol.asyncDispose]: async () => {
+      if (kafka !== undefined) await kafka[Symbol.asyncDispose]();
       if (bridges.all.length > 0) await bridges[Symbol.asyncDispose]();
       await closable[Symbol.asyncDispose]();
     },

@@ -28,6 +28,7 @@ import { withMetadata } from '../rpc-clients/with-metadata-client.js';
 import { checkBridges } from './bridge-role.js';
 import { brokerOptions } from './broker-role.js';
 import { bridgeWarnings, filesInUrl } from './configuration-warnings.js';
+import { kafkaListeners, kafkaWarnings } from './kafka-role.js';
 import { explainUnreachable } from './meta-role.js';
 import { withSetting } from './open-storages.js';
 import { checkPlugins } from './plugins.js';
@@ -77,10 +78,15 @@ export async function checkConfig(
   if (roles.includes('broker')) {
     const options = brokerOptions({ app, config, loaded, log: nullLogger });
     const deps = { clock: systemClock, logger: warningLogger(print), storages: [...otherStorages(config)] };
-    problems.push(...(await checkBroker(options, deps)));
+    const listeners = [...(options.listeners ?? []), ...kafkaListeners(config)];
+    problems.push(...(await checkBroker({ ...options, listeners }, deps)));
     await check(() => checkBridges(config));
     await check(() => checkPlugins(loaded, deps.logger, context));
-    for (const warning of [...(await bridgeWarnings(config)), ...(await storedRuleWarnings(loaded))])
+    for (const warning of [
+      ...(await bridgeWarnings(config)),
+      ...kafkaWarnings(config),
+      ...(await storedRuleWarnings(loaded)),
+    ])
       print(`warning: ${warning}`);
   }
   const [only] = problems;

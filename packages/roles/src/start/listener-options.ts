@@ -1,6 +1,7 @@
 // Converts the settings of a listener to the broker's options.
 
 import type { ListenerOptions } from '@robustmq/mqtt-broker';
+import type { Config } from '@robustmq/node-runtime';
 import type { ListenerSettings } from '../node/describe-listeners.js';
 
 export function listenerOptions(listener: ListenerSettings): ListenerOptions {
@@ -29,8 +30,8 @@ function authOf({ auth }: ListenerSettings): ListenerOptions['auth'] {
   return { anonymous, order, passwordFile, certificate, psk };
 }
 
-function tlsOf(
-  listener: Extract<ListenerSettings, { protocol: 'tls' | 'wss' }>,
+export function tlsOf(
+  listener: Omit<Config['kafka']['tls'], 'bind' | 'advertise'>,
 ): Extract<ListenerOptions, { kind: 'tls' }>['tls'] {
   const { cert, key, ca, crl, ciphers } = listener;
   return {

@@ -40,11 +40,11 @@ export async function withAllTakenPorts(error: unknown, config: Config, own: Ite
   return new RuntimeError('PORT_IN_USE', `the ports ${ports} are in use. ${advice}`, { cause: error });
 }
 
-function bindsOf({ grpc, http, mqtt, roles }: Config): { readonly setting: string; readonly bind: Address }[] {
+function bindsOf({ grpc, http, mqtt, kafka, roles }: Config): { readonly setting: string; readonly bind: Address }[] {
   return [
     { setting: 'grpc.bind', bind: grpc.bind },
     ...(http.bind === 'off' || http.bind.port === 0 ? [] : [{ setting: 'http.bind', bind: http.bind }]),
-    ...(roles.includes('broker') ? listenerBinds({ mqtt }) : []),
+    ...(roles.includes('broker') ? listenerBinds({ mqtt, kafka }) : []),
   ];
 }
 

@@ -28,6 +28,7 @@ export function bannerLogLines(node: ShownNode, replicas?: ReplicaStatus): strin
   const [http, grpc] = [addresses.get('http'), addresses.get('grpc')];
   const endpoints = [
     ...listeners,
+    ...kafkaAddresses(node).map(({ address, suffix }) => `Kafka at ${address}${suffix}`),
     ...(http === undefined
       ? []
       : [`${hasDashboard(node) ? 'dashboard, ' : ''}health, status, metrics at http://${http}`]),
@@ -80,6 +81,12 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
   const shown: Row[] = [
     ['Roles', describeRoles(config)],
     ['MQTT', listeners.map(({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`).join('  ')],
+    [
+      'Kafka',
+      kafkaAddresses(node)
+        .map(({ address, suffix }) => `${localAddress(address)}${suffix}`)
+        .join('  '),
+    ],
     ['Dashboard', dashboard, 'whole'],
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', processes === undefined ? '' : `${processes.length + 1} processes`],
@@ -91,6 +98,11 @@ export function terminalBanner(node: ShownNode, { state, replicas, dashboard = '
   ];
   return [title, '', ...rows(shown, columns)];
 }
+
+const kafkaAddresses = ({ addresses }: ShownNode): { address: string; suffix: string }[] =>
+  [...addresses].flatMap(([key, address]) =>
+    key.startsWith('kafka') ? { address, suffix: key === 'kafka' ? '' : ' (TLS)' } : [],
+  );
 
 /** Lists the roles in startup order. */
 function describeRoles({ roles }: { readonly roles: Iterable<string> }): string {

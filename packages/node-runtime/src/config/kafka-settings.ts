@@ -1,0 +1,72 @@
+// The `kafka` settings: the listeners on which Kafka consumers read streams.
+
+import * as z from 'zod';
+import { isWildcard } from './address.js';
+import type { Conflict } from './cross-field-validation.js';
+import { certificateConflicts, proxyCertificates, proxyProtocol, tlsSettings } from './mqtt-listener-settings.js';
+import { address, listenerAddress, setting } from './setting-declaration.js';
+
+const advertised = address.refine(
+  ({ host, port }) => !isWildcard(host) && port !== 0,
+  'must be an address that clients can connect to, such as mq.example.net:9092',
+);
+
+const partitionCount = z
+  .string()
+  .regex(
+    /^[A-Za-z0-9_-]{1,64}=([1-9]|[1-5]\d|6[0-4])$/,
+    'must be STREAM=COUNT with a count from 1 to 64, such as sensors=4',
+  );
+
+export const kafka = z
+  .strictObject({
+    bind: setting(
+      listenerAddress.prefault('off'),
+      'The listen address for Kafka consumers, such as [::]:9092, or "off".',
+    ),
+    advertise: setting(advertised.optional(), {
+      description:
+        'The address that Kafka clients are told to connect to. Set it behind NAT, a container port mapping or a load balancer.',
+      defaultText: 'the address that the client connected to; in a cluster, advertise_host and the port of kafka.bind',
+    }),
+    proxy_protocol: proxyProtocol,
+    proxy_certificates: proxyCertificates,
+    partitions: setting(
+      z.array(partitionCount).prefault([]),
+      'The number of partitions of each stream that has more than one, such as "sensors=4". At most this many members of a group share the work. The messages of one MQTT topic are in one partition.',
+    ),
+    max_connections: setting(
+      z.int().min(1).max(100_000).prefault(1000),
+      'The maximum number of Kafka connections on this node. They do not count towards mqtt.limits.max_connections.',
+    ),
+    tls: z
+      .strictObject({
+        bind: setting(
+          listenerAddress.prefault('off'),
+          'The listen address for Kafka over TLS, such as [::]:9093, or "off".',
+        ),
+        advertise: setting(
+          advertised.optional(),
+          'Required. The address that TLS clients are told to connect to. Its host must be a name in the certificate.',
+        ),
+        ...tlsSettings,
+        proxy_protocol: proxyProtocol,
+        proxy_certificates: proxyCertificates,
+      })
+      .prefault({}),
+  })
+  .prefault({});
+
+export function* kafkaConflicts({ tls, partitions }: z.output<typeof kafka>): Iterable<Conflict> {
+  const names = partitions.map((entry) => entry.split('=')[0]);
+  const repeated = names.find((name, index) => names.indexOf(name) !== index);
+  if (repeated !== undefined) yield { path: ['kafka', 'partitions'], message: `lists the stream ${repeated} twice` };
+  if (tls.bind === 'off') return;
+  yield* certificateConflicts(['kafka', 'tls'], tls);
+  if (tls.advertise === undefined)
+    yield {
+      path: ['kafka', 'tls', 'advertise'],
+      message:
+        'is required because clients verify this name against the certificate: set it, such as mq.example.net:9093',
+    };
+}

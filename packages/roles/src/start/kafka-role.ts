@@ -1,0 +1,82 @@
+// Serves streams to Kafka consumers. Its package is loaded only if a Kafka listener is configured.
+
+import { type ListenerOptions, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import { type Config, formatAddress, listenError, RuntimeError } from '@robustmq/node-runtime';
+import type { BrokerInstance } from '../node/broker-instance.js';
+import type { Node } from '../node/node.js';
+import { tlsOf } from './listener-options.js';
+
+type KafkaListener = Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }> & { readonly name: string };
+
+/** Returns the listeners that are not off. Each is named after its table in the configuration. */
+export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[] {
+  const { tls } = kafka;
+  const proxyOf = ({
+    proxy_protocol: proxyProtocol,
+    proxy_certificates: proxyCertificates,
+  }: typeof kafka | typeof tls) => ({ proxyProtocol, proxyCertificates });
+  const listeners: KafkaListener[] = [];
+  if (kafka.bind !== 'off') listeners.push({ name: 'kafka', kind: 'tcp', ...kafka.bind, ...proxyOf(kafka) });
+  if (tls.bind !== 'off')
+    listeners.push({ name: 'kafka.tls', kind: 'tls', ...tls.bind, ...proxyOf(tls), tls: tlsOf(tls) });
+  return listeners;
+}
+
+/** Returns the configured partition counts by stream name. */
+const kafkaPartitions = ({ kafka }: Pick<Config, 'kafka'>): ReadonlyMap<string, number> =>
+  new Map(kafka.partitions.map((entry) => entry.split('=')).map(([name = '', count]) => [name, Number(count)]));
+
+/** Warns about a partition count that has no effect. */
+export function kafkaWarnings(config: Config): string[] {
+  const streams = config.mqtt.topics.streams.map((line) => line.trim().split(' ')[0]);
+  return [...kafkaPartitions(config).keys()]
+    .filter((name) => !streams.includes(name))
+    .map((name) => `kafka.partitions names ${name}, which is not a stream in mqtt.topics.streams`);
+}
+
+interface KafkaRoleDeps {
+  readonly instance: BrokerInstance;
+  readonly broker: RunningBroker;
+}
+
+/** Resolves when the listeners are open, or with undefined if there is none. */
+export async function startKafkaRole(
+  node: Node,
+  { instance, broker }: KafkaRoleDeps,
+): Promise<AsyncDisposable | undefined> {
+  const { config, clock, log } = node;
+  const { kafka } = config;
+  const listeners = kafkaListeners(config);
+  if (listeners.length === 0) return undefined;
+  const logger = log.child({ part: 'kafka' });
+  for (const warning of kafkaWarnings(config)) logger.warn(warning);
+  const { singleNodeView, startKafkaServer } = await import('@robustmq/kafka-server');
+  const advertise = { plain: kafka.advertise, tls: kafka.tls.advertise };
+  const cluster = singleNodeView({ nodeId: config.node_id, advertise, partitions: kafkaPartitions(config) });
+  const server = await startKafkaServer(
+    { listeners, limits: { connectionsMax: kafka.max_connections } },
+    { broker, cluster, handlers: [], isAccepting: () => true, clock, logger, metrics: instance.metrics },
+  ).catch((error: unknown) => {
+    throw withSettingName(error, listeners);
+  });
+  for (const listener of server.listeners)
+    instance.addresses.set(listener.kind === 'tls' ? 'kafka_tls' : 'kafka', formatAddress(listener));
+  instance.reloadable.push({
+    settings: [],
+    apply: async () => {
+      for (const { renew } of server.listeners) await renew?.();
+    },
+    files: () => server.listeners.flatMap(({ files }) => files ?? []),
+  });
+  return server;
+}
+
+function withSettingName(error: unknown, listeners: readonly KafkaListener[]): unknown {
+  if (!(error instanceof MqttError)) return error;
+  if (error.code === 'INVALID_OPTION')
+    return new RuntimeError('CONFIG_INVALID', `kafka: ${error.message}`, { cause: error });
+  const failed = listeners.findLast(({ port }) => error.message.includes(`:${port}:`));
+  if (error.code !== 'ADDRESS_IN_USE' || failed === undefined) return error;
+  const address = { host: failed.host, port: failed.port };
+  return listenError(error.cause ?? error, { what: 'the Kafka listener', address, setting: `${failed.name}.bind` });
+}
