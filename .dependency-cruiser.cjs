@@ -220,7 +220,7 @@ module.exports = {
     ...order('backup', ['backups', 'recovery']),
     layer('mosquitto-import', [...SERVICES, 'roles'], 'the import writes settings and data; it runs no bridge'),
     ...order('mosquitto-import', ['bridges']),
-    ...order('admin', ['api-schemas', 'cli-parser', 'peer-queries', 'operations', 'http-api', 'cli']),
+    ...order('admin', ['api-schemas', 'cli-parser', 'peer-queries', 'operations', 'http-api', 'client', 'cli']),
     {
       name: 'admin-api-pure',
       severity: 'error',

@@ -3,21 +3,19 @@
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft';
 import { ReasonCode } from '@robustmq/mqtt-broker';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
-import { type Config, Health, loadConfig, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
-import { ACCESS_GROUPS, accessCommands } from '../src/cli/access-command-definitions.js';
-import { parseCommand } from '../src/cli-parser/command-table-parser.js';
+import { Health, type RpcServer, startRpcServer } from '@robustmq/node-runtime';
+import { runCommand } from './command-runner.js';
 
 const SECRET = 'correct horse battery staple';
 
 let rpc: RpcServer;
 let meta: MetaService;
 let broker: TestBroker;
-let config: Config;
+let flags: string[];
 
 beforeAll(async () => {
   const bind = { host: '127.0.0.1', port: 0 };
@@ -26,8 +24,7 @@ beforeAll(async () => {
   const dataDirectory = join(await mkdtemp(join(tmpdir(), 'robustmq-roles-')), 'meta');
   meta = await startMeta({ nodeId: 1, clusterName: 'test', dataDirectory, secret: SECRET }, { rpc });
   broker = await TestBroker.start({ meta: meta.client });
-  const set = [`grpc.bind=127.0.0.1:${rpc.address.port}`, `grpc.secret=${SECRET}`];
-  config = loadConfig({ set }).config;
+  flags = ['--set', `grpc.bind=127.0.0.1:${rpc.address.port}`, '--set', `grpc.secret=${SECRET}`];
 });
 
 afterAll(async () => {
@@ -42,22 +39,10 @@ let exitCode: number | undefined;
 
 /** Runs a command, and resolves with its output lines. */
 async function type(line: readonly string[], input: string | Buffer = ''): Promise<readonly string[]> {
-  const lines: string[] = [];
-  const terminal = {
-    print: (text: string) => lines.push(text),
-    remark: (text: string) => remarks.push(text),
-    input: Readable.from(input === '' ? [] : [input]),
-  };
-  const program = {
-    name: 'test',
-    about: '',
-    version: '0',
-    groups: ACCESS_GROUPS,
-    examples: [],
-    commands: accessCommands((work) => (flags) => work(config, flags, terminal)),
-  };
-  exitCode = await (await parseCommand(program, line))?.();
-  return lines;
+  const run = await runCommand([...line, ...flags], { input });
+  remarks.push(...run.remarks);
+  exitCode = run.exitCode;
+  return run.lines;
 }
 
 /** Connects until the broker has applied the change and returns this reason code. */
@@ -104,7 +89,7 @@ describe('users', () => {
         code: 'USAGE',
         message: expect.stringMatching(/^standard input:1: .*: save it as UTF-8$/),
       });
-    await expect(type(['users', 'add', 'ann'], '\n')).rejects.toMatchObject({ code: 'INVALID_OPTION' });
+    await expect(type(['users', 'add', 'ann'], '\n')).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
   });
 });
 
@@ -123,7 +108,7 @@ describe('acl', () => {
     expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set 10-open removed']);
     expect(await type(['acl', 'remove', '10-open'])).toEqual(['rule set "10-open" not found']);
     expect(exitCode).toBe(1);
-    await expect(type(['acl', 'set', '30', 'allow everything'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });
+    await expect(type(['acl', 'set', '30', 'allow everything'])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     expect(await type(['acl', 'remove', '20-rest'])).toEqual(['rule set 20-rest removed']);
     expect([exitCode, remarks.at(-1)]).toEqual([0, expect.stringMatching(/^warning: removing the last rule/)]);
   });
@@ -151,7 +136,7 @@ describe('bans', () => {
   it('without a target, or with an invalid time, are rejected', async () => {
     await expect(type(['bans', 'add', 'device', 'x'])).rejects.toThrow(/kind/);
     await expect(type(['bans', 'add', 'client'])).rejects.toThrow(/^<value> is missing/);
-    await expect(type(['bans', 'add', 'address', 'example.org'])).rejects.toMatchObject({ code: 'INVALID_OPTION' });
+    await expect(type(['bans', 'add', 'address', 'example.org'])).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     for (const duration of ['0s', '10', 'soon', '1w']) {
       await expect(type(['bans', 'add', 'client', 'x', '--for', duration])).rejects.toMatchObject({ code: 'USAGE' });
     }

@@ -272,6 +272,7 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }
     serving: { broker },
     bridges: { all: [], reports: async () => bridges, orphanedQueues: async () => undefined },
   };
+  const reload = async () => ({ applied: [], pending: [], waiting: [], failures: [], say: 'nothing has changed' });
   const node = {
     app: { name: program, version: '1.2.3', pages: [] },
     loaded,
@@ -284,7 +285,7 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }
     health: new Health({ checks: [] }),
     metrics: createMetrics(),
     addresses: new Map(),
-    facts: { meta, brokerInstance },
+    facts: { meta, brokerInstance, reload },
   };
   return node as unknown as Node; // the dashboard uses nothing else
 }

@@ -1,5 +1,7 @@
 // A valid input for each operation, by name. operation-table.test.ts runs them against one shared node.
 
+import { jest } from '@jest/globals';
+import { AccessStore, BanStore, LossStore } from '@robustmq/mqtt-broker/access';
 import type { DashboardFixture } from './dashboard-fixture.js';
 
 interface Sample {
@@ -56,8 +58,47 @@ const WATCHED_TOPICS: Samples = {
   },
 };
 
+const withUser = (input: object) => async (api: DashboardFixture) => {
+  await new AccessStore(api.meta).setUser('ann', 'secret', { scram: 'none' });
+  return { input };
+};
+
+const ACCESS_CONTROL: Samples = {
+  listUsers: { input: {} },
+  createUser: { input: { username: 'bob', password: 'secret', scram: false } },
+  getUser: withUser({ username: 'ann' }),
+  setUser: withUser({ username: 'ann', role: 'view' }),
+  deleteUser: withUser({ username: 'ann' }),
+  listRuleSets: { input: {} },
+  setRuleSet: { input: { name: 'open', rules: ['allow all #'] } },
+  deleteRuleSet: async ({ meta }) => {
+    await new AccessStore(meta).setRules('open', ['allow all #']);
+    return { input: { name: 'open' } };
+  },
+  listBans: { input: {} },
+  createBan: { input: { kind: 'client', value: 'spammer', durationSeconds: 60 } },
+  deleteBan: async ({ meta, broker: { clock } }) => {
+    const input = { kind: 'address', value: '10.0.0.0/8' } as const;
+    await new BanStore(meta, clock).add({ ...input, reason: '', untilMs: undefined });
+    return { input };
+  },
+  listAuditEntries: { input: { limit: 1 } },
+  listLosses: { input: {} },
+  confirmLosses: async ({ meta, broker: { clock } }) => {
+    const loss = new LossStore(meta, clock).recording({ kind: 'metadata', why: 'a damaged log', atMs: 1 });
+    await meta.transact({ when: [], then: [loss] });
+    return { input: {} };
+  },
+  reloadConfiguration: { input: {} },
+  stopNode: async () => {
+    jest.spyOn(process, 'kill').mockReturnValueOnce(true);
+    return { input: { nodeId: 1 } };
+  },
+};
+
 export const SAMPLES: Samples = {
   // one line for each resource
+  ...ACCESS_CONTROL,
   ...RETAINED_MESSAGES,
   ...STORED_MESSAGES,
   ...WATCHED_TOPICS,

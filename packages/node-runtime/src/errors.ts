@@ -127,6 +127,16 @@ export const RUNTIME_ERRORS = {
     exitCode: EXIT_CODES.runtime,
     when: 'a file of a backup is missing, truncated or corrupt; the message names it',
   },
+  ACCESS_DENIED: {
+    next: 'never',
+    exitCode: EXIT_CODES.config,
+    when: 'the server refused the token or the secret of a command, or the token lacks the required role',
+  },
+  OPERATION_FAILED: {
+    next: 'never',
+    exitCode: EXIT_CODES.runtime,
+    when: 'the server failed to carry out a command; its log has the cause',
+  },
   DECLINED: {
     next: 'never',
     exitCode: EXIT_CODES.runtime,

@@ -5,7 +5,7 @@ export { configurationReference } from './config/generate-reference.js';
 export { type Config, type ConfigSources, type LoadedConfig, loadConfig } from './config/load-config.js';
 export { enabledListeners } from './config/mqtt-listener-settings.js';
 export { brokersBind, collidingListeners } from './config/port-conflicts.js';
-export { type GivenSetting, givenSettings, printConfig } from './config/print-config.js';
+export { allSettings, type GivenSetting, givenSettings, printConfig } from './config/print-config.js';
 export { otherStorages } from './config/storage-settings.js';
 export {
   checkDataDirectory,

@@ -110,6 +110,12 @@ function orderOf({ change, count }: { readonly change: BrokerChange; readonly co
 /** The call timeout. A healthy node responds within milliseconds. */
 const CALL_TIMEOUT_MS = 2_000;
 
+interface CallTarget {
+  readonly address: string;
+  readonly to: number | undefined;
+  readonly timeoutMs?: number | undefined;
+}
+
 export interface NodeCallOptions {
   readonly secret: string | undefined;
   readonly credentials: ChannelCredentials | undefined;
@@ -146,18 +152,18 @@ export class NodeCalls {
   /** The response is not validated. */
   async ask(
     address: string,
-    { question, input }: { readonly question: string; readonly input: object },
-    to: number,
+    { question, input, timeoutMs }: { readonly question: string; readonly input: object; readonly timeoutMs?: number },
+    to?: number,
   ): Promise<object> {
     const request = { question, input: JSON.stringify(input) };
-    const { answer } = await this.#call<AskResponse>({ address, to }, (client, ...rest) =>
+    const { answer } = await this.#call<AskResponse>({ address, to, timeoutMs }, (client, ...rest) =>
       client.ask(request, ...rest),
     );
     return JSON.parse(answer);
   }
 
   #call<Answer>(
-    { address, to }: { readonly address: string; readonly to: number | undefined },
+    { address, to, timeoutMs = CALL_TIMEOUT_MS }: CallTarget,
     call: (
       client: NodeServiceClient,
       headers: Metadata,
@@ -168,8 +174,10 @@ export class NodeCalls {
     const headers = headersOf(this.#secret, to);
     const client = new NodeServiceClient(address, this.#credentials, CHANNEL_OPTIONS);
     const asked = new Promise<Answer>((resolve, reject) => {
-      const deadline = systemClock.wallTime() + CALL_TIMEOUT_MS;
-      call(client, headers, { deadline }, (error, answer) => (error ? reject(errorOf(error)) : resolve(answer)));
+      const deadline = systemClock.wallTime() + timeoutMs;
+      call(client, headers, { deadline }, (error, answer) =>
+        error ? reject(errorOf(error, timeoutMs)) : resolve(answer),
+      );
     });
     return asked.finally(() => client.close());
   }
@@ -215,10 +223,10 @@ function headersOf(secret: string | undefined, to: number | undefined): Metadata
   return headers;
 }
 
-function errorOf(failure: ServiceError): RuntimeError {
+function errorOf(failure: ServiceError, timeoutMs = CALL_TIMEOUT_MS): RuntimeError {
   const { code, details } = failure;
   if (code === status.FAILED_PRECONDITION) return new RuntimeError('USAGE', details);
   if (code === status.UNIMPLEMENTED) return new RuntimeError('NO_ANSWER', 'its version does not support this request');
   const isTimeout = code === status.DEADLINE_EXCEEDED;
-  return new RuntimeError('NO_ANSWER', isTimeout ? `no response within ${CALL_TIMEOUT_MS} ms` : reasonOf(failure));
+  return new RuntimeError('NO_ANSWER', isTimeout ? `no response within ${timeoutMs} ms` : reasonOf(failure));
 }

@@ -42,7 +42,10 @@ export {
   CLUSTER_RESPONSE_MS_MAX,
   fetchJson,
   fetchStatus,
+  grpcAddress,
   httpAddress,
+  isRunningWithoutHttp,
+  NO_SERVER_ADVICE,
   type ServerStatus,
   withRunningAddresses,
 } from './node/running-server.js';

@@ -1,217 +1,320 @@
-// Implements the `users` and `acl` commands. Changes are written to the metadata and take effect immediately.
+// The `users`, `acl` and `bans` commands.
 
-import { createInterface } from 'node:readline';
-import { type Readable, Writable } from 'node:stream';
-import { AccessStore, type BanKind, type User, type UserRole } from '@robustmq/mqtt-broker/access';
-import { type Config, EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
-import { interrupted, NOTHING_CHANGED, withMetadata } from '@robustmq/roles';
-import { errorMessage } from '@robustmq/stdx/coded-error';
-import { decodeText } from '@robustmq/stdx/text-file';
-import { defaultDecisionWarning, type RuleSet } from '../operations/acl-default-warning.js';
-import { passwordSet, rulesRemoved, rulesSet, userRemoved } from '../operations/audit-messages.js';
-import { configuredUserWarning, firstUserWarning, nameWarning } from '../operations/user-name-warnings.js';
-import { changeMetadata } from './change-metadata.js';
-import { printList } from './print-list.js';
+import { BAN_KINDS, USER_ROLES } from '@robustmq/mqtt-broker/access';
+import { EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { parseDuration } from '@robustmq/stdx/duration';
+import type { Ban } from '../api-schemas/v2/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import { hasCode } from '../client/admin-client.js';
+import type { AdminCommand, CommandContext, Open } from './command-context.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { withV1Fields } from './json-output.js';
+import { readPassword } from './password-input.js';
 
-/** The input and output of a command: a terminal or a pipe. */
-export interface AccessTerminal {
-  /** Prints one line of the result. */
-  readonly print: (line: string) => unknown;
-  /** Prints a note separately from the result, so that a script does not mistake "no users" for a user name. */
-  readonly remark: (line: string) => unknown;
-  /** The source of passwords. A terminal does not echo them. */
-  readonly input: Readable & { readonly isTTY?: boolean };
-}
+/** Kept for the commands that do not use CommandContext yet. */
+export type AccessTerminal = Pick<CommandContext, 'print' | 'remark' | 'input'>;
 
-/** The arguments and flags of the user, rule and ban commands. */
-export interface AccessFlags {
-  readonly name?: string | undefined;
-  readonly rules?: readonly string[] | undefined;
-  readonly kind?: BanKind | undefined;
-  readonly value?: string | undefined;
-  readonly for?: string | undefined;
-  readonly reason?: string | undefined;
-  readonly withoutScram?: boolean | undefined;
-  readonly keepConnections?: boolean | undefined;
-  readonly role?: UserRole | 'none' | undefined;
-  readonly json?: boolean | undefined;
-}
-
-/** The handler of a user, rule or ban command. */
-export type AccessHandler = (config: Config, flags: AccessFlags, terminal: AccessTerminal) => Promise<ExitCode>;
-
-export async function addUser(
-  config: Config,
-  { name = '', withoutScram, role }: AccessFlags,
-  terminal: AccessTerminal,
-): Promise<ExitCode> {
-  const password = await readPassword(terminal.input);
-  const options = { scram: withoutScram ? 'none' : 'kept', ...(role && { role }) } as const;
-  const firstUser = await changeAccess(
-    config,
-    () => passwordSet(name, role),
-    async (store) => {
-      const warning = await firstUserWarning(config.mqtt, store);
-      await store.setUser(name, password, options);
-      return warning;
-    },
-  );
-  terminal.print(`user ${name} saved on all nodes`);
-  const warning = (await configuredUserWarning(config.mqtt.auth, name)) ?? nameWarning(name);
-  for (const one of [warning, firstUser]) if (one !== undefined) terminal.remark(`warning: ${one}`);
-  return EXIT_CODES.ok;
-}
-
-export async function removeUser(
-  config: Config,
-  { name = '', keepConnections }: AccessFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const outcome = await changeAccess(
-    config,
-    (found) => (found === 'removed' ? userRemoved(name) : undefined),
-    (store) => store.removeUser(name, { connections: keepConnections ? 'keep' : 'close' }),
-  );
-  const warning = await configuredUserWarning(config.mqtt.auth, name);
-  const isKept = keepConnections === true || warning !== undefined;
-  const connections = isKept ? 'its connections stay open' : 'its connections are closed on all nodes';
-  print(outcome === 'removed' ? `user ${name} removed; ${connections}` : `user "${name}" not found`);
-  if (warning !== undefined) remark(`warning: ${warning}`);
-  return outcome === 'removed' ? EXIT_CODES.ok : EXIT_CODES.runtime;
-}
-
-export async function listUsers(
-  config: Config,
-  { json }: AccessFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const users = await withStore(config, (store) => store.users());
-  printList(users, {
-    json,
-    print,
-    format: ({ name, scram, role }) => `${name}${role ? ` (role ${role})` : ''}${SCRAM_NOTES[scram]}`,
-  });
-  if (users.length === 0) remark('no users; add one with `users add NAME`');
-  return EXIT_CODES.ok;
-}
-
-const SCRAM_NOTES: Readonly<Record<User['scram'], string>> = {
-  kept: '',
-  none: ' (without SCRAM-SHA-256)',
-  'not yet': ' (SCRAM-SHA-256 is enabled by the next password authentication, or by "users add")',
+export const ACCESS_GROUPS = {
+  users: 'manage the users of a running cluster',
+  acl: 'manage the access rules of a running cluster',
+  bans: 'manage the bans of a running cluster',
 };
 
-export async function setRules(
-  config: Config,
-  { name = '', rules = [] }: AccessFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const warnings = await changeAccess(
-    config,
-    () => rulesSet(name, rules),
-    async (store) => {
-      const ofDefault = await warnOfDefault(config, store, { name, rules });
-      await store.setRules(name, rules);
-      return [...(await store.ruleWarnings(config.mqtt.acl.rules, { name, rules })), ...(ofDefault ? [ofDefault] : [])];
+export const accessCommands = (open: Open): AdminCommand[] => [
+  ...userCommands(open),
+  ...ruleCommands(open),
+  tryRulesCommand(open),
+  ...banCommands(open),
+];
+
+const flags = SERVER_FLAGS;
+const ALL = { limit: 1_000_000 };
+const ROLES = [...USER_ROLES, 'none'] as const;
+
+const SCRAM = {
+  enabled: { json: 'kept', note: '' },
+  disabled: { json: 'none', note: ' (without SCRAM-SHA-256)' },
+  pending: {
+    json: 'not yet',
+    note: ' (SCRAM-SHA-256 is enabled by the next password authentication, or by "users add")',
+  },
+} as const;
+
+function userCommands(open: Open): AdminCommand[] {
+  const args = { name: { type: 'string', demandOption: true, describe: 'the user name' } } as const;
+  return [
+    command({
+      typed: 'users add <name>',
+      about: 'add a user or change its password; prompts for the password, or reads it from standard input',
+      args,
+      flags: {
+        ...flags,
+        'without-scram': {
+          type: 'boolean',
+          describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
+        },
+        role: {
+          type: 'string',
+          choices: ROLES,
+          describe: "the user's dashboard role; unchanged if omitted",
+        },
+      },
+      examples: [
+        { typed: 'users add ann', does: 'prompt for the password twice' },
+        { typed: 'users add ann < password.txt', does: 'read the password from the first line of a file' },
+        { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
+      ],
+      run: async (given) => {
+        const { client, input, result, warn } = open(given);
+        const { setUser } = await import('../operations/users.js');
+        const { name: username, role, withoutScram } = given;
+        const user = { username, password: await readPassword(input), role, scram: !withoutScram };
+        const output = await client.call(setUser, user).catch(asInvalidSetting);
+        result(output, `user ${username} saved on all nodes`);
+        return warn(output);
+      },
+    }),
+    command({
+      typed: 'users remove <name>',
+      about: 'remove a user and close its connections on all nodes',
+      args,
+      flags: {
+        ...flags,
+        ...YES_FLAG,
+        'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
+      },
+      examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
+      run: async (given) => {
+        const context = open(given);
+        const { deleteUser } = await import('../operations/users.js');
+        const { name: username, keepConnections } = given;
+        return context.client.call(deleteUser, { username, keepConnections }).then(
+          (output) => {
+            const connections = output.connectionsClosed ? 'are closed on all nodes' : 'stay open';
+            context.result(output, `user ${username} removed; its connections ${connections}`);
+            return context.warn(output);
+          },
+          (error) => notFound(error, `user "${username}" not found`, context),
+        );
+      },
+    }),
+    command({
+      typed: 'users list',
+      about: 'list users',
+      args: {},
+      flags,
+      examples: [{ typed: 'users list', does: 'print one name per line' }],
+      run: async (given) => {
+        const { client, result, remark } = open(given);
+        const { listUsers } = await import('../operations/users.js');
+        const { items } = await client.call(listUsers, ALL);
+        result(
+          items.map((user) => ({ name: user.username, scram: SCRAM[user.scramStatus].json, ...user })),
+          items.map(
+            ({ username, role, scramStatus }) =>
+              `${username}${role ? ` (role ${role})` : ''}${SCRAM[scramStatus].note}`,
+          ),
+        );
+        if (items.length === 0) remark('no users; add one with `users add NAME`');
+      },
+    }),
+  ];
+}
+
+function ruleCommands(open: Open): AdminCommand[] {
+  const name = {
+    type: 'string',
+    demandOption: true,
+    describe: 'the name of the rule set; sets are evaluated in name order',
+  } as const;
+  return [
+    command({
+      typed: 'acl set <name> <rules..>',
+      about: 'create or replace a rule set',
+      args: {
+        name,
+        rules: {
+          type: 'string',
+          array: true,
+          demandOption: true,
+          describe: 'each "allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER"',
+        },
+      },
+      flags,
+      examples: [
+        { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
+        {
+          typed: "acl set 20-rest 'allow subscribe news/#' 'deny all #'",
+          does: 'allow all other clients to read only news/#',
+        },
+      ],
+      run: async (given) => {
+        const { client, result, warn } = open(given);
+        const { setRuleSet } = await import('../operations/access-rules.js');
+        const output = await client
+          .callConfirmed(setRuleSet, { name: given.name, rules: given.rules })
+          .catch(asInvalidSetting);
+        result(output, output.message.replace(/\.$/, ''));
+        return warn(output);
+      },
+    }),
+    command({
+      typed: 'acl remove <name>',
+      about: 'remove a rule set',
+      args: { name },
+      flags: { ...flags, ...YES_FLAG },
+      examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
+      run: async (given) => {
+        const context = open(given);
+        const { deleteRuleSet } = await import('../operations/access-rules.js');
+        return context.client.call(deleteRuleSet, { name: given.name }).then(
+          (output) => context.result(output, `rule set ${given.name} removed`) ?? context.warn(output),
+          (error) => notFound(error, `rule set "${given.name}" not found`, context),
+        );
+      },
+    }),
+    command({
+      typed: 'acl list',
+      about: 'list rules in evaluation order',
+      args: {},
+      flags,
+      examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
+      run: async (given) => {
+        const { client, result, remark } = open(given);
+        const { listRuleSets } = await import('../operations/access-rules.js');
+        const all = (await client.call(listRuleSets, ALL)).items.flatMap((set) =>
+          set.rules.map((rule) => ({ name: set.name, rule })),
+        );
+        result(
+          all,
+          all.map((one) => `${one.name}: ${one.rule}`),
+        );
+        if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
+      },
+    }),
+  ];
+}
+
+function tryRulesCommand(open: Open): AdminCommand {
+  return command({
+    typed: 'acl try <name> [rules..]',
+    about: 'dry run: show which clients `acl set` would deny or allow; without rules, show the effect of `acl remove`',
+    args: {
+      name: { type: 'string', demandOption: true, describe: 'same as for acl set' },
+      rules: { type: 'string', array: true, describe: 'same as for acl set' },
     },
-  );
-  print(`${name}: ${rules.length} ${rules.length === 1 ? 'rule' : 'rules'} applied on all nodes`);
-  for (const warning of warnings) remark(`warning: ${warning}`);
-  return EXIT_CODES.ok;
-}
-
-export async function removeRules(
-  config: Config,
-  { name = '' }: AccessFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  let warning: string | undefined;
-  const outcome = await changeAccess(
-    config,
-    (found) => (found === 'removed' ? rulesRemoved(name) : undefined),
-    async (store) => {
-      warning = await warnOfDefault(config, store, { name, rules: [] });
-      return await store.removeRules(name);
+    flags,
+    examples: [{ typed: "acl try 05-secret 'deny all secret/#'", does: 'preview the rule without applying it' }],
+    run: async (given) => {
+      const { client, result, remark, warn } = open(given);
+      const { setRuleSet } = await import('../operations/access-rules.js');
+      const { toV1TriedRules } = await import('../http-api/v1/access-control.js');
+      const preview = await client.preview(setRuleSet, { name: given.name, rules: given.rules ?? [] });
+      const { permissionChanges, omittedCount, warnings, unreachableNodes } = preview;
+      const v1 = toV1TriedRules(preview); // its summary ends with the first warning
+      const lines = permissionChanges.map(({ change, message }) => `  ${change === 'lost' ? '-' : '+'} ${message}`);
+      result(withV1Fields(preview, v1), [v1.say, ...lines]);
+      if (omittedCount > 0) remark(`and ${omittedCount} more`);
+      return warn({ warnings: warnings?.slice(1), unreachableNodes });
     },
-  );
-  print(outcome === 'removed' ? `rule set ${name} removed` : `rule set "${name}" not found`);
-  if (warning !== undefined) remark(`warning: ${warning}`);
-  return outcome === 'removed' ? EXIT_CODES.ok : EXIT_CODES.runtime;
-}
-
-export async function listRules(
-  config: Config,
-  { json }: AccessFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const all = (await withStore(config, (store) => store.rules())).flatMap(({ name, rules }) =>
-    rules.map((rule) => ({ name, rule })),
-  );
-  printList(all, { json, print, format: ({ name, rule }) => `${name}: ${rule}` });
-  if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
-  return EXIT_CODES.ok;
-}
-
-/** To be called before the change. A command may be given only the data directory, without the server's settings. */
-async function warnOfDefault({ mqtt }: Config, store: AccessStore, change: RuleSet): Promise<string | undefined> {
-  const warning = defaultDecisionWarning(mqtt.acl, await store.rules(), change);
-  return warning && `${warning}. This assumes that the server has no other mqtt.acl settings than this command`;
-}
-
-function withStore<Result>(config: Config, work: (store: AccessStore) => Promise<Result>): Promise<Result> {
-  return withMetadata(config, (meta) => work(new AccessStore(meta)));
-}
-
-function changeAccess<Result>(
-  config: Config,
-  what: (result: Result) => string | undefined,
-  work: (store: AccessStore) => Promise<Result>,
-): Promise<Result> {
-  return changeMetadata(config, what, (meta) => work(new AccessStore(meta)));
-}
-
-/** Reads the password from standard input, because a flag would be visible to every user of the machine. */
-async function readPassword(input: AccessTerminal['input']): Promise<string> {
-  if (input.isTTY === true) return await promptPasswordTwice(input);
-  const chunks: Buffer[] = [];
-  for await (const chunk of input) {
-    chunks.push(Buffer.from(chunk));
-    if (chunks.at(-1)?.includes('\n')) break;
-  }
-  if (chunks.length === 0) throw noPassword();
-  try {
-    return decodeText(Buffer.concat(chunks), 'standard input').split(/\r?\n/)[0] ?? '';
-  } catch (error) {
-    throw new RuntimeError('USAGE', errorMessage(error), { cause: error });
-  }
-}
-
-/** Prompts twice, because a typo is invisible without echo. */
-async function promptPasswordTwice(input: AccessTerminal['input']): Promise<string> {
-  const output = new Writable({ write: (_chunk, _encoding, done) => done() });
-  const lines = createInterface({ input, output, terminal: true });
-  const typed = lines[Symbol.asyncIterator]();
-  let whyEnded = noPassword;
-  // A terminal in raw mode sends no signal.
-  lines.on('SIGINT', () => {
-    whyEnded = () => interrupted(NOTHING_CHANGED);
-    lines.close();
   });
-  const ask = async (query: string): Promise<string> => {
-    process.stderr.write(query);
-    const { value, done } = await typed.next();
-    process.stderr.write('\n');
-    if (done) throw whyEnded();
-    return value;
-  };
-  try {
-    const password = await ask('password: ');
-    if (password !== (await ask('repeat password: ')))
-      throw new RuntimeError('USAGE', 'the passwords do not match; nothing was changed');
-    return password;
-  } finally {
-    lines.close();
-  }
 }
 
-const noPassword = () => new RuntimeError('USAGE', 'no password on standard input: expected one line');
+function banCommands(open: Open): AdminCommand[] {
+  const args = {
+    kind: { choices: BAN_KINDS, demandOption: true, describe: 'the kind of value to ban' },
+    value: {
+      type: 'string',
+      demandOption: true,
+      describe: 'a client id, a user name, or an address or network such as 10.0.0.0/8',
+    },
+  } as const;
+  return [
+    command({
+      typed: 'bans add <kind> <value>',
+      about: 'add a ban and disconnect matching clients',
+      args,
+      flags: {
+        ...flags,
+        for: { type: 'string', describe: 'the duration, such as 90s, 10m, 12h or 30d; permanent if omitted' },
+        reason: { type: 'string', describe: 'the reason, shown in the log and in the list' },
+      },
+      examples: [
+        { typed: 'bans add client press-4 --for 12h', does: 'ban a client id for 12 hours' },
+        { typed: 'bans add address 10.0.0.0/8 --reason scanner', does: 'ban a network permanently' },
+      ],
+      run: async (given) => {
+        const { client, result, warn } = open(given);
+        const { BAN_SECONDS_MAX, createBan } = await import('../operations/bans.js');
+        const { kind, value, reason } = given;
+        const durationSeconds = secondsOf(given.for, BAN_SECONDS_MAX);
+        const ban = await client.call(createBan, { kind, value, reason, durationSeconds }).catch(asInvalidSetting);
+        result(ban, `${describeBan(ban)}, on all nodes; matching clients are disconnected`);
+        return warn(ban);
+      },
+    }),
+    command({
+      typed: 'bans remove <kind> <value>',
+      about: 'remove a ban',
+      args,
+      flags,
+      examples: [{ typed: 'bans remove client press-4', does: 'allow the client to connect again' }],
+      run: async (given) => {
+        const context = open(given);
+        const { deleteBan } = await import('../operations/bans.js');
+        const { kind, value } = given;
+        return context.client.call(deleteBan, { kind, value }).then(
+          (output) => context.result(output, `${kind} ${value} may connect again`),
+          (error) => notFound(error, `${kind} ${value} is not banned`, context),
+        );
+      },
+    }),
+    command({
+      typed: 'bans list',
+      about: 'list bans',
+      args: {},
+      flags,
+      examples: [{ typed: 'bans list', does: 'show each ban with its expiry and reason' }],
+      run: async (given) => {
+        const { client, result, remark } = open(given);
+        const { listBans } = await import('../operations/bans.js');
+        const { items } = await client.call(listBans, { includeExpired: true, limit: ALL.limit });
+        result(
+          items.map((ban) => ({ ...ban, untilMs: ban.expiresAt && Date.parse(ban.expiresAt) })),
+          items.map((ban) => formatBan(ban, systemClock.wallTime())),
+        );
+        if (items.length === 0) remark('no bans');
+      },
+    }),
+  ];
+}
+
+/** `nowMs` is local time, which may differ from the nodes' clocks. */
+export function formatBan(ban: Ban, nowMs: number): string {
+  const isOver = ban.expiresAt !== undefined && Date.parse(ban.expiresAt) <= nowMs;
+  return `${describeBan(ban)}${isOver ? ', expired according to the clock of this machine' : ''}: ${ban.reason}`;
+}
+
+const describeBan = ({ kind, value, expiresAt }: Ban): string =>
+  `${kind} ${value} is banned ${expiresAt === undefined ? 'permanently' : `until ${expiresAt}`}`;
+
+function secondsOf(duration: string | undefined, secondsMax: number): number | undefined {
+  if (duration === undefined) return undefined;
+  const seconds = (parseDuration(duration) ?? 0) / 1000;
+  if (seconds > 0 && seconds <= secondsMax) return seconds;
+  throw new RuntimeError('USAGE', `"${duration}" is not a valid duration: use 90s, 10m, 12h or 30d`);
+}
+
+/** An invalid name, password or rule has the exit code of an invalid setting. */
+function asInvalidSetting(error: unknown): never {
+  throw hasCode(error, 'INVALID_REQUEST') ? new RuntimeError('CONFIG_INVALID', error.message) : error;
+}
+
+/** Reports that there was nothing to remove, and rethrows other errors. */
+function notFound(error: unknown, text: string, { result, warn }: CommandContext): ExitCode {
+  if (!hasCode(error, 'NOT_FOUND')) throw error;
+  result(error.problem, text);
+  if (error.problem.hint !== undefined) warn({ warnings: [error.problem.hint] });
+  return EXIT_CODES.runtime;
+}

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BanStore } from '@robustmq/mqtt-broker/access';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
-import type { ClusterClients } from '../http-api/http-server.js';
+import type { Reports } from '../http-api/node-reports.js';
 import { formatKickResult, kick } from './client-commands.js';
 
 it('disconnecting a client reports whether and where it was connected', () => {
@@ -70,7 +70,7 @@ it('a client is not reported as disconnected if nodes do not respond', async () 
     { total: 0, clients: [], missing },
   ];
   const clock = new ManualClock();
-  const kicked = async (first: ClusterClients, then: () => ClusterClients) => {
+  const kicked = async (first: Reports['clients'], then: () => Reports['clients']) => {
     const responses = [first];
     const find = async () => responses.pop() ?? then();
     const meta = createMemoryMeta({ clock });

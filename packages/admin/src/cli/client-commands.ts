@@ -22,7 +22,7 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import { type Command, command } from '../cli-parser/command-table-parser.js';
-import type { ClusterClients } from '../http-api/http-server.js';
+import type { Reports } from '../http-api/node-reports.js';
 import { KICK_MS, kickBan } from '../operations/temporary-kick-ban.js';
 import type { AccessTerminal } from './access-commands.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
@@ -92,7 +92,7 @@ export async function listClients(
 }
 
 /** Earlier versions report only their own clients. Errors: RuntimeError if the server does not respond. */
-async function findClients(loaded: LoadedConfig, matching: string): Promise<ClusterClients> {
+async function findClients(loaded: LoadedConfig, matching: string): Promise<Reports['clients']> {
   const address = await httpAddress(loaded);
   await fetchStatus(address); // verify that it is a RobustMQ server
   const query = new URLSearchParams({ matching });
@@ -101,7 +101,7 @@ async function findClients(loaded: LoadedConfig, matching: string): Promise<Clus
   const response = (await fetchJson(url, {
     token: address.token,
     atMostMs: CLUSTER_RESPONSE_MS_MAX,
-  })) as ClusterClients;
+  })) as Reports['clients'];
   return { ...response, missing: response.missing ?? [] };
 }
 
@@ -126,7 +126,7 @@ export async function kickClient(
 interface KickDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
-  readonly find: () => Promise<ClusterClients>;
+  readonly find: () => Promise<Reports['clients']>;
 }
 
 /**
@@ -166,9 +166,9 @@ function maybeConnected(client: string, why: readonly string[]): RuntimeError {
 
 const describeMissing = ({ node, reason }: MissingNode): string => `node ${node} did not respond (${reason})`;
 
-type Connection = ClusterClients['clients'][number];
+type Connection = Reports['clients']['clients'][number];
 
-const connectionOf = (client: string, found: ClusterClients | undefined): Connection | undefined =>
+const connectionOf = (client: string, found: Reports['clients'] | undefined): Connection | undefined =>
   found?.clients.find(({ clientId }) => clientId === client);
 
 function formatConnection({ clientId, address, node }: Connection): string {
@@ -206,14 +206,14 @@ async function findConnection(
 }
 
 /** Formats the outcome of a kick. If the lookup succeeded, `found` has the clients whose id contains `client`. */
-export function formatKickResult(client: string, found: ClusterClients | undefined): string {
+export function formatKickResult(client: string, found: Reports['clients'] | undefined): string {
   const it = connectionOf(client, found);
   if (it !== undefined) return `${formatConnection(it)} is disconnected`;
   return isOffline(client, found) ? `${client} was not connected` : `${client} is disconnected, if it was connected`;
 }
 
 /** Whether the client is certainly offline, which requires complete responses from all nodes. */
-function isOffline(client: string, found: ClusterClients | undefined): boolean {
+function isOffline(client: string, found: Reports['clients'] | undefined): boolean {
   if (found === undefined || found.missing.length > 0 || found.total > found.clients.length) return false;
   return connectionOf(client, found) === undefined;
 }

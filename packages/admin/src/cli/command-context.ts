@@ -1,16 +1,28 @@
-// What a command works with: its terminal, its configuration, and the user who runs it.
+// What a command works with: its terminal, its configuration, and the client that runs operations.
 
 import { existsSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
-import type { Config, ExitCode, LoadedConfig, RunContext } from '@robustmq/node-runtime';
-import { readRunningServer, type Terminal, type TerminalFlags, withMetadata } from '@robustmq/roles';
+import {
+  type Config,
+  type ExitCode,
+  type LoadedConfig,
+  limitedSignal,
+  parseAddress,
+  type RunContext,
+  RuntimeError,
+} from '@robustmq/node-runtime';
+import { readRunningServer, type Terminal, type TerminalFlags, unlessInterrupted, withMetadata } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Command } from '../cli-parser/command-table-parser.js';
-import type { ConfigFlags } from './config-flags.js';
+import { AdminClient } from '../client/admin-client.js';
+import type { ConfigFlags, RemoteFlags } from './config-flags.js';
 
 export interface CommandContext extends Terminal {
+  readonly client: AdminClient;
+  /** Prints warnings, and the nodes that did not respond. */
+  readonly warn: (output: Warnings) => undefined;
   /** Loads the configuration. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
   readonly load: () => LoadedConfig;
   /** Audits a change that the command made to the files of a node. `what` is a sentence without a subject. */
@@ -18,14 +30,66 @@ export interface CommandContext extends Terminal {
 }
 
 /** Returns the context of a command that was given these flags. */
-export type Open = (flags: ConfigFlags & TerminalFlags) => CommandContext;
+export type Open = (flags: ConfigFlags & RemoteFlags & TerminalFlags) => CommandContext;
 
 /** The exit code is 0 unless the command returns another. */
-export type AdminCommand = Command<Promise<ExitCode | undefined>>;
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without a return statement returns void
+export type AdminCommand = Command<Promise<ExitCode | undefined | void>>;
 
-export interface LocalUser {
+interface Warnings {
+  readonly warnings?: readonly string[] | undefined;
+  readonly unreachableNodes?: readonly { readonly nodeId: number; readonly reason: string }[];
+}
+
+interface LocalUser {
   readonly who: string;
   readonly from: string;
+}
+
+interface ContextParts {
+  readonly program: string;
+  readonly environment: RunContext['environment'];
+  readonly terminal: Terminal;
+  readonly load: () => LoadedConfig;
+}
+
+/** Errors: USAGE if the flags name both a local and a remote server. */
+export function commandContext(flags: ConfigFlags & RemoteFlags, parts: ContextParts): CommandContext {
+  const { program, environment, terminal, load } = parts;
+  const { url, token = environment.token, tokenFile, caFile } = flags;
+  checkTarget(flags);
+  const user = localUser(environment);
+  const connect = async () => {
+    if (url !== undefined) {
+      const { httpTransport } = await import('../client/http-transport.js');
+      return httpTransport({ url, token, tokenFile, caFile }, terminal.remark);
+    }
+    const { localTransport } = await import('../client/local-transport.js');
+    return localTransport({ loaded: load(), program, caller: { name: user.who, role: 'admin', address: user.from } });
+  };
+  return {
+    ...terminal,
+    client: new AdminClient(connect, terminal),
+    warn: ({ warnings = [], unreachableNodes = [] }) => {
+      for (const warning of warnings) terminal.remark(`warning: ${warning}`);
+      for (const { nodeId, reason } of unreachableNodes) terminal.remark(`node ${nodeId} did not respond: ${reason}`);
+    },
+    load,
+    auditOffline: offlineAuditor(user, terminal.remark),
+  };
+}
+
+/** Ignoring one of these flags could change the wrong server. */
+function checkTarget({ url, token, tokenFile, caFile, config, dataPath, set }: ConfigFlags & RemoteFlags): void {
+  if (url === undefined && (token ?? tokenFile ?? caFile) !== undefined)
+    throw new RuntimeError('USAGE', '--token, --token-file and --ca-file require --url');
+  if (url !== undefined && (config ?? dataPath ?? set) !== undefined)
+    throw new RuntimeError(
+      'USAGE',
+      '--url cannot be combined with --config, --data-path or --set, which name a local server',
+    );
+  if (token !== undefined && tokenFile !== undefined)
+    throw new RuntimeError('USAGE', 'give either --token or --token-file');
 }
 
 /** Under sudo, `from` also names the account that runs the command, because anyone can set SUDO_USER. */
@@ -45,16 +109,26 @@ function systemUser(): string {
   }
 }
 
-/** The change is already made, so a failure is only a warning. */
-export function offlineAuditor(user: LocalUser, remark: Terminal['remark']): CommandContext['auditOffline'] {
+/** An entry that the metadata does not accept in this time waits in the data directory. */
+const AUDIT_MS_MAX = 2_000;
+
+/** A failure is only a warning, because these commands must work when nothing else does. */
+function offlineAuditor(user: LocalUser, remark: Terminal['remark']): CommandContext['auditOffline'] {
   return async (config, what) => {
     const change = { who: user.who, from: user.from, what, atMs: systemClock.wallTime() };
+    const server = await readRunningServer(config.data_path);
     const { AuditLog } = await import('../operations/audit-log.js');
     const { saveOfflineChange } = await import('../operations/offline-changes.js');
-    const add = () => withMetadata(config, (meta) => new AuditLog(meta, systemClock).add(change));
+    const add = async () => {
+      const grpc = parseAddress(server?.addresses['grpc'] ?? '');
+      const running = grpc ? { ...config, grpc: { ...config.grpc, bind: grpc } } : config;
+      const adding = withMetadata(running, (meta) => new AuditLog(meta, systemClock).add(change));
+      const limit = limitedSignal({ afterMs: AUDIT_MS_MAX, clock: systemClock });
+      await unlessInterrupted(limit.signal, 'the metadata did not respond', () => adding).finally(() => limit.end());
+    };
     const save = () => saveOfflineChange(config, change);
     try {
-      if ((await readRunningServer(config.data_path)) !== undefined) await add().catch(save);
+      if (server !== undefined) await add().catch(save);
       // A node refuses a directory that has files but no identity.
       else await (existsSync(join(config.data_path, 'identity.json')) ? save() : add());
     } catch (error) {

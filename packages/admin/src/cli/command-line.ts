@@ -5,7 +5,7 @@
 
 import { fstatSync } from 'node:fs';
 import {
-  type ExitCode,
+  allSettings,
   type LoadedConfig,
   loadConfig,
   printConfig,
@@ -14,9 +14,8 @@ import {
   withVisibleMarks,
 } from '@robustmq/node-runtime';
 import { commandOf, createTerminal, withRunningAddresses } from '@robustmq/roles';
-import { type Command, command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
-import { ACCESS_GROUPS, accessCommands } from './access-command-definitions.js';
-import { tryRules, tryRulesCommand } from './acl-dry-run.js';
+import { command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
+import { ACCESS_GROUPS, accessCommands } from './access-commands.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
 import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
@@ -24,10 +23,11 @@ import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { cancellable } from './cancellation.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
-import { localUser, type Open, offlineAuditor } from './command-context.js';
+import { type AdminCommand, commandContext, type Open } from './command-context.js';
 import { sectionsOf } from './command-sections.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
-import { dashboardCommand, printLoginUrl } from './dashboard-login-command.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, SERVER_FLAGS, START_FLAGS } from './config-flags.js';
+import { dashboardCommand } from './dashboard-login-command.js';
+import { LOSS_GROUP, lossCommands } from './data-loss-commands.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
 import { importCommand } from './import-command-line.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
@@ -41,7 +41,16 @@ import { sessionCommands } from './session-commands.js';
 import { SILENT_GROUP, silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
 
-type Outcome = Promise<ExitCode | undefined>;
+type Outcome = ReturnType<AdminCommand['run']>;
+
+export type CommandStreams = Omit<Parameters<typeof createTerminal>[1], 'stop'>;
+
+const processStreams = (): CommandStreams => ({
+  writeOutput: (line) => process.stdout.write(`${line}\n`),
+  writeError: (line) => process.stderr.write(`${line}\n`),
+  isOutputTerminal: process.stdout.isTTY === true,
+  input: process.stdin,
+});
 
 /** Runs the given command, and exits with the documented exit code. */
 export async function runApp(app: App, argv: readonly string[]): Promise<void> {
@@ -64,16 +73,17 @@ const GROUPS = {
   ...BROKER_GROUP,
   ...BRIDGE_GROUP,
   ...ACCESS_GROUPS,
+  ...LOSS_GROUP,
   ...JOURNAL_GROUP,
   ...BACKUP_GROUP,
   ...META_GROUP,
 };
 
-export function programOf(app: App, context: Required<RunContext>): Program<Outcome> {
+export function programOf(app: App, context: Required<RunContext>, streams = processStreams()): Program<Outcome> {
   const load = (flags: ConfigFlags) => loadFor(app, context, flags);
   /** Loads the configuration for commands that connect to a running cluster. */
   const running = (flags: ConfigFlags) => withRunningAddresses(load(flags));
-  const open = opener(app, context);
+  const open = opener(app, context, streams);
   const remark = (text: string) => process.stderr.write(`${asText(text)}\n`);
   const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
   const stoppable = { ...terminal, stop: context.stopSignal };
@@ -84,14 +94,15 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
     groups: GROUPS,
     sections: sectionsOf(app),
     commands: [
-      ...serverCommands(app, context, load),
-      dashboardCommand(async (flags) => printLoginUrl(load(flags), terminal)),
-      ...auditReloadCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...serverCommands(app, context, open),
+      ...statusCommands(opener(app, context, streams, loadToFind)),
+      dashboardCommand(open),
+      ...auditReloadCommands(open),
       ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
-      ...retainedCommands((work) => async (flags) => work(load(flags), flags, terminal)),
+      ...retainedCommands(open),
       ...silentCommands(load, terminal),
-      ...configCommands(app, context, load),
+      ...configCommands(app, context, open),
       ...clientCommands({
         list: async (flags) => listClients(load(flags), flags, terminal),
         kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
@@ -102,8 +113,8 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
       ...bridgeCommands({ load, running, terminal }),
       ...retryCommands(load, terminal),
       importCommand(app, open),
-      ...accessCommands((work) => async (flags) => work(await running(flags), flags, terminal)),
-      tryRulesCommand(async (flags) => tryRules(load(flags), flags, terminal)),
+      ...accessCommands(open),
+      ...lossCommands(open),
       ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
       ...backupCommands(app.version, open),
       ...recoveryCommands(open),
@@ -119,28 +130,25 @@ export function programOf(app: App, context: Required<RunContext>): Program<Outc
   };
 }
 
-function opener(app: App, context: Required<RunContext>): Open {
+function opener(app: App, context: Required<RunContext>, streams: CommandStreams, load = loadFor): Open {
   return (flags) => {
     const terminal = createTerminal(flags, {
-      writeOutput: (line) => print(commandOf(app.name, line)),
-      writeError: (line) => process.stderr.write(`${asText(line)}\n`),
-      isOutputTerminal: process.stdout.isTTY === true,
-      input: process.stdin,
+      writeOutput: (line) => streams.writeOutput(asText(commandOf(app.name, line))),
+      writeError: (line) => streams.writeError(asText(line)),
+      isOutputTerminal: streams.isOutputTerminal,
+      input: streams.input,
       stop: context.stopSignal,
     });
-    return {
-      ...terminal,
-      load: () => loadFor(app, context, flags),
-      auditOffline: offlineAuditor(localUser(context.environment), terminal.remark),
-    };
+    return commandContext(flags, {
+      program: app.name,
+      environment: context.environment,
+      terminal,
+      load: () => load(app, context, flags),
+    });
   };
 }
 
-function serverCommands(
-  app: App,
-  context: Required<RunContext>,
-  load: (flags: ConfigFlags) => LoadedConfig,
-): Command<Outcome>[] {
+function serverCommands(app: App, context: Required<RunContext>, open: Open): AdminCommand[] {
   return [
     command({
       typed: 'start',
@@ -153,17 +161,32 @@ function serverCommands(
         { typed: "start --set 'mqtt.listeners.tcp.bind=[::]:1884'", does: 'listen on another port' },
       ],
       run: async (flags) => {
-        const loaded = load(flags);
+        const { load } = open(flags);
+        const loaded = load();
         const { runNode } = await import('@robustmq/roles');
-        return runNode({ app, context, loaded, load: () => load(flags) });
+        return runNode({ app, context, loaded, load });
       },
     }),
+    command({
+      typed: 'version',
+      about: 'print the version',
+      args: {},
+      flags: JSON_FLAG,
+      examples: [],
+      run: async (flags) =>
+        open(flags).result({ program: app.name, version: app.version }, `${app.name} ${app.version}`),
+    }),
+  ];
+}
+
+function statusCommands(open: Open): AdminCommand[] {
+  return [
     command({
       typed: 'stop',
       about: 'shut down the server gracefully',
       args: {},
       flags: {
-        ...CONFIG_FLAGS,
+        ...SERVER_FLAGS,
         'when-safe': {
           type: 'boolean',
           describe: 'wait until all messages are fully replicated, for up to 10 minutes',
@@ -173,57 +196,44 @@ function serverCommands(
         { typed: 'stop --data-path /var/lib/robustmq', does: 'stop the server that uses this data directory' },
         { typed: 'stop --when-safe', does: 'stop a node during a rolling restart' },
       ],
-      run: async (flags) => {
-        const loaded = loadToFind(app, context, flags);
-        const { stopCommand } = await import('./stop-command.js');
-        return stopCommand(loaded, flags, { print, stop: context.stopSignal });
-      },
+      run: async (flags) => (await import('./stop-command.js')).stopCommand(flags, open(flags)),
     }),
     command({
       typed: 'status',
       about: 'show the server status; exit code 0 if it is ready or on standby',
       args: {},
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      flags: SERVER_FLAGS,
       examples: [
         { typed: 'status --data-path /var/lib/robustmq', does: 'query the server that uses this data directory' },
         { typed: 'status --no-json', does: 'print text even if the output is not a terminal' },
       ],
-      run: async (flags) => {
-        const asJson = flags.json ?? process.stdout.isTTY !== true;
-        return showStatus(loadToFind(app, context, flags), { print, format: asJson ? 'json' : 'words' });
-      },
-    }),
-    command({
-      typed: 'version',
-      about: 'print the version',
-      args: {},
-      flags: {},
-      examples: [],
-      run: async () => print(`${app.name} ${app.version}`),
+      run: async (flags) => showStatus(open({ ...flags, json: flags.json ?? process.stdout.isTTY !== true })),
     }),
   ];
 }
 
-function configCommands(app: App, context: RunContext, load: (flags: ConfigFlags) => LoadedConfig): Command<Outcome>[] {
+function configCommands(app: App, context: RunContext, open: Open): AdminCommand[] {
   return [
     command({
       typed: 'config check',
       about: 'validate the configuration without starting the server',
       args: {},
-      flags: CONFIG_FLAGS,
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [{ typed: 'config check --config robust-server.toml', does: 'report all errors in the file' }],
       run: async (flags) => {
-        const loaded = load(flags);
+        const { load, print: report, result } = open(flags);
+        const loaded = load();
         const { checkConfig } = await import('@robustmq/roles');
-        await checkConfig({ app, loaded, context }, print);
-        return print('the configuration is valid');
+        const warnings: string[] = [];
+        await checkConfig({ app, loaded, context }, (line) => (flags.json ? warnings.push(line) : report(line)));
+        return result({ valid: true, warnings }, 'the configuration is valid');
       },
     }),
     command({
       typed: 'config print',
       about: 'print every setting and its source',
       args: {},
-      flags: CONFIG_FLAGS,
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [
         {
           typed: 'config print > robust-server.toml',
@@ -231,8 +241,10 @@ function configCommands(app: App, context: RunContext, load: (flags: ConfigFlags
         },
       ],
       run: async (flags) => {
+        const loaded = open(flags).load();
+        if (flags.json) return print(JSON.stringify({ items: allSettings(loaded) }, undefined, 2));
         const isNewFile = fstatSync(process.stdout.fd).isFile();
-        return print(printConfig(load(flags), isNewFile ? 'comments' : 'settings').trimEnd());
+        return print(printConfig(loaded, isNewFile ? 'comments' : 'settings').trimEnd());
       },
     }),
   ];

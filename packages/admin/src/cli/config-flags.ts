@@ -34,3 +34,20 @@ export const JSON_FLAG = { json: { type: 'boolean', describe: 'print JSON' } } a
 
 /** The flag of commands that destroy data. */
 export const YES_FLAG = { yes: { type: 'boolean', alias: 'y', describe: 'do not ask for confirmation' } } as const;
+
+export interface RemoteFlags {
+  readonly url?: string | undefined;
+  readonly token?: string | undefined;
+  readonly tokenFile?: string | undefined;
+  readonly caFile?: string | undefined;
+}
+
+/** The flags of a command that runs an operation, on the local node or on another machine. */
+export const SERVER_FLAGS = {
+  ...CONFIG_FLAGS,
+  url: { type: 'string', describe: 'the HTTP address of a node, instead of local files: https://node1:8080' },
+  token: { type: 'string', describe: 'the API token for --url; other users can see it, so prefer ROBUSTMQ_TOKEN' },
+  'token-file': { type: 'string', describe: 'a file that contains the API token for --url' },
+  'ca-file': { type: 'string', describe: 'the CA certificate of an https --url, if it is not public' },
+  ...JSON_FLAG,
+} as const;

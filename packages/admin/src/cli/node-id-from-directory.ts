@@ -33,7 +33,7 @@ export function loadWithIdentity(load: (flags: ConfigFlags) => LoadedConfig, fla
  * Reads the identity from two files, either of which may be damaged. If they disagree, returns undefined, and the
  * configured settings apply.
  */
-function identityOf(path: string): Identity | undefined {
+export function identityOf(path: string): Identity | undefined {
   const [one, other] = [
     readIdentity(join(path, 'identity.json'), 'node_id', 'cluster_name'),
     readIdentity(join(path, 'meta', 'meta.json'), 'node', 'cluster'),

@@ -1,6 +1,6 @@
 // Formats the output of `status`: the server state on the first line, then addresses, details and reasons. Pure.
 
-import { EXIT_CODES, type ExitCode, isWildcard, type LoadedConfig, parseAddress } from '@robustmq/node-runtime';
+import { EXIT_CODES, type ExitCode, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import {
   AWAITING_READINESS,
   describeBackup,
@@ -10,9 +10,7 @@ import {
   describeProcesses,
   describeStreams,
   describeUnreachable,
-  fetchStatus,
   healthProblems,
-  httpAddress,
   listenerAddresses,
   localAddress,
   NOT_STARTED,
@@ -22,21 +20,12 @@ import {
   type ServerStatus,
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
-
-export interface StatusOptions {
-  readonly print: (text: string) => unknown;
-  /** `words` is human-readable; `json` is machine-readable. */
-  readonly format: 'words' | 'json';
-}
+import type { CommandContext } from './command-context.js';
 
 /** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
-export async function showStatus(loaded: LoadedConfig, { print, format }: StatusOptions): Promise<ExitCode> {
-  const status = await fetchStatus(await httpAddress(loaded));
-  print(
-    format === 'json'
-      ? JSON.stringify(status, null, 2)
-      : formatStatus(status, systemClock.wallTime(), process.stdout.columns).join('\n'),
-  );
+export async function showStatus({ client, result }: CommandContext): Promise<ExitCode> {
+  const status = await client.status();
+  result(status, formatStatus(status, systemClock.wallTime(), process.stdout.columns));
   return status.health.status === 'not ready' ? EXIT_CODES.unavailable : EXIT_CODES.ok;
 }
 

@@ -19,11 +19,18 @@ afterEach(async () => {
 });
 
 function stop(set: string[], { signal = new AbortController().signal, print = (_line: string) => {} } = {}) {
-  return stopCommand(loadConfig({ set }), {}, { print, stop: signal });
+  const context = {
+    load: () => loadConfig({ set }),
+    print,
+    result: () => undefined,
+    auditOffline: async () => {},
+    stop: signal,
+  };
+  return stopCommand({}, context as never); // a local stop needs no client
 }
 
 it('succeeds for a stopped server, but not for a directory that does not exist', async () => {
-  expect(await stop([`data_path=${directory}`])).toBe(0);
+  expect(await stop([`data_path=${directory}`])).toBeUndefined();
   await expect(stop([`data_path=${directory}/typo`])).rejects.toMatchObject({ code: 'NO_ANSWER' });
 });
 

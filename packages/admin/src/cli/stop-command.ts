@@ -1,7 +1,7 @@
-// `stop`: signals the server that holds a local data directory, and waits until it has exited.
+// `stop`: asks a server to shut down, and waits until it has exited.
 
 import { existsSync } from 'node:fs';
-import { EXIT_CODES, type ExitCode, formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
+import { formatAddress, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import {
   fetchStatus,
   isNamedByDirectory,
@@ -9,52 +9,111 @@ import {
   reachable,
   readAdminToken,
   readRunningServer,
+  type ServerStatus,
   unlessInterrupted,
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
+import { hasCode } from '../client/admin-client.js';
+import { stoppedNode } from '../operations/audit-messages.js';
+import type { CommandContext } from './command-context.js';
+import { identityOf } from './node-id-from-directory.js';
 
 /** The poll interval while waiting for the process to exit. */
 const POLL_INTERVAL_MS = 50;
-
-interface StopTerminal {
-  readonly print: (line: string) => unknown;
-  /** Aborts when the command is cancelled. */
-  readonly stop: AbortSignal;
-}
+const REMOTE_POLL_INTERVAL_MS = 250;
 
 interface LocalServer {
   readonly pid: number;
   readonly dataPath: string;
 }
 
+type StopContext = Pick<CommandContext, 'client' | 'load' | 'print' | 'result' | 'stop' | 'auditOffline'>;
+
 /** Errors: USAGE if the server runs elsewhere; NO_ANSWER; NOT_SAFE; STOP_DEADLINE; INTERRUPTED. */
 export async function stopCommand(
-  loaded: LoadedConfig,
-  flags: { readonly whenSafe?: boolean | undefined },
-  { print, stop }: StopTerminal,
-): Promise<ExitCode> {
+  { url, whenSafe = false }: { readonly url?: string | undefined; readonly whenSafe?: boolean | undefined },
+  context: StopContext,
+): Promise<undefined> {
   let outcome = 'the server was not stopped';
-  const stopServer = async (server: LocalServer | undefined): Promise<void> => {
-    if (server === undefined) return void print(`no server is running on ${loaded.config.data_path}`);
+  const onAsked = (server: string) => {
+    outcome = `${server} was already asked to stop, and continues its shutdown`;
+  };
+  const stopServer = url === undefined ? stopLocal : stopRemote;
+  return unlessInterrupted(
+    context.stop,
+    () => outcome,
+    () => stopServer({ whenSafe, onAsked }, context),
+  );
+}
+
+interface StopOptions {
+  readonly whenSafe: boolean;
+  readonly onAsked: (server: string) => void;
+}
+
+/** A signal also stops a server that is stalled, has no quorum or runs an earlier version. */
+async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContext): Promise<undefined> {
+  const { print, result, stop, auditOffline } = context;
+  const loaded = context.load();
+  const { config } = loaded;
+  const signal = async (server: LocalServer | undefined): Promise<undefined> => {
+    const none = `no server is running on ${config.data_path}`;
+    if (server === undefined) return result({ message: none, stopped: false }, none);
     const { pid, dataPath } = server;
-    const { stopMsMax = loaded.config.shutdown.deadline_ms, isStopping } = (await readRunningServer(dataPath)) ?? {};
+    const { stopMsMax = config.shutdown.deadline_ms, isStopping } = (await readRunningServer(dataPath)) ?? {};
+    const nodeId = identityOf(dataPath)?.node_id ?? config.node_id;
+    if (!isStopping && !stop.aborted) {
+      process.kill(pid, 0); // throws without the permission
+      await auditOffline({ ...config, data_path: dataPath }, stoppedNode(nodeId));
+    }
     if (stop.aborted) return;
-    outcome = `process ${pid} was already asked to stop, and continues its shutdown`;
+    onAsked(`process ${pid}`);
     print(isStopping ? `process ${pid} is already stopping …` : `stopping process ${pid} …`);
-    if (!isStopping) process.kill(pid, 'SIGTERM');
+    // A second signal would end the graceful shutdown, so check again.
+    const current = await readRunningServer(dataPath);
+    if (current?.pid === pid && !current.isStopping) process.kill(pid, 'SIGTERM');
     await awaitExit(server, stopMsMax);
-    print('stopped');
+    return result({ message: 'stopped', stopped: true, nodeId, deadlineSeconds: stopMsMax / 1000 }, 'stopped');
   };
-  const run = async (): Promise<void> => {
-    const server = await findServer(loaded);
-    if (server === undefined || !flags.whenSafe) return stopServer(server);
-    const { whenSafe } = await import('./stop-when-replicated.js');
-    await whenSafe(loaded, print, async () => stopServer(await findServer(loaded))); // it may have restarted since
-  };
-  await unlessInterrupted(stop, () => outcome, run);
-  return EXIT_CODES.ok;
+  const server = await findServer(loaded);
+  if (server === undefined || !whenSafe) return signal(server);
+  const safely = (await import('./stop-when-replicated.js')).whenSafe;
+  return safely(loaded, print, async () => signal(await findServer(loaded))); // it may have restarted since
+}
+
+async function stopRemote(
+  { whenSafe, onAsked }: StopOptions,
+  { client, print, result, stop }: StopContext,
+): Promise<undefined> {
+  const { stopNode } = await import('../operations/node-lifecycle.js');
+  const { untilSafe } = await import('./stop-when-replicated.js');
+  const { node: nodeId, pid } = await client.status();
+  let deadlineSeconds = 0;
+  await untilSafe(async () => {
+    try {
+      if (!stop.aborted) ({ deadlineSeconds } = await client.call(stopNode, { nodeId, whenSafe }));
+      return undefined;
+    } catch (error) {
+      if (hasCode(error, 'CONFLICT')) return error.message;
+      throw error;
+    }
+  }, print);
+  onAsked(`node ${nodeId}`);
+  print(`stopping node ${nodeId} …`);
+  const deadlineMs = systemClock.now() + deadlineSeconds * 1000 + 1000;
+  // A node that is ready again was restarted. In a container, it has the same process id.
+  const isStopping = (status: ServerStatus) => status.pid === pid && status.health.checks['process']?.ok === false;
+  do {
+    if (systemClock.now() >= deadlineMs)
+      throw new RuntimeError(
+        'STOP_DEADLINE',
+        `node ${nodeId} is still running after ${deadlineSeconds} s: see its log`,
+      );
+    await pause(systemClock, REMOTE_POLL_INTERVAL_MS);
+  } while (await client.status().then(isStopping, () => false));
+  return result({ message: 'stopped', stopped: true, nodeId, deadlineSeconds }, 'stopped');
 }
 
 async function awaitExit({ pid, dataPath }: LocalServer, stopMsMax: number): Promise<void> {

@@ -6,7 +6,6 @@ import type { HttpHandler } from '@robustmq/node-runtime';
 import { addressesOf, type Node, runningBroker } from '@robustmq/roles';
 import * as z from 'zod';
 import { LivePong, LiveQuery, LiveStream, Overview, OverviewQuery } from '../api-schemas/index.js';
-import { AuditLog } from '../operations/audit-log.js';
 import { nodeServices } from '../operations/node-services.js';
 import { OperationError } from '../operations/operation-error.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
@@ -20,7 +19,6 @@ import { type Identity, LoginSessions } from './login-sessions.js';
 import { MassDisconnects } from './mass-disconnect-detector.js';
 import { describeApi, withOpenApi } from './openapi.js';
 import { overview } from './overview.js';
-import { accessRoutes } from './routes/access-routes.js';
 import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
 import { bridgeRoute } from './routes/bridge-route.js';
 import { clientRoutes } from './routes/client-routes.js';
@@ -77,7 +75,6 @@ function createApi(node: Node, cluster: ClusterQueries) {
     known ??= new LoginSessions(meta(), clock);
     return known;
   };
-  const changes = () => new AuditLog(meta(), clock);
   const { routes: loginRoutes, identify } = createLoginApi({ config, version: app.version, clock, logins });
   const ofCluster = {
     program: app.name,
@@ -107,8 +104,7 @@ function createApi(node: Node, cluster: ClusterQueries) {
     ...clientRoutes({ cluster, clock, meta }),
     rewindRoute({ cluster, clock, meta }),
     diagnosisRoute({ program: app.name, cluster, clock }),
-    ...accessRoutes({ clock, cluster, config: () => node.reread.config ?? config, meta, changes }),
-    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, cluster, reload: () => facts.reload }),
+    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, cluster }),
     bridgeRoute(cluster),
     ...bridgeRetryRoutes(cluster),
     ...topicRoutes({ cluster, broker }),

@@ -2,9 +2,6 @@ import { bindFlag, formatAddress, loadHttpTls, RuntimeError, startHttpServer } f
 import {
   addressesOf,
   ClusterNodes,
-  clientCount,
-  describeClients,
-  describeStorage,
   hasDashboard,
   localAddress,
   localHandlers,
@@ -19,15 +16,24 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { History } from '../peer-queries/metrics-history.js';
 import { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import { createQueryHandler } from '../peer-queries/peer-query-handlers.js';
+import { commandHandler } from './command-requests.js';
 import { serveDashboard } from './dashboard.js';
 import { loginUrl, newCode } from './login-sessions.js';
+import { nodeReports } from './node-reports.js';
 import { protectedRoutes } from './routes/protected-routes.js';
 
-/** Returns the handler of the queries that the HTTP API of any node sends to this node. */
+/** Returns the handler of the queries that other nodes and commands send to this node. */
 export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
   const { app, clock, config, facts, health } = node;
   const history = new History(node);
-  return createQueryHandler({ app, clock, config, facts, health, history, summary: () => summaryOf(node) });
+  const answer = createQueryHandler({ app, clock, config, facts, health, history, summary: () => summaryOf(node) });
+  const runCommand = commandHandler(node, clusterOf(node));
+  return (query, input) => (query === 'command' ? runCommand(input) : answer(query, input));
+}
+
+function clusterOf(node: Node): ClusterQueries {
+  const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
+  return new ClusterQueries(node.clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
 }
 
 /**
@@ -41,8 +47,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     await writeServerFile(node, addressesOf(node));
     return undefined;
   }
-  const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
-  const cluster = new ClusterQueries(clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
+  const cluster = clusterOf(node);
   const dashboard = serveDashboard(node, cluster);
   const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
     log.debug(`admin.token was not written: ${errorMessage(error)}`);
@@ -53,19 +58,7 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     clock,
     health,
     metrics,
-    status: () => statusOf(node),
-    clients: (matching: string) => connectedClients(cluster, matching),
-    brokers: async () => {
-      const isBridging = node.facts.brokerInstance?.bridges !== undefined;
-      const [all, silent, asked] = await Promise.all([
-        cluster.query('broker', {}),
-        node.facts.silentNodes?.list() ?? [],
-        isBridging && cluster.query('bridges', {}),
-      ]);
-      const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
-      const silentNodes = silent.filter((one) => !hasResponded.has(one.node));
-      return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
-    },
+    ...nodeReports(node, cluster),
     others: dashboard.handler,
     refuses: protectedRoutes({ config, token, identify: dashboard.identify }),
   };
@@ -91,58 +84,6 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
       certificate?.[Symbol.dispose]();
       return http.close();
     },
-  };
-}
-
-export type ClusterClients = Awaited<ReturnType<typeof connectedClients>>;
-
-/** The body of /clients. It names the node of a client only if the cluster has several. */
-async function connectedClients(cluster: ClusterQueries, matching: string) {
-  const { answers, missing } = await cluster.query('connections', { matching });
-  const isStandalone = answers.length + missing.length === 1;
-  return {
-    total: answers.reduce((sum, { total }) => sum + total, 0),
-    clients: answers.flatMap(({ node, clients }) =>
-      clients.map((client) => ({ ...client, ...(!isStandalone && { node }) })),
-    ),
-    missing,
-  };
-}
-
-async function statusOf(node: Node): Promise<object> {
-  const { app, config, roles, steps, directory, health, facts } = node;
-  const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
-  const { activeBroker, serving } = facts.brokerInstance ?? {};
-  const metadata = facts.clusterHealth?.metadata;
-  const isSingleNode =
-    roles.has('meta') && roles.has('broker') && metadata?.voters.length === 1 && metadata.learners.length === 0;
-  return {
-    app: app.name,
-    version: app.version,
-    pid: process.pid,
-    cluster: config.cluster_name,
-    node: config.node_id,
-    roles: [...roles],
-    storage: config.storage.type,
-    dataPath: directory.path,
-    addresses: Object.fromEntries(addressesOf(node)),
-    activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
-    waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
-    activeBroker,
-    connections: serving && clientCount(node),
-    brokers: serving?.broker.cluster,
-    streams: serving?.broker.streams.status,
-    processes: serving?.processes?.numbers,
-    metadata: isSingleNode ? undefined : metadata,
-    silentNodes,
-    backup,
-    dashboard: hasDashboard(node),
-    ...(serving
-      ? {
-          messages: describeStorage({ ...config, roles: [...roles] }, await serving.replicas()),
-          clients: describeClients(config),
-        }
-      : {}),
   };
 }
 

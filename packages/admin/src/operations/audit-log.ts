@@ -40,14 +40,16 @@ export class AuditLog {
     await this.#meta.transact({ when: [], then: oldest.map(({ key }) => ({ delete: { key } })) });
   }
 
-  /** Returns the latest changes, newest first. Errors: MetaError. */
-  async newest(limit: number): Promise<readonly Change[]> {
+  /** Returns the latest changes, newest first, before the entry with the id `before`. Errors: MetaError. */
+  async newest(limit: number, before?: string): Promise<readonly (Change & { readonly id: string })[]> {
     const { kvs } = await this.#meta.range({ prefix: PREFIX });
     return kvs
+      .filter(({ key }) => before === undefined || key < PREFIX + before)
       .slice(-limit)
       .reverse()
       .map(({ key, value }) => ({
         ...entry.parse(JSON.parse(value.toString('utf8'))),
+        id: key.slice(PREFIX.length),
         atMs: Number(key.slice(PREFIX.length).split('-')[0]),
       }));
   }

@@ -48,6 +48,14 @@ export class OperationError extends Error {
 export const invalidField = (field: string, message: string): OperationError =>
   new OperationError('INVALID_REQUEST', `${field}: ${message}`, { fields: [{ field, message }] });
 
+/** Converts the validation error of a store. */
+export const asInvalidField =
+  (field: string) =>
+  (error: unknown): never => {
+    if (!(error instanceof CodedError) || error.code !== 'INVALID_OPTION') throw error;
+    throw new OperationError('INVALID_REQUEST', error.message, { fields: [{ field, message: error.message }] });
+  };
+
 export const unavailable = (detail: string, hint?: string): OperationError =>
   new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, ...(hint === undefined ? {} : { hint }) });
 

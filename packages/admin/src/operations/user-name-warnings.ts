@@ -11,6 +11,12 @@ const MISTAKES: readonly (readonly [pattern: RegExp, what: string])[] = [
   [/,/, 'a comma, which does not separate names'],
 ];
 
+/** Returns undefined if there is no warning. */
+export function presentWarnings(found: readonly (string | undefined)[]): string[] | undefined {
+  const warnings = found.filter((warning) => warning !== undefined);
+  return warnings.length === 0 ? undefined : warnings;
+}
+
 /** Any string is a valid name, so an unlikely name gets a warning instead of an error. */
 export function nameWarning(name: string): string | undefined {
   const isSubject = /^[A-Z]+=/.test(name); // a certificate subject: CN=pump,O=plant

@@ -51,9 +51,14 @@ export interface GivenSetting {
 
 /** Returns the settings that were set explicitly. */
 export function givenSettings(loaded: LoadedConfig): GivenSetting[] {
+  return allSettings(loaded).filter(({ origin }) => origin !== 'default');
+}
+
+/** Returns the settings that have a value. The origin of those that were not set is `default`. */
+export function allSettings(loaded: LoadedConfig): GivenSetting[] {
   return settingsIn(loaded.config).flatMap((setting) => {
-    const { value, origin } = printable(setting, loaded);
-    return value === undefined || origin === undefined ? [] : [{ key: setting.path.join('.'), value, origin }];
+    const { value, origin = 'default' } = printable(setting, loaded);
+    return value === undefined ? [] : [{ key: setting.path.join('.'), value, origin }];
   });
 }
 

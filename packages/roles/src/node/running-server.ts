@@ -10,6 +10,7 @@ import {
   type Config,
   formatAddress,
   type HealthReport,
+  isWildcard,
   type LoadedConfig,
   limitedSignal,
   parseAddress,
@@ -84,8 +85,7 @@ export async function httpAddress(loaded: LoadedConfig): Promise<ServerAddress> 
   const server = isNamedByDirectory(loaded, 'http.bind') ? await readRunningServer(dataPath) : undefined;
   const noted = parseAddress(server?.addresses['http'] ?? '');
   if (noted) return { ...reachable(noted), token };
-  if (http.bind === 'off')
-    throw new RuntimeError('USAGE', 'http.bind is "off": the status is available only over HTTP');
+  if (http.bind === 'off') throw new RuntimeError('USAGE', 'http.bind is "off", so this server has no HTTP address');
   const address = { ...reachable(http.bind), token };
   if (isOnlyFromDirectory(loaded, 'http.bind') && !(await isServerOf(dataPath, address)))
     throw await noResponse(dataPath, server);
@@ -138,6 +138,38 @@ export async function withRunningAddresses(loaded: LoadedConfig): Promise<Config
   return { ...config, grpc: { ...config.grpc, bind } };
 }
 
+/** Whether the data directory belongs to a running server that has no HTTP port. */
+export async function isRunningWithoutHttp(loaded: LoadedConfig): Promise<boolean> {
+  const server = isNamedByDirectory(loaded, 'http.bind') ? await readRunningServer(loaded.config.data_path) : undefined;
+  return server?.addresses['grpc'] !== undefined && server.addresses['http'] === undefined;
+}
+
+/** Returns the gRPC address of the node that httpAddress() finds, even if it has no HTTP port. Errors: NO_ANSWER. */
+export async function grpcAddress(loaded: LoadedConfig): Promise<Address> {
+  const { grpc, http, meta, node_id: node, advertise_host: advertised } = loaded.config;
+  const bind = await grpcBind(loaded);
+  // The certificate of a cluster's node has the name under which its peers reach it.
+  if (grpc.tls.ca !== undefined && (meta.peers.size > 0 || meta.backend === 'etcd'))
+    return { host: meta.peers.get(node)?.host ?? advertised, port: bind.port };
+  // The node may be on another machine.
+  return reachable(isWildcard(bind.host) && http.bind !== 'off' ? { host: http.bind.host, port: bind.port } : bind);
+}
+
+async function grpcBind(loaded: LoadedConfig): Promise<Address> {
+  const { config, given } = loaded;
+  const isNamed = isNamedByDirectory(loaded, 'grpc.bind') && isNamedByDirectory(loaded, 'http.bind');
+  const server = isNamed ? await readRunningServer(config.data_path) : undefined;
+  const noted = parseAddress(server?.addresses['grpc'] ?? '');
+  if (noted) return noted;
+  const isOnlyNamed = isOnlyFromDirectory(loaded, 'grpc.bind');
+  if (!isOnlyNamed && (given.has('grpc.bind') || config.http.bind === 'off')) return config.grpc.bind;
+  if (config.http.bind === 'off') throw await noResponse(config.data_path, server);
+  const status = await fetchStatus(await httpAddress(loaded)).catch((error: unknown) => {
+    if (!errorMessage(error).includes('requires a login')) throw error;
+  });
+  return parseAddress(status?.addresses['grpc'] ?? '') ?? config.grpc.bind;
+}
+
 export async function fetchStatus(address: ServerAddress): Promise<ServerStatus> {
   const at = `http://${formatAddress(address)}`;
   // In this order, because /status updates the unreachable nodes that the health report names.
@@ -146,7 +178,7 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
     await fetchJson(`${at}/health/ready`, address),
   ];
   const [status, health] = await fetchBoth().catch((error: unknown) => {
-    throw new RuntimeError('NO_ANSWER', `no response from ${at}: ${errorMessage(error)}. ${ADVICE}`, {
+    throw new RuntimeError('NO_ANSWER', `no response from ${at}: ${errorMessage(error)}. ${NO_SERVER_ADVICE}`, {
       cause: error,
     });
   });
@@ -157,10 +189,11 @@ export async function fetchStatus(address: ServerAddress): Promise<ServerStatus>
     );
   // the same in every version
   if (status && 'dataPath' in status && health && 'status' in health) return { ...status, health } as ServerStatus;
-  throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${ADVICE}`);
+  throw new RuntimeError('NO_ANSWER', `another application is listening at ${at}. ${NO_SERVER_ADVICE}`);
 }
 
-const ADVICE = 'Is the server running? Specify its data directory (--data-path), or the settings it was started with';
+export const NO_SERVER_ADVICE =
+  'Is the server running? Specify its data directory (--data-path), or the settings it was started with';
 
 /** Fetches JSON. Returns undefined if the response is not JSON. Throws if the response is incomplete at the timeout. */
 export async function fetchJson(

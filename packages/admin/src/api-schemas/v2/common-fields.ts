@@ -48,6 +48,15 @@ export const PAGE = {
   cursor: z.string().optional().describe('The `nextCursor` of the previous page.'),
 };
 
+/** The limit that returns a whole list of WHOLE_PAGE. */
+export const ALL_ITEMS = { limit: 1_000_000 };
+
+/** The parameters of a list that is read whole for every page, so that one large page is the cheapest. */
+export const WHOLE_PAGE = {
+  limit: z.number().int().min(1).max(ALL_ITEMS.limit).default(100).describe('The maximum number of items.'),
+  cursor: PAGE.cursor,
+};
+
 /** The response of every list. */
 export const listOf = <Item extends z.ZodType>(item: Item) =>
   z.object({

@@ -2,6 +2,27 @@
 // modules, so that apps/dashboard can use it.
 
 export {
+  Ban,
+  BanList,
+  CreatedBan,
+  DeletedUser,
+  PermissionChange,
+  RuleSet,
+  RuleSetList,
+  RuleSetPreview,
+  User,
+  UserList,
+} from './access-control.js';
+export {
+  AuditEntry,
+  AuditEntryList,
+  ConfirmedLosses,
+  DataLoss,
+  DataLossList,
+  ReloadResult,
+  ShutdownResult,
+} from './administration.js';
+export {
   Client,
   ClientList,
   ClientState,

@@ -3,12 +3,14 @@
 import * as schemas from '../../api-schemas/index.js';
 import { jsonBody, queryOf } from '../request-validation.js';
 import type { ApiVersion, Route } from '../route.js';
+import { accessControlRoutes } from './access-control.js';
 import { toV1Error } from './errors.js';
 import { retainedRoutes } from './retained.js';
 import { silentTopicRoutes } from './silent-topics.js';
 
 const ROUTES: readonly Route[] = [
   // one line for each resource
+  ...accessControlRoutes,
   ...retainedRoutes,
   ...silentTopicRoutes,
 ];

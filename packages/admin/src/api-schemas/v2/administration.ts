@@ -1,0 +1,46 @@
+// The audit log, detected data losses, and the reload and shutdown of a node.
+
+import * as z from 'zod';
+import { listOf, nodeId, Result, timestamp } from './common-fields.js';
+
+export const AuditEntry = z.object({
+  id: z.string(),
+  createdAt: timestamp,
+  user: z.string().describe('A user, an API token, or the system user who ran a command.'),
+  source: z.string().describe('The address of the HTTP client, or the host on which the command ran.'),
+  message: z.string().describe('The change, without a subject: "removed the user ann".'),
+});
+export type AuditEntry = z.infer<typeof AuditEntry>;
+
+export const AuditEntryList = listOf(AuditEntry).describe('Newest first.');
+export type AuditEntryList = z.infer<typeof AuditEntryList>;
+
+export const DataLoss = z.object({
+  type: z
+    .enum(['messages', 'session', 'metadata', 'replicas'])
+    .describe('What was found damaged. `replicas`: the messages were stored only on nodes that were declared lost.'),
+  detectedAt: timestamp,
+  message: z.string(),
+  reason: z.string().optional(),
+  clientId: z.string().optional(),
+  shard: z.string().optional(),
+  startOffset: z.number().optional(),
+  endOffset: z.number().optional().describe('The first offset after the loss.'),
+  endOffsetExact: z.boolean().optional().describe('False if the loss may end before `endOffset`.'),
+});
+export type DataLoss = z.infer<typeof DataLoss>;
+
+export const DataLossList = listOf(DataLoss).describe('Oldest first.');
+export const ConfirmedLosses = Result.extend({ confirmed: z.array(DataLoss) });
+
+export const ReloadResult = Result.extend({
+  applied: z.array(z.string()).describe('The changed settings that are in effect.'),
+  restartRequired: z.array(z.string()).describe('The changed settings that take effect after a restart.'),
+  pending: z.array(z.string()).describe('Accepted, but not in effect yet, such as streams that other nodes lack.'),
+});
+export type ReloadResult = z.infer<typeof ReloadResult>;
+
+export const ShutdownResult = Result.extend({
+  nodeId,
+  deadlineSeconds: z.number().describe('The longest time that the shutdown takes.'),
+});

@@ -1,0 +1,89 @@
+// The client through which commands run operations. With `--url` it uses the HTTP API, and otherwise the local node.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import type { ServerStatus, Terminal } from '@robustmq/roles';
+import type { z } from 'zod';
+import type { ErrorCode, ProblemDetails } from '../api-schemas/v2/index.js';
+import type { Reports } from '../http-api/node-reports.js';
+import type { Operation } from '../operations/operation.js';
+
+export interface Transport {
+  /** Returns the output or the preview. Errors: OperationFailed; NO_ANSWER; MetaError. */
+  run(operation: Operation, input: unknown, dryRun: boolean): Promise<object>;
+  /** Returns the body of a top-level route. Errors: NO_ANSWER. */
+  report(name: 'brokers' | 'clients', matching: string): Promise<object>;
+  status(): Promise<ServerStatus>;
+}
+
+/** The timeouts of an operation on a server. A change may wait for a lease to expire or for an election. */
+export const timeoutOf = ({ method }: Pick<Operation, 'method'>): number => (method === 'GET' ? 15_000 : 120_000);
+
+type Input<Of extends Operation> = z.input<Of['input']>;
+type Output<Of extends Operation> = z.output<Of['output']>;
+
+/** The responses are not validated: the API only grows. Errors of all methods: those of Transport. */
+export class AdminClient {
+  readonly #connect: () => Promise<Transport>;
+  readonly #terminal: Pick<Terminal, 'confirm'>;
+  #connected: Promise<Transport> | undefined;
+
+  constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm'>) {
+    this.#connect = connect;
+    this.#terminal = terminal;
+  }
+
+  /** If the operation would destroy data, a terminal shows the loss and asks first. Errors: DECLINED. */
+  async call<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
+    if (operation.preview !== undefined)
+      await this.#terminal.confirm(async () => {
+        const { message, wouldDelete, warnings = [] } = await this.preview(operation, input);
+        return Object.keys(wouldDelete).length === 0 ? undefined : [message, ...warnings].join('\n');
+      });
+    return this.callConfirmed(operation, input);
+  }
+
+  /** Like call(), for a command that has obtained the confirmation itself. */
+  async callConfirmed<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
+    return (await (await this.#transport()).run(operation, input, false)) as Output<Of>;
+  }
+
+  async preview<Of extends Operation>(operation: Of, input: Input<Of>): Promise<z.output<Of['previewOutput']>> {
+    return (await (await this.#transport()).run(operation, input, true)) as z.output<Of['previewOutput']>;
+  }
+
+  /** Reports need neither the metadata nor the cluster's secret, and servers of earlier versions have them too. */
+  async report<Name extends 'brokers' | 'clients'>(name: Name, matching = ''): Promise<Reports[Name]> {
+    return (await (await this.#transport()).report(name, matching)) as Reports[Name];
+  }
+
+  async status(): Promise<ServerStatus> {
+    return (await this.#transport()).status();
+  }
+
+  #transport(): Promise<Transport> {
+    this.#connected ??= this.#connect();
+    return this.#connected;
+  }
+}
+
+const RUNTIME_CODES: Readonly<Partial<Record<ErrorCode, RuntimeError['code']>>> = {
+  INVALID_CONFIG: 'CONFIG_INVALID',
+  UNAVAILABLE: 'NO_ANSWER',
+  NODE_UNAVAILABLE: 'NO_ANSWER',
+  INTERNAL_ERROR: 'OPERATION_FAILED',
+};
+
+/** The error of an operation, with the exit code of a command. */
+export class OperationFailed extends RuntimeError {
+  readonly problem: ProblemDetails;
+
+  constructor(problem: ProblemDetails) {
+    const { code, status, detail, hint } = problem;
+    const isDenied = status === 401 || status === 403;
+    super(isDenied ? 'ACCESS_DENIED' : (RUNTIME_CODES[code] ?? 'USAGE'), hint ? `${detail} ${hint}` : detail);
+    this.problem = problem;
+  }
+}
+
+export const hasCode = (error: unknown, code: ErrorCode): error is OperationFailed =>
+  error instanceof OperationFailed && error.problem.code === code;

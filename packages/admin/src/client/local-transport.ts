@@ -1,0 +1,122 @@
+// Reaches the node that the configuration describes. An operation that needs only the metadata runs in the command, so
+// it works while that node is stopped. Others run on the node, over gRPC. If the node is stopped or runs an earlier
+// version, the command queries the cluster itself where the operation allows that.
+
+import { formatAddress, type LoadedConfig, listNodes, RuntimeError } from '@robustmq/node-runtime';
+import {
+  CLUSTER_RESPONSE_MS_MAX,
+  fetchJson,
+  fetchStatus,
+  grpcAddress,
+  httpAddress,
+  isRunningWithoutHttp,
+  NO_SERVER_ADVICE,
+  type ServerStatus,
+  withMetadata,
+  withRunningAddresses,
+} from '@robustmq/roles';
+import { systemClock as clock } from '@robustmq/stdx/clock';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { CommandRequest, CommandResponse } from '../http-api/command-requests.js';
+import type { Caller, Operation } from '../operations/operation.js';
+import { OperationFailed, type Transport, timeoutOf } from './admin-client.js';
+
+export interface LocalOptions {
+  readonly loaded: LoadedConfig;
+  readonly program: string;
+  readonly caller: Caller;
+}
+
+/** A node that is stalled for this long is bypassed. */
+const PING_MS_MAX = 3_000;
+
+/** The node has certainly not run the request. */
+class NotDelivered extends RuntimeError {}
+
+export function localTransport(options: LocalOptions): Transport {
+  const { loaded, caller } = options;
+  const hasHttp = loaded.config.http.bind !== 'off';
+  let ask: Promise<Ask> | undefined;
+  const askNode: Ask = async (request, timeoutMs) => {
+    ask ??= connect(loaded);
+    return (await ask)(request, timeoutMs);
+  };
+  /** The server may have no HTTP port although this configuration has one, if only its directory is given. */
+  const overHttp = async () => hasHttp && !(await isRunningWithoutHttp(loaded));
+  return {
+    run: async (operation, input, dryRun) => {
+      if (operation.needs === 'metadata') return runInCommand({ operation, input, dryRun }, options);
+      try {
+        if (operation.needs === 'cluster') await askNode({ ping: true }, PING_MS_MAX);
+        return await askNode({ operation: operation.name, input, dryRun, caller }, timeoutOf(operation));
+      } catch (error) {
+        if (!(error instanceof NotDelivered) || operation.needs === 'node') throw error;
+        return runInCommand({ operation, input, dryRun }, options);
+      }
+    },
+    report: async (name, matching) => {
+      if (!(await overHttp())) return askNode({ report: name, matching }, CLUSTER_RESPONSE_MS_MAX);
+      const address = await httpAddress(loaded);
+      await fetchStatus(address); // verify that it is a RobustMQ server
+      const url = `http://${formatAddress(address)}/${name}?${new URLSearchParams({ matching })}`;
+      const body = await fetchJson(url, { token: address.token, atMostMs: CLUSTER_RESPONSE_MS_MAX });
+      if (body !== undefined && (name === 'clients' ? name : 'answers') in body) return { missing: [], ...body };
+      throw new RuntimeError('NO_ANSWER', tooOld(formatAddress(address)));
+    },
+    status: async () =>
+      (await overHttp())
+        ? fetchStatus(await httpAddress(loaded))
+        : ((await askNode({ report: 'status', matching: '' }, CLUSTER_RESPONSE_MS_MAX)) as ServerStatus),
+  };
+}
+
+const tooOld = (address: string): string =>
+  `the server at ${address} runs an older version: restart it with this version, or run the command against another node`;
+
+type Ask = (request: CommandRequest, timeoutMs: number) => Promise<object>;
+
+async function connect(loaded: LoadedConfig): Promise<Ask> {
+  const { grpc } = loaded.config;
+  const address = await grpcAddress(loaded).then(formatAddress, (error: unknown) => {
+    throw error instanceof RuntimeError ? new NotDelivered(error.code, error.message) : error;
+  });
+  const { NodeCalls } = await import('@robustmq/node-runtime/rpc-nodes');
+  const { loadRpcTls } = await import('@robustmq/node-runtime/tls');
+  const calls = new NodeCalls({ secret: grpc.secret, credentials: (await loadRpcTls(grpc.tls))?.client });
+  return async (input, timeoutMs) => {
+    const response = (await calls.ask(address, { question: 'command', input, timeoutMs }).catch((error: unknown) => {
+      const why = errorMessage(error);
+      if (why.startsWith('its version')) throw new NotDelivered('USAGE', tooOld(address));
+      if (why.includes('shared secret')) throw new RuntimeError('ACCESS_DENIED', why);
+      const Failure = /^no connection|still starting/.test(why) || 'ping' in input ? NotDelivered : RuntimeError;
+      throw new Failure('NO_ANSWER', `the server at ${address} does not respond: ${why}. ${NO_SERVER_ADVICE}`);
+    })) as CommandResponse; // the response to this question
+    if ('problem' in response) throw new OperationFailed(response.problem);
+    return response.output;
+  };
+}
+
+async function runInCommand(
+  { operation, input, dryRun }: { readonly operation: Operation; readonly input: unknown; readonly dryRun: boolean },
+  { loaded, program, caller }: LocalOptions,
+): Promise<object> {
+  const config = await withRunningAddresses(loaded);
+  const { previewOperation, runOperation } = await import('../operations/run-operation.js');
+  const { OperationError } = await import('../operations/operation-error.js');
+  const { ClusterQueries } = await import('../peer-queries/peer-query-fan-out.js');
+  const { loadRpcTls } = await import('@robustmq/node-runtime/tls');
+  const { ClusterNodes } = await import('@robustmq/roles');
+  return withMetadata(config, async (meta) => {
+    if (operation.needs === 'cluster') await listNodes(meta); // without the metadata, no node would be queried
+    const nodes = new ClusterNodes({ config, tls: await loadRpcTls(config.grpc.tls), clock }, undefined, meta);
+    const cluster = new ClusterQueries(clock, () => nodes);
+    const services = { program, clock, config: () => config, meta: async () => meta, cluster };
+    return (dryRun ? previewOperation : runOperation)(operation, input, { services, caller }).catch(
+      (error: unknown) => {
+        throw error instanceof OperationError
+          ? new OperationFailed(error.withProgramName(program).problemDetails)
+          : error;
+      },
+    );
+  });
+}

@@ -1,0 +1,77 @@
+// The bodies of /status, /clients and /brokers. They work without the metadata.
+
+import { addressesOf, clientCount, describeClients, describeStorage, hasDashboard, type Node } from '@robustmq/roles';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+
+export const nodeReports = (node: Node, cluster: ClusterQueries) => ({
+  status: () => statusOf(node),
+  clients: (matching: string) => connectedClients(cluster, matching),
+  brokers: () => brokersOf(node, cluster),
+});
+
+export interface Reports {
+  readonly clients: Awaited<ReturnType<typeof connectedClients>>;
+  readonly brokers: Awaited<ReturnType<typeof brokersOf>>;
+}
+
+async function brokersOf(node: Node, cluster: ClusterQueries) {
+  const isBridging = node.facts.brokerInstance?.bridges !== undefined;
+  const [all, silent, asked] = await Promise.all([
+    cluster.query('broker', {}),
+    node.facts.silentNodes?.list() ?? [],
+    isBridging && cluster.query('bridges', {}),
+  ]);
+  const hasResponded = new Set(all.answers.map((response) => response.node)); // such a node has only lost the metadata
+  const silentNodes = silent.filter((one) => !hasResponded.has(one.node));
+  return { ...all, silentNodes, ...(asked ? { bridges: asked.answers } : {}) };
+}
+
+/** The body of /clients. It names the node of a client only if the cluster has several. */
+async function connectedClients(cluster: ClusterQueries, matching: string) {
+  const { answers, missing } = await cluster.query('connections', { matching });
+  const isStandalone = answers.length + missing.length === 1;
+  return {
+    total: answers.reduce((sum, { total }) => sum + total, 0),
+    clients: answers.flatMap(({ node, clients }) =>
+      clients.map((client) => ({ ...client, ...(!isStandalone && { node }) })),
+    ),
+    missing,
+  };
+}
+
+async function statusOf(node: Node): Promise<object> {
+  const { app, config, roles, steps, directory, health, facts } = node;
+  const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
+  const { activeBroker, serving } = facts.brokerInstance ?? {};
+  const metadata = facts.clusterHealth?.metadata;
+  const isSingleNode =
+    roles.has('meta') && roles.has('broker') && metadata?.voters.length === 1 && metadata.learners.length === 0;
+  return {
+    app: app.name,
+    version: app.version,
+    pid: process.pid,
+    cluster: config.cluster_name,
+    node: config.node_id,
+    roles: [...roles],
+    storage: config.storage.type,
+    dataPath: directory.path,
+    addresses: Object.fromEntries(addressesOf(node)),
+    activity: health.standsBy === undefined ? (steps.activity ?? 'serving') : `standing by: ${health.standsBy}`,
+    waitingFor: health.standsBy === undefined ? steps.waitingFor : undefined,
+    activeBroker,
+    connections: serving && clientCount(node),
+    brokers: serving?.broker.cluster,
+    streams: serving?.broker.streams.status,
+    processes: serving?.processes?.numbers,
+    metadata: isSingleNode ? undefined : metadata,
+    silentNodes,
+    backup,
+    dashboard: hasDashboard(node),
+    ...(serving
+      ? {
+          messages: describeStorage({ ...config, roles: [...roles] }, await serving.replicas()),
+          clients: describeClients(config),
+        }
+      : {}),
+  };
+}

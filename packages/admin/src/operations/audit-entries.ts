@@ -1,0 +1,29 @@
+import * as z from 'zod';
+import { PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { AuditEntryList } from '../api-schemas/v2/index.js';
+import { AuditLog } from './audit-log.js';
+import { defineOperation } from './operation.js';
+import { decodeCursor, encodeCursor } from './paging.js';
+
+export const listAuditEntries = defineOperation({
+  name: 'listAuditEntries',
+  summary: 'Lists the audit log',
+  method: 'GET',
+  path: '/audit',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject(PAGE),
+  output: AuditEntryList,
+  run: async ({ limit, cursor }, { meta, clock }) => {
+    const changes = await new AuditLog(await meta(), clock).newest(limit + 1, decodeCursor(cursor));
+    const last = changes.length > limit ? changes[limit - 1] : undefined;
+    const items = changes.slice(0, limit).map(({ id, atMs, who, from, what }) => ({
+      id,
+      createdAt: toTimestamp(atMs),
+      user: who,
+      source: from,
+      message: what,
+    }));
+    return { items, nextCursor: last && encodeCursor(last.id) };
+  },
+});

@@ -1,0 +1,91 @@
+import { loadClockSteps } from '@robustmq/meta-raft/client';
+import { BanStore, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
+import * as z from 'zod';
+import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { Ban, BanList, CreatedBan, Result } from '../api-schemas/v2/index.js';
+import { defineOperation } from './operation.js';
+import { asInvalidField, OperationError } from './operation-error.js';
+import { pageOf } from './paging.js';
+import { nameWarning, presentWarnings } from './user-name-warnings.js';
+
+/** A million days. */
+export const BAN_SECONDS_MAX = 86_400_000_000;
+
+const Target = z.strictObject({ kind: Ban.shape.kind, value: Ban.shape.value });
+
+const toBan = ({ kind, value, reason, untilMs }: StoredBan): Ban => ({
+  kind,
+  value,
+  reason,
+  expiresAt: toTimestamp(untilMs),
+});
+
+export const listBans = defineOperation({
+  name: 'listBans',
+  summary: 'Lists bans',
+  method: 'GET',
+  path: '/bans',
+  role: 'operate',
+  needs: 'metadata',
+  input: z.strictObject({
+    includeExpired: z.boolean().default(false).describe('Also lists bans that a node with a slower clock may enforce.'),
+    ...WHOLE_PAGE,
+  }),
+  output: BanList,
+  run: async (input, context) => {
+    const { clock, config } = context;
+    const meta = await context.meta();
+    if (!('node' in context)) await loadClockSteps({ meta, clock, node: config().node_id }); // a server has them
+    const store = new BanStore(meta, clock);
+    const bans = await (input.includeExpired ? store.listKept() : store.list());
+    return pageOf(bans.map(toBan), input, ({ kind, value }) => `${kind}/${value}`);
+  },
+});
+
+export const createBan = defineOperation({
+  name: 'createBan',
+  summary: 'Bans a client, a user or an address, and disconnects the matching clients',
+  method: 'POST',
+  path: '/bans',
+  status: 201,
+  role: 'operate',
+  needs: 'metadata',
+  input: Target.extend({
+    durationSeconds: z
+      .number()
+      .positive()
+      .max(BAN_SECONDS_MAX)
+      .optional()
+      .describe('If omitted, the ban is permanent.'),
+    reason: z.string().max(65_535).default('banned by an operator'),
+  }),
+  output: CreatedBan,
+  run: async ({ kind, value, reason, durationSeconds }, { meta, clock }) => {
+    const store = new BanStore(await meta(), clock);
+    const untilMs = durationSeconds && clock.wallTime() + Math.max(1, Math.round(durationSeconds * 1000));
+    const ban = { kind, value, reason, untilMs };
+    await store.add(ban).catch(asInvalidField('value'));
+    const message = `The ${kind} ${value} is banned on all nodes. Matching clients are disconnected.`;
+    return { ...toBan(ban), message, warnings: presentWarnings([nameWarning(value)]) };
+  },
+  audit: ({ kind, value }) => `banned the ${kind} ${value}`,
+});
+
+export const deleteBan = defineOperation({
+  name: 'deleteBan',
+  summary: 'Removes a ban',
+  method: 'DELETE',
+  path: '/bans/{kind}/{value}',
+  role: 'operate',
+  needs: 'metadata',
+  input: Target,
+  output: Result,
+  run: async ({ kind, value }, { meta, clock }) => {
+    if ((await new BanStore(await meta(), clock).remove({ kind, value })) === 'unknown')
+      throw new OperationError('NOT_FOUND', `The ${kind} ${value} was not banned.`);
+    return { message: `The ${kind} ${value} may connect again.` };
+  },
+  audit: ({ kind, value }) => `removed the ban of the ${kind} ${value}`,
+});
+
+export const banOperations = [listBans, createBan, deleteBan];

@@ -1,0 +1,93 @@
+// A loss is data that the broker found damaged, or data whose only replicas were on nodes declared lost. The health
+// check reports a loss until an operator confirms it.
+
+import { forgetLostRanges, type LostRange, lostRanges } from '@robustmq/journal-engine/client';
+import { type Loss, LossStore } from '@robustmq/mqtt-broker/access';
+import * as z from 'zod';
+import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { ConfirmedLosses, type DataLoss, DataLossList } from '../api-schemas/v2/index.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { type Context, defineOperation } from './operation.js';
+import { pageOf } from './paging.js';
+
+export const listLosses = defineOperation({
+  name: 'listLosses',
+  summary: 'Lists the data losses that no operator has confirmed',
+  method: 'GET',
+  path: '/losses',
+  role: 'view',
+  needs: 'metadata',
+  input: z.strictObject(WHOLE_PAGE),
+  output: DataLossList,
+  run: async (page, context) => pageOf(await allLosses(context), page, (loss) => loss.detectedAt + loss.message),
+});
+
+export const confirmLosses = defineOperation({
+  name: 'confirmLosses',
+  summary: 'Confirms all data losses, which clears the health warning and the metric',
+  method: 'POST',
+  path: '/losses/confirm',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({}),
+  output: ConfirmedLosses,
+  preview: async (_input, context) => {
+    const losses = await allLosses(context);
+    const damagedSessions = losses.filter(({ type }) => type === 'session').length;
+    const copies =
+      damagedSessions === 0 ? '' : `, and the saved records of ${plural(damagedSessions, 'damaged session')} deleted`;
+    return {
+      message: `${plural(losses.length, 'loss', 'losses')} would be confirmed${copies}.`,
+      wouldDelete: { damagedSessions },
+    };
+  },
+  run: async (_input, context) => {
+    const confirmed = await allLosses(context);
+    await new LossStore(await context.meta(), context.clock).confirm();
+    await forgetLostRanges(await context.meta());
+    return { message: `${plural(confirmed.length, 'loss is', 'losses are')} confirmed.`, confirmed };
+  },
+  audit: (_input, { confirmed: { length } }) =>
+    length === 0 ? undefined : `confirmed ${plural(length, 'loss', 'losses')}`,
+});
+
+async function allLosses({ meta, clock }: Context<'metadata'>): Promise<DataLoss[]> {
+  const damaged = await new LossStore(await meta(), clock).list();
+  return [...damaged.map(fromDamage), ...(await lostRanges(await meta())).map(fromLostRange)];
+}
+
+function fromDamage(loss: Loss): DataLoss {
+  const { kind: type, why: reason } = loss;
+  const detectedAt = toTimestamp(loss.atMs);
+  const found = `found ${detectedAt}${reason === undefined ? '' : `: ${reason}`}`;
+  if (loss.kind === 'metadata') return { type, detectedAt, reason, message: `the latest metadata changes, ${found}` };
+  if (loss.kind === 'session') {
+    const { clientId } = loss;
+    return {
+      type,
+      detectedAt,
+      reason,
+      clientId,
+      message: `the session of client ${JSON.stringify(clientId)}, ${found}`,
+    };
+  }
+  const { shard, from, to } = loss;
+  const message = `${to - from} messages of ${shard}, offsets ${from} to ${to - 1}, ${found}`;
+  return { type, detectedAt, reason, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
+}
+
+function fromLostRange({ shard, from, to, end, atMs }: LostRange): DataLoss {
+  const detectedAt = toTimestamp(atMs);
+  const range = `records of ${shard} from offset ${from} ${end === 'known' ? `to ${to - 1}` : 'on'}`;
+  return {
+    type: 'replicas',
+    detectedAt,
+    shard,
+    startOffset: from,
+    endOffset: to,
+    endOffsetExact: end === 'known',
+    message: `${range}, found ${detectedAt}: they were stored only on nodes that were declared lost`,
+  };
+}
+
+export const lossOperations = [listLosses, confirmLosses];
