@@ -68,11 +68,11 @@ async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContex
       process.kill(pid, 0); // throws without the permission
       await auditOffline({ ...config, data_path: dataPath }, stoppedNode(nodeId));
     }
+    // A second signal would end the graceful shutdown, so check again.
+    const current = await readRunningServer(dataPath);
     if (stop.aborted) return;
     onAsked(`process ${pid}`);
     print(isStopping ? `process ${pid} is already stopping …` : `stopping process ${pid} …`);
-    // A second signal would end the graceful shutdown, so check again.
-    const current = await readRunningServer(dataPath);
     if (current?.pid === pid && !current.isStopping) process.kill(pid, 'SIGTERM');
     await awaitExit(server, stopMsMax);
     return result({ message: 'stopped', stopped: true, nodeId, deadlineSeconds: stopMsMax / 1000 }, 'stopped');
