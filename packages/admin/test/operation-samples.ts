@@ -96,9 +96,56 @@ const ACCESS_CONTROL: Samples = {
   },
 };
 
+const message = 'Done.';
+const ofNode = (output: object = { message }) => ({ input: { nodeId: 2 }, output });
+const ofBridge = { input: { name: 'cloud' }, output: { message } };
+const member = { input: { nodeId: 4, address: 'node4:1228' }, output: { message } };
+
+/** Their effects are tested in cluster-operations.test.ts, api-tokens.test.ts and end to end. */
+const CLUSTER: Samples = {
+  listBridges: { input: {} },
+  retryBridge: ofBridge,
+  resendDeadLetters: ofBridge,
+  assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
+  deleteBridgeQueue: ofBridge,
+  drainNode: ofNode(),
+  resumeNode: ofNode(),
+  forgetNode: ofNode(),
+  removeNode: ofNode({ message, done: true, removedFromMetadata: true }),
+  rebalanceClients: { input: {}, output: { message, nodes: [{ nodeId: 1, disconnectedClients: 2 }] } },
+  listSettings: { input: {} },
+  listMembers: { input: {}, output: { items: [], backend: 'etcd', message } },
+  addMember: member,
+  updateMember: member,
+  removeMember: ofNode(),
+  transferLeadership: ofNode({ message, leaderId: 2, changed: true }),
+  getSnapshot: { input: {}, output: { filename: 'metadata.snapshot', content: [Buffer.from('1')] } },
+  listJournalNodes: { input: {} },
+  getJournalReplication: { input: {} },
+  drainJournalNode: ofNode({ message, blocked: false }),
+  resumeJournalNode: ofNode(),
+  removeJournalNode: ofNode(),
+  listBackups: { input: {} },
+  getBackupStatus: { input: {} },
+  startBackup: {
+    input: {},
+    output: { status: 'running', location: '/backup', host: 'a', startedAt: '2026-01-01T00:00:00Z', copiedBytes: 0 },
+  },
+  listTokens: { input: {} },
+  createToken: { input: { name: 'deploy', role: 'view' } },
+  revokeToken: async (api) => {
+    await api.call({ method: 'POST', path: '/tokens' }, { name: 'old', role: 'view' });
+    return { input: { name: 'old' } };
+  },
+};
+
 export const SAMPLES: Samples = {
   // one line for each resource
   ...ACCESS_CONTROL,
+  },
+};
+
+  ...CLUSTER,
   ...RETAINED_MESSAGES,
   ...STORED_MESSAGES,
   ...WATCHED_TOPICS,

@@ -1,5 +1,5 @@
 export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
-export { forgetNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
+export { forgetNode, isTrackedNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
 export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
 export {
   type Account,
@@ -7,6 +7,7 @@ export {
   preserveOwnership,
   serviceAccountOf,
 } from './data-directory/file-ownership.js';
+export { readKnownMembers } from './data-directory/member-address-cache.js';
 export {
   isNamedByDirectory,
   isOnlyFromDirectory,
@@ -58,6 +59,7 @@ export {
   describeMetadata,
   describePending,
   describeProcesses,
+  describeQuorum,
   describeStorage,
   describeStreams,
   describeUnderReplicated,

@@ -6,7 +6,7 @@ import type { HttpHandler } from '@robustmq/node-runtime';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { Download, type Services } from '../operations/operation.js';
-import { asOperationError, OperationError } from '../operations/operation-error.js';
+import { asOperationError, OperationError, unavailable } from '../operations/operation-error.js';
 import { checkRole, parseInput, previewOperation, runOperation, writeAuditEntry } from '../operations/run-operation.js';
 import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
@@ -49,7 +49,10 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
         },
       );
     requests.use(user);
+    if (identity?.isUnconfirmed && route.role !== undefined && route.role !== 'view')
+      throw unavailable('The metadata has no quorum, so API tokens have only the role view.', 'See `members list`.');
     if (route.role !== undefined) checkRole(route.role, identity);
+    if (route.isEventStream) endOnRevocation(response, identity);
     const { input, isDryRun } = await version.readInput(route, segments, request);
     const caller = { ...(identity ?? ANONYMOUS), address };
     const exchange: Exchange = {
@@ -86,6 +89,17 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
     }
     return true;
   };
+}
+
+/** If the watch fails, the stream's periodic login check still ends it. */
+function endOnRevocation(response: ServerResponse, identity: Identity | undefined): void {
+  if (response.destroyed) return;
+  const closed = new AbortController();
+  response.once('close', () => closed.abort());
+  identity?.untilRevoked?.(closed.signal).then(
+    () => (response.headersSent ? response.end() : response.destroy()),
+    () => {},
+  );
 }
 
 export async function errorResponse(

@@ -6,21 +6,29 @@
 import { createHash, createHmac, randomBytes, randomInt, timingSafeEqual } from 'node:crypto';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
+import { limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { Role } from '../api-schemas/index.js';
-import { OperationError } from '../operations/operation-error.js';
+import { ApiTokenStore, isExpired } from '../operations/api-token-store.js';
+import { OperationError, unavailable } from '../operations/operation-error.js';
 
 const KEY = 'dashboard/key';
 const CODES = 'dashboard/codes/';
 const CODE_MS = 3_600_000;
 const COOKIE_MS = 12 * 3_600_000;
+/** How long the check of a token waits for a quorum. */
+const QUORUM_MS_MAX = 2_000;
 /** Letters and digits that do not look alike. */
 const LETTERS = '23456789ABCDEFGHJKLMNPQRSTUVWXYZ';
 
 export interface Identity {
   readonly name: string;
   readonly role: Role;
+  /** Set if a token could not be checked with a quorum. Its role is then reduced to `view`. */
+  readonly isUnconfirmed?: true;
+  /** Set for a token. Resolves when it is revoked or the signal aborts. Errors: MetaError. */
+  readonly untilRevoked?: (signal: AbortSignal) => Promise<void>;
 }
 
 /**
@@ -48,7 +56,7 @@ export async function newCode(meta: MetaClient): Promise<string> {
 /** The code is in the URL fragment, which browsers do not send, so no proxy logs it. */
 export const loginUrl = (address: string, code: string): string => `http://${address}/#in=${code}`;
 
-/** Verifies login codes, passwords and cookies. */
+/** Verifies login codes, passwords, cookies and API tokens. */
 export class LoginSessions {
   readonly #meta: MetaClient;
   readonly #clock: Clock;
@@ -85,6 +93,29 @@ export class LoginSessions {
     throw new OperationError('ROLE_REQUIRED', `The password is correct, but ${name} has no dashboard role.`, {
       hint: 'Assign a role on any node: robust-server users add NAME --role view',
     });
+  }
+
+  /**
+   * Returns undefined if the token is unknown, revoked or expired. Without a quorum, this node may have missed a
+   * revocation, but monitoring must keep working. So its own replica then grants the role `view`. Errors: MetaError.
+   */
+  async identityOfToken(secret: string): Promise<Identity | undefined> {
+    const tokens = new ApiTokenStore(this.#meta);
+    const find = async (consistency: 'linearizable' | 'serializable') => {
+      const { signal, end } = limitedSignal({ afterMs: QUORUM_MS_MAX, clock: this.#clock });
+      const token = await tokens.find(secret, { signal, consistency }).finally(end);
+      return token && !isExpired(token, this.#clock.wallTime()) ? token : undefined;
+    };
+    const untilRevoked = (signal: AbortSignal) => tokens.untilRevoked(secret, signal);
+    try {
+      const token = await find('linearizable');
+      return token && { name: `token:${token.name}`, role: token.role, untilRevoked };
+    } catch {
+      const token = await find('serializable').catch(() => {
+        throw unavailable('The token cannot be checked, because the metadata is unavailable.');
+      });
+      return token && { name: `token:${token.name}`, role: 'view', isUnconfirmed: true };
+    }
   }
 
   /** Returns a signed cookie value and its lifetime. Errors: MetaError. */

@@ -148,3 +148,7 @@ export function basicLogin({
   const [name = '', ...rest] = login.toString(isUtf8(login) ? 'utf8' : 'latin1').split(':');
   return { name, password: rest.join(':') };
 }
+
+export function bearerToken({ authorization = '' }: IncomingHttpHeaders): string | undefined {
+  return /^bearer +(\S+)$/i.exec(authorization)?.[1];
+}

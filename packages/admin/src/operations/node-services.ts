@@ -1,3 +1,4 @@
+import { parseAddress } from '@robustmq/node-runtime';
 import { type Node, runningBroker } from '@robustmq/roles';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { Services } from './operation.js';
@@ -7,7 +8,12 @@ import { unavailable } from './operation-error.js';
 export const nodeServices = (node: Node, cluster: ClusterQueries): Services<'node'> => ({
   program: node.app.name,
   clock: node.clock,
-  config: () => node.reread.config ?? node.config,
+  config: () => {
+    const config = node.reread.config ?? node.config;
+    // If the default port was in use, another server may be listening there.
+    const bind = parseAddress(node.addresses.get('grpc') ?? '');
+    return bind ? { ...config, grpc: { ...config.grpc, bind } } : config;
+  },
   meta: async () => {
     if (node.facts.meta === undefined) throw unavailable('The metadata is not available yet.');
     return node.facts.meta;

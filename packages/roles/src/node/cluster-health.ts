@@ -43,6 +43,11 @@ export class ClusterHealth {
     return { ...members, offline };
   }
 
+  /** As of the last poll. */
+  get underReplicatedSegments(): number {
+    return this.#poll?.underReplicatedSegments ?? 0;
+  }
+
   /** Undefined while the cluster has its full redundancy. */
   get lostRedundancy(): Redundancy | undefined {
     return this.#lost;

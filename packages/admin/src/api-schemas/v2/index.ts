@@ -1,6 +1,8 @@
 // The schemas of /api/v2. An exported schema has its name in the OpenAPI document. This directory imports no Node.js
 // modules, so that apps/dashboard can use it.
 
+export { Backup, BackupList, BackupProgress, BackupRun, CreatedBackup } from './backups.js';
+export { Bridge, BridgeList, OrphanedBridgeQueue } from './bridges.js';
 export {
   Ban,
   BanList,
@@ -37,7 +39,10 @@ export { Diagnosis, DiagnosisCheck } from './diagnosis.js';
 export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-stream.js';
 export { BrokerEvent, EventList, EventType } from './events.js';
 export { API_V2, hasBody, httpRequest, ID_IN_QUERY, type Method } from './http-request.js';
+export { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from './journal.js';
 export { CurrentUser, LoginRequest } from './login.js';
+export { LeadershipTransfer, Member, MemberList, Quorum } from './members.js';
+export { NodeList, NodeRemoval, Rebalancing, Setting, SettingList } from './nodes.js';
 export {
   Alarm,
   AlarmList,
@@ -50,6 +55,7 @@ export {
   Recommendation,
 } from './overview.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
+export { ApiToken, ApiTokenList, CreatedApiToken } from './tokens.js';
 export {
   PendingStreamChange,
   QueuedMessage,

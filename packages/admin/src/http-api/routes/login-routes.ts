@@ -6,10 +6,11 @@ import { type Config, isLoopback } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { Login, LoginRequest } from '../../api-schemas/index.js';
+import { hashOfToken, TOKEN_PREFIX } from '../../operations/api-token-store.js';
 import { OperationError } from '../../operations/operation-error.js';
 import type { Identity, LoginSessions } from '../login-sessions.js';
 import { LoginThrottle } from '../login-throttle.js';
-import { basicLogin, cookieIn } from '../request-validation.js';
+import { basicLogin, bearerToken, cookieIn } from '../request-validation.js';
 import { type ApiRoute, route } from './legacy-route.js';
 
 export interface LoginDeps {
@@ -35,16 +36,33 @@ interface LoginApi {
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
 
-/** Browsers log in once and get a cookie. Other clients send Basic credentials with each request (RFC 7617). */
+/** Browsers log in once and get a cookie. Other clients send an API token or Basic credentials with each request. */
 export function createLoginApi(deps: LoginDeps): LoginApi {
   const { config, version, clock, logins } = deps;
   const throttle = new LoginThrottle(clock);
 
-  /** Errors: ENCRYPTION_REQUIRED, TOO_MANY_REQUESTS, INVALID_CREDENTIALS, ROLE_REQUIRED; MetaError. */
-  const check = async (given: LoginRequest, { socket }: IncomingMessage): Promise<Identity> => {
+  /** Returns the remote address. Errors: ENCRYPTION_REQUIRED. */
+  const safeAddress = ({ socket }: IncomingMessage): string => {
     const address = socket.remoteAddress ?? '';
     const isEncrypted = socket instanceof TLSSocket;
     if (config.http.login === 'safe' && !isEncrypted && !isLoopback(address.replace(/^::ffff:/, ''))) throw unsafe();
+    return address;
+  };
+
+  /** Each token is throttled like one user, so a revoked token in a busy script locks out no other. Errors: as below. */
+  const checkToken = async (token: string, request: IncomingMessage): Promise<Identity> => {
+    const account = { name: `token ${hashOfToken(token)}`, password: '' };
+    const identity = await throttle.attempt(safeAddress(request), account, () => logins().identityOfToken(token));
+    if (identity !== undefined) return identity;
+    throw new OperationError('INVALID_CREDENTIALS', 'The API token is unknown, revoked or expired.', {
+      hint: 'Create a token on any node: robust-server tokens create NAME --role view',
+      headers: { 'www-authenticate': 'Bearer realm="RobustMQ", error="invalid_token"' },
+    });
+  };
+
+  /** Errors: ENCRYPTION_REQUIRED, TOO_MANY_REQUESTS, INVALID_CREDENTIALS, ROLE_REQUIRED; MetaError. */
+  const check = async (given: LoginRequest, request: IncomingMessage): Promise<Identity> => {
+    const address = safeAddress(request);
     const identity = await throttle.attempt(address, given, async () =>
       'code' in given ? await logins().redeemCode(given.code) : await logins().userWith(given),
     );
@@ -98,11 +116,20 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
     }),
   ];
   const identify = async (request: IncomingMessage): Promise<Identity | undefined> => {
+    const token = bearerToken(request.headers);
+    if (token?.startsWith(TOKEN_PREFIX)) return await checkToken(token, request);
     const basic = basicLogin(request.headers);
     if (basic !== undefined) return await check(basic, request);
     const name = cookieName(config);
     const value = cookieIn(request.headers, SECURE_PREFIX + name) ?? cookieIn(request.headers, name);
-    return value === undefined ? undefined : await logins().identityIn(value);
+    if (value !== undefined) return await logins().identityIn(value);
+    // Any other token counts as a failed login, except for a JWT, which a single sign-on proxy may add.
+    if (token === undefined || token.includes('.')) return undefined;
+    return await throttle.attempt(
+      request.socket.remoteAddress ?? '',
+      { name: 'token ', password: '' },
+      async () => undefined,
+    );
   };
   return { routes, identify };
 }

@@ -1,0 +1,35 @@
+import * as z from 'zod';
+import { listOf, nodeId, Result } from './common-fields.js';
+
+export const JournalNode = z.object({
+  nodeId,
+  online: z.boolean(),
+  draining: z.boolean(),
+  segmentReplicas: z.number().describe('The segments of which the node stores a replica.'),
+  writtenShards: z.number().describe('The shards whose appends the node coordinates.'),
+  unreplicatedShards: z.number().describe('The shards that have their only replica on this node.'),
+  redundant: z.boolean().describe('The other nodes have enough replicas of all its segments to do without it.'),
+  filesToDelete: z.number().describe('Obsolete files that the node has not deleted yet.'),
+  failedDisks: z.array(z.string()).describe('The directories of its failed disks.'),
+});
+export type JournalNode = z.infer<typeof JournalNode>;
+
+export const JournalNodeList = listOf(JournalNode).describe('Sorted by id. Empty if no node runs the journal.');
+export type JournalNodeList = z.infer<typeof JournalNodeList>;
+
+export const JournalReplication = z.object({
+  replicationFactor: z.number().describe('The highest replication factor of any shard.'),
+  availableReplicas: z
+    .number()
+    .optional()
+    .describe('The usable replicas of the message shard that lacks the most. Absent for a single node.'),
+  underReplicatedSegments: z.number(),
+});
+export type JournalReplication = z.infer<typeof JournalReplication>;
+
+export const JournalDrain = Result.extend({
+  blocked: z
+    .boolean()
+    .describe('The node is marked for draining, but its data cannot move until you act on `message`.'),
+});
+export type JournalDrain = z.infer<typeof JournalDrain>;

@@ -1,0 +1,32 @@
+import * as z from 'zod';
+import { listOf, nodeId, Result, unreachableNodes } from './common-fields.js';
+import { NodeSummary } from './overview.js';
+
+export const NodeList = listOf(NodeSummary)
+  .extend({ unreachableNodes })
+  .describe('Sorted by id. Includes the nodes that do not respond.');
+export type NodeList = z.infer<typeof NodeList>;
+
+export const NodeRemoval = Result.extend({
+  done: z.boolean().describe('If false, repeat the request until the replicas have been re-created.'),
+  removedFromMetadata: z.boolean().describe('Whether this request removed the node from the metadata members.'),
+  remainingReplicas: z.number().optional().describe('Absent unless the node is a journal node.'),
+});
+export type NodeRemoval = z.infer<typeof NodeRemoval>;
+
+export const Rebalancing = Result.extend({
+  nodes: z.array(z.object({ nodeId, disconnectedClients: z.number() })).describe('Empty if the clients are balanced.'),
+});
+export type Rebalancing = z.infer<typeof Rebalancing>;
+
+export const Setting = z.object({
+  key: z.string().describe('The dotted name, such as `mqtt.acl.default`.'),
+  value: z.string().describe('The value as TOML. Secrets are redacted.'),
+  source: z.string().describe('A file and line, an environment variable, or a flag.'),
+});
+export type Setting = z.infer<typeof Setting>;
+
+export const SettingList = z
+  .object({ nodeId, items: z.array(Setting) })
+  .describe('The settings of the responding node that are set explicitly. All others have their defaults.');
+export type SettingList = z.infer<typeof SettingList>;

@@ -1,0 +1,181 @@
+// The bridges to other systems, and the queues of renamed or removed bridges.
+
+import { BridgeMetadataStore, clusterOrphans, type NodeBridges } from '@robustmq/roles';
+import * as z from 'zod';
+import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { type Bridge, BridgeList, type OrphanedBridgeQueue, Result } from '../api-schemas/v2/index.js';
+import type { Input } from '../peer-queries/peer-query-schemas.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { type Context, defineOperation } from './operation.js';
+import { OperationError, unavailable } from './operation-error.js';
+import { pageOf } from './paging.js';
+
+const name = z.string().max(256);
+const OfBridge = z.strictObject({ name: name.describe('The name in the configuration: `[bridges.NAME]`.') });
+const formerName = name.describe('The former name of the bridge.');
+
+export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number): Bridge => ({
+  name: bridge.name,
+  nodeId,
+  status: bridge.state === 'waiting' ? 'retrying' : bridge.state,
+  retryInMs: bridge.nextMs,
+  lastError: bridge.why,
+  lagMs: bridge.behindMs,
+  rejectedMessages: bridge.refused,
+});
+
+export const toOrphanedQueue = (queue: ReturnType<typeof clusterOrphans>[number]): OrphanedBridgeQueue => ({
+  name: queue.name,
+  nodeId: queue.node,
+  topicFilters: queue.filters,
+  queuedMessages: queue.queued,
+  lagMs: queue.behindMs,
+  deadLetters: queue.deadLetters,
+  growing: queue.isGrowing,
+  assignedTo: queue.deliveredBy,
+  message: queue.say,
+});
+
+export const listBridges = defineOperation({
+  name: 'listBridges',
+  summary: 'Lists the bridges to other systems',
+  method: 'GET',
+  path: '/bridges',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject(PAGE),
+  output: BridgeList,
+  run: async (page, { cluster }) => {
+    const { answers, missing } = await cluster.query('bridges', {});
+    const all = answers.flatMap(({ node, bridges }) => bridges.map((bridge) => toBridge(bridge, node)));
+    return {
+      // A bridge that is moving may be reported by two nodes.
+      ...pageOf(all, page, (bridge) => `${bridge.name}\0${bridge.nodeId}`),
+      orphanedQueues: clusterOrphans(answers).map(toOrphanedQueue),
+      unreachableNodes: toUnreachableNodes(missing),
+    };
+  },
+});
+
+export const retryBridge = defineOperation({
+  name: 'retryBridge',
+  summary: 'Retries a failing bridge immediately',
+  method: 'POST',
+  path: '/bridges/{name}/retry',
+  role: 'operate',
+  needs: 'cluster',
+  input: OfBridge,
+  output: Result,
+  run: async (input, context) => {
+    await queryOwner({ name: input.name, resend: false }, context);
+    return { message: `${input.name} retries now; \`bridges list\` shows the result.` };
+  },
+  audit: (input) => `retried the bridge ${input.name}`,
+});
+
+export const resendDeadLetters = defineOperation({
+  name: 'resendDeadLetters',
+  summary: 'Resends the dead letters of a bridge',
+  method: 'POST',
+  path: '/bridges/{name}/resend',
+  role: 'operate',
+  needs: 'cluster',
+  input: OfBridge,
+  output: Result,
+  run: async (input, context) => {
+    const { letters = 0, unrouted = 0, hasMore } = await queryOwner({ name: input.name, resend: true }, context);
+    const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter')}`;
+    const done =
+      letters === 0 && !hasMore
+        ? `${input.name} has no dead letters to resend.`
+        : `${input.name} resends ${count}; \`bridges list\` shows the progress.`;
+    return {
+      message: unrouted === 0 ? done : `${done} Not sent, because out has no route for their topics: ${unrouted}.`,
+    };
+  },
+  audit: (input) => `resent the dead letters of the bridge ${input.name}`,
+});
+
+async function queryOwner(request: Input<'retry bridge'>, { cluster }: Context<'cluster'>) {
+  const { answers, missing } = await cluster.query('retry bridge', request);
+  const response = answers.find(({ running }) => running.includes(request.name));
+  if (response !== undefined) return response;
+  const quoted = JSON.stringify(request.name);
+  const silent = missing.map(({ node }) => `node ${node}`).join(', ');
+  if (missing.length > 0)
+    throw unavailable(
+      `Bridge ${quoted} is not running on any reachable node; no response from ${silent}.`,
+      'Retry when all nodes respond and run this version.',
+    );
+  const running = answers.flatMap((one) => one.running).sort();
+  throw new OperationError('NOT_FOUND', `Bridge ${quoted} is not running; running: ${running.join(', ') || 'none'}.`, {
+    hint: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
+  });
+}
+
+export const assignBridgeQueue = defineOperation({
+  name: 'assignBridgeQueue',
+  summary: 'Assigns the queue and the dead letters of a renamed or removed bridge to another bridge',
+  method: 'POST',
+  path: '/bridges/{name}/deliver',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({ name: formerName, to: name.describe('The bridge that delivers the queue.') }),
+  output: Result,
+  run: async ({ name: former, to }, context) => {
+    const { running } = await findOrphan(former, context);
+    if (!running.includes(to))
+      throw new OperationError(
+        'NOT_FOUND',
+        `The bridge ${to} is not running; running: ${running.join(', ') || 'none'}.`,
+      );
+    await new BridgeMetadataStore(await context.meta()).assign(former, to);
+    return {
+      message: `${to} delivers the queue and dead letters of ${former} before its own queue; \`bridges list\` shows the progress.`,
+    };
+  },
+  audit: (input) => `assigned the queue of the bridge ${input.name} to ${input.to}`,
+});
+
+export const deleteBridgeQueue = defineOperation({
+  name: 'deleteBridgeQueue',
+  summary: 'Deletes the queue of a renamed or removed bridge',
+  method: 'DELETE',
+  path: '/bridges/{name}/queue',
+  role: 'admin',
+  needs: 'cluster',
+  input: z.strictObject({ name: formerName }),
+  output: Result,
+  preview: async (input, context) => {
+    const { queued, deadLetters = 0 } = (await findOrphan(input.name, context)).queue;
+    return {
+      message: `The queue of ${input.name} would be deleted, with up to ${plural(queued, 'message')} and ${plural(deadLetters, 'dead letter')}.`,
+      wouldDelete: { bridgeQueues: 1, queuedMessages: queued, deadLetters },
+    };
+  },
+  run: async (input, context) => {
+    const { node } = (await findOrphan(input.name, context)).queue;
+    // Delete the record first. Otherwise a bridge to which the queue is assigned would reconnect to the queue.
+    await new BridgeMetadataStore(await context.meta()).delete(input.name);
+    const { missing } = await context.cluster.query('end client', { id: `$bridge/${input.name}`, session: true });
+    const failed = missing.find((one) => one.node === node);
+    if (failed) throw unavailable(`Node ${node}, which has the queue, did not confirm the request: ${failed.reason}.`);
+    return { message: `The queue of ${input.name} is deleted.` };
+  },
+  audit: (input) => `deleted the queue of the bridge ${input.name}`,
+});
+
+/** Also returns the names of the running bridges. Errors: NOT_FOUND. */
+async function findOrphan(former: string, { cluster }: Context<'cluster'>) {
+  const { answers } = await cluster.query('bridges', {});
+  const orphans = clusterOrphans(answers);
+  const queue = orphans.find((one) => one.name === former);
+  if (queue) return { queue, running: answers.flatMap(({ bridges }) => bridges.map((bridge) => bridge.name)) };
+  const known = orphans.map((one) => one.name).join(', ') || 'none';
+  throw new OperationError(
+    'NOT_FOUND',
+    `${former} is not the queue of a renamed or removed bridge; such queues: ${known}.`,
+  );
+}
+
+export const bridgeOperations = [listBridges, retryBridge, resendDeadLetters, assignBridgeQueue, deleteBridgeQueue];

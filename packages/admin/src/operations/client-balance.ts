@@ -1,0 +1,13 @@
+import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
+
+export type BrokerClients = Pick<BrokerSummary, 'state' | 'clients'> & { readonly node: number };
+
+export const clientsOf = (brokers: readonly BrokerClients[]): number =>
+  brokers.reduce((sum, { clients }) => sum + clients, 0);
+
+/** Returns, for each node, how many more clients it has than the average. */
+export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, number> {
+  const serving = brokers.filter(({ state }) => state === 'serves');
+  const share = Math.ceil(clientsOf(serving) / serving.length);
+  return new Map(serving.flatMap(({ node, clients }) => (clients > share ? [[node, clients - share]] : [])));
+}

@@ -1,0 +1,269 @@
+// The members of the built-in metadata service, and its snapshot.
+
+import { listJournalNodes } from '@robustmq/journal-engine/client';
+import {
+  addLearner,
+  fetchSnapshot,
+  type MemberStatus,
+  type MembershipStatus,
+  MetaError,
+  memberAt,
+  transferLeadership as moveLeader,
+  removeMember as retireMember,
+  updateMember as setMemberAddress,
+} from '@robustmq/meta-raft/client';
+import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
+import { describeQuorum, quorumOf } from '@robustmq/roles';
+import { pause } from '@robustmq/stdx/pause';
+import * as z from 'zod';
+import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
+import { LeadershipTransfer, type Member, MemberList, Result } from '../api-schemas/v2/index.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import {
+  assertAllowed,
+  IN_ETCD,
+  type Membership,
+  memberIn,
+  membershipWithLeader,
+  readMembership,
+} from './membership.js';
+import { type Context, Download, defineOperation } from './operation.js';
+import { invalidField, OperationError, unavailable } from './operation-error.js';
+import { pageOf } from './paging.js';
+import * as quorum from './quorum-checks.js';
+
+/** How long the other members may take to learn of a new leader. */
+const ELECTION = { polls: 20, everyMs: 100 } as const;
+
+const MemberAddress = z.strictObject({
+  nodeId: nodeId.min(1),
+  address: z.string().max(300).describe('The host:port at which the other members reach its `grpc.bind`.'),
+});
+
+function toMember(member: MemberStatus, status: MembershipStatus): Member {
+  const { id, address, role, progress, error } = member;
+  return {
+    nodeId: id,
+    address,
+    role: id === status.leader ? 'leader' : role,
+    status: quorum.stateOf(member, status),
+    lagEntries: progress?.lag,
+    error,
+  };
+}
+
+export const listMembers = defineOperation({
+  name: 'listMembers',
+  summary: 'Lists the metadata members with the leader, the quorum and their lag',
+  method: 'GET',
+  path: '/members',
+  role: 'view',
+  needs: 'metadata',
+  input: z.strictObject(PAGE),
+  output: MemberList,
+  run: async (page, context) => {
+    if (context.config().meta.backend === 'etcd') return { items: [], backend: 'etcd' as const, message: IN_ETCD };
+    const { status } = await readMembership(context);
+    const members = status.members.map((member) => toMember(member, status));
+    const voters = quorum.votersOf(status).length;
+    const tolerance = quorum.failureTolerance(status);
+    const online = members.filter((member) => member.role !== 'learner' && member.status !== 'unreachable').length;
+    const refusal = quorum.checkLeader(status);
+    return {
+      ...pageOf(members, page, (member) => member.nodeId),
+      backend: 'embedded' as const,
+      leaderId: status.leader,
+      term: status.term,
+      quorum: {
+        available: refusal === undefined,
+        voters,
+        requiredVoters: quorumOf(voters),
+        healthyVoters: tolerance + quorumOf(voters),
+        failureTolerance: Math.max(0, tolerance),
+      },
+      message: refusal ? `${refusal.reason} ${refusal.advice}` : `${describeQuorum(online, voters)}.`,
+    };
+  },
+});
+
+export const addMember = defineOperation({
+  name: 'addMember',
+  summary: 'Adds a metadata member as a learner; it becomes a voter once it runs and has caught up',
+  method: 'POST',
+  path: '/members',
+  status: 201,
+  role: 'admin',
+  needs: 'metadata',
+  input: MemberAddress,
+  output: Result,
+  run: async (input, context) => {
+    const [id, address] = [input.nodeId, peerAddress(input.address)];
+    const membership = await membershipWithLeader(context);
+    const { status, leader } = membership;
+    const existing = status.members.find((member) => member.id === id);
+    if (existing)
+      throw new OperationError('CONFLICT', `Node ${id} is already a member, at ${existing.address}.`, {
+        hint: 'A new member needs an id that was never used. To correct an address, run `members update`.',
+      });
+    const occupant = await occupantOf(address, membership, context);
+    assertAllowed(quorum.checkAddressIsFree(status, { id, address, occupant }));
+    await addLearner({ id, address }, leader, context).catch(asRefusal);
+    const peers = [...status.members, { id, address }].map((member) => `${member.id} = "${member.address}"`);
+    return {
+      message: `Node ${id} is a learner, and becomes a voter once it has caught up. Start it with an empty data_path, node_id = ${id}, meta.join = true and meta.peers = { ${peers.join(', ')} }.`,
+    };
+  },
+  audit: (input) => `added node ${input.nodeId} at ${input.address} as a metadata member`,
+});
+
+export const updateMember = defineOperation({
+  name: 'updateMember',
+  summary: 'Changes the address of a metadata member',
+  method: 'PATCH',
+  path: '/members/{nodeId}',
+  role: 'admin',
+  needs: 'metadata',
+  input: MemberAddress,
+  output: Result,
+  run: async (input, context) => {
+    const [id, address] = [input.nodeId, peerAddress(input.address)];
+    const membership = await membershipWithLeader(context);
+    const { status, leader } = membership;
+    // The listed address may be a fallback from meta.peers, so an equal address is stored too.
+    const isSame = memberIn(status, id).address === address;
+    const occupant = await occupantOf(address, membership, context);
+    if (!isSame) assertAllowed(quorum.checkAddressChange(status, { id, address, occupant }));
+    await setMemberAddress({ id, address }, leader, context).catch(asRefusal);
+    const unverified = `Node ${id} does not respond at ${address} yet. Start it there, and check \`members list\`.`;
+    return {
+      message: `Node ${id} has the address ${address}. List it in meta.peers on all nodes.`,
+      warnings: occupant === undefined ? [unverified] : [],
+    };
+  },
+  audit: (input) => `changed the address of the metadata member ${input.nodeId} to ${input.address}`,
+});
+
+export const removeMember = defineOperation({
+  name: 'removeMember',
+  summary: 'Removes a metadata member for good, which also stops its process',
+  method: 'DELETE',
+  path: '/members/{nodeId}',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({ nodeId }),
+  output: Result,
+  preview: async ({ nodeId: id }, context) => {
+    const { member, warnings } = await planRemoval(id, context);
+    const stops = member.progress === undefined ? '' : ', and its process would stop';
+    return {
+      message: `Node ${id} would be removed from the metadata members${stops}. It could rejoin only with a new id and an empty data directory.`,
+      wouldDelete: { members: 1 },
+      warnings,
+    };
+  },
+  run: async ({ nodeId: id }, context) => {
+    const { via, warnings } = await planRemoval(id, context);
+    await retireMember(id, via, context).catch(asRefusal);
+    return { message: `Node ${id} is no longer a metadata member. Its id cannot be reused.`, warnings };
+  },
+  audit: (input) => `removed node ${input.nodeId} from the metadata members`,
+});
+
+async function planRemoval(id: number, context: Context<'metadata'>) {
+  const { status, at, leader } = await membershipWithLeader(context);
+  const member = memberIn(status, id);
+  assertAllowed(quorum.checkRemoval(status, member));
+  const remaining = quorum.votersOf(status).filter((voter) => voter.id !== id);
+  const journal = (await listJournalNodes(await context.meta())).find(({ node }) => node === id);
+  const warnings: string[] = [];
+  if (member.role === 'voter' && quorum.failureTolerance(status, remaining) === 0)
+    warnings.push(`With ${plural(remaining.length, 'voter')} left, one more failure loses the quorum.`);
+  if (journal !== undefined && journal.alone > 0)
+    warnings.push(
+      `Node ${id} has the only replica of ${plural(journal.alone, 'shard')}. Those messages are unavailable until it runs again without the meta role.`,
+    );
+  else if (journal !== undefined && journal.mode === 'serves')
+    warnings.push(`Node ${id} is still a journal node. Once it has stopped, run \`brokers remove ${id}\`.`);
+  // A leader that removes itself may stop before it responds.
+  const successor = id === status.leader ? quorum.successorIn(status)?.progress?.endpoint : undefined;
+  return { member, warnings, via: successor === undefined ? leader : at(successor) };
+}
+
+export const transferLeadership = defineOperation({
+  name: 'transferLeadership',
+  summary: 'Makes another voter the leader of the metadata',
+  method: 'POST',
+  path: '/members/transfer-leadership',
+  role: 'operate',
+  needs: 'metadata',
+  input: z.strictObject({ nodeId: nodeId.optional().describe('By default, the healthy voter with the least lag.') }),
+  output: LeadershipTransfer,
+  run: async (input, context) => {
+    const { status, leader } = await membershipWithLeader(context);
+    const target = input.nodeId === undefined ? quorum.successorIn(status) : memberIn(status, input.nodeId);
+    if (target === undefined)
+      throw new OperationError('CONFLICT', `No healthy voter can take over from node ${status.leader}.`, {
+        hint: 'See `members list`.',
+      });
+    if (target.id === status.leader)
+      return { message: `Node ${target.id} is already the leader.`, leaderId: target.id, changed: false };
+    assertAllowed(quorum.checkTransfer(status, target));
+    await moveLeader(target.id, leader, context).catch(asRefusal);
+    const leaderId = await electedLeader(context);
+    const warnings = leaderId === target.id ? [] : [`Node ${target.id} did not win the election.`];
+    return { message: `Node ${leaderId} is the leader.`, warnings, leaderId, changed: true };
+  },
+  audit: (_, { leaderId, changed }) =>
+    changed ? `transferred the leadership of the metadata to node ${leaderId}` : undefined,
+});
+
+async function electedLeader(context: Context<'metadata'>): Promise<number> {
+  for (let poll = 0; poll < ELECTION.polls; poll++) {
+    const { leader } = (await readMembership(context)).status;
+    if (leader !== undefined) return leader;
+    await pause(context.clock, ELECTION.everyMs);
+  }
+  throw unavailable('The leader has stepped down, but no successor is elected yet.', 'See `members list`.');
+}
+
+export const getSnapshot = defineOperation({
+  name: 'getSnapshot',
+  summary: 'Downloads a snapshot of the metadata for `restore`; it contains password hashes, but no messages',
+  method: 'GET',
+  path: '/snapshot',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({}),
+  output: Download,
+  run: async (_, context) => {
+    const { leader } = await membershipWithLeader(context);
+    return { filename: 'metadata.snapshot', content: fetchSnapshot(leader, context) };
+  },
+  audit: () => 'saved a snapshot of the metadata',
+});
+
+/** Errors: INVALID_REQUEST. */
+function peerAddress(text: string): string {
+  const address = parseAddress(text);
+  if (address === undefined || address.port === 0 || !/^[\w.:%-]+$/.test(address.host))
+    throw invalidField('address', 'must be host:port, such as node4.example.net:1228');
+  if (isWildcard(address.host)) throw invalidField('address', `other nodes cannot connect to ${address.host}`);
+  return formatAddress(address);
+}
+
+async function occupantOf(
+  address: string,
+  { status, at }: Membership,
+  { clock }: Context<'metadata'>,
+): Promise<quorum.Occupant> {
+  const found = await memberAt(at(address), { clock });
+  return found && (found.clusterId === status.clusterId ? found.id : 'another cluster');
+}
+
+/** The leader checks every change again. */
+function asRefusal(error: unknown): never {
+  const isRefused = error instanceof MetaError && (error.next === 'never' || error.code === 'UNHEALTHY');
+  throw isRefused ? new OperationError('CONFLICT', error.message) : error;
+}
+
+export const memberOperations = [listMembers, addMember, updateMember, removeMember, transferLeadership, getSnapshot];

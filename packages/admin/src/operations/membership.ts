@@ -1,0 +1,59 @@
+// Gives operations access to the members of the built-in metadata service. It does not use the metadata client, because
+// that needs a quorum.
+
+import { type AskedNode, fetchMembership, type MemberStatus, type MembershipStatus } from '@robustmq/meta-raft/client';
+import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import { metaEndpoints, readKnownMembers } from '@robustmq/roles';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Services } from './operation.js';
+import { OperationError, unavailable } from './operation-error.js';
+import { checkLeader, type Refusal } from './quorum-checks.js';
+
+export const IN_ETCD =
+  'The metadata is in an external etcd (meta.backend), so no node is a metadata member. Manage and back up etcd with its own tools.';
+
+export interface Membership {
+  readonly status: MembershipStatus;
+  /** Returns an address with the credentials of this cluster. */
+  readonly at: (address: string) => AskedNode;
+}
+
+/** Errors: CONFLICT with an external etcd; UNAVAILABLE if no member responds. */
+export async function readMembership({ config, clock }: Services<'metadata'>): Promise<Membership> {
+  const { meta, grpc, data_path: dataPath } = config();
+  if (meta.backend === 'etcd') throw new OperationError('CONFLICT', IN_ETCD);
+  const { secret } = grpc;
+  const credentials = (await loadRpcTls(grpc.tls))?.client;
+  const endpoints = [...metaEndpoints(config()), ...((await readKnownMembers(dataPath))?.addresses ?? [])];
+  const query = { endpoints, groups: meta.groups, secret, credentials };
+  const status = await fetchMembership(query, { clock }).catch((error: unknown) => {
+    throw unavailable(errorMessage(error), 'Start a majority of the nodes. A starting node waits for the quorum.');
+  });
+  return { status, at: (address) => ({ address, secret, credentials }) };
+}
+
+/** Errors: UNAVAILABLE without a leader, and those of readMembership(). */
+export async function membershipWithLeader(
+  services: Services<'metadata'>,
+): Promise<Membership & { readonly leader: AskedNode }> {
+  const { status, at } = await readMembership(services);
+  const refusal = checkLeader(status);
+  if (refusal) throw unavailable(refusal.reason, refusal.advice);
+  const endpoint = status.members.find(({ id }) => id === status.leader)?.progress?.endpoint;
+  if (endpoint === undefined) throw unavailable('The leader of the metadata is being removed.', 'Try again.');
+  return { status, at, leader: at(endpoint) };
+}
+
+/** Errors: NOT_FOUND. */
+export function memberIn({ members }: MembershipStatus, nodeId: number): MemberStatus {
+  const found = members.find(({ id }) => id === nodeId);
+  if (found) return found;
+  throw new OperationError('NOT_FOUND', `Node ${nodeId} is not a metadata member.`, {
+    hint: `The members are ${members.map(({ id }) => id).join(', ')}.`,
+  });
+}
+
+/** Errors: CONFLICT. */
+export function assertAllowed(refusal: Refusal | undefined): void {
+  if (refusal) throw new OperationError('CONFLICT', refusal.reason, { hint: refusal.advice });
+}

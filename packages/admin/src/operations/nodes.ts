@@ -1,0 +1,113 @@
+// The nodes of the cluster, and the clients that they serve.
+
+import { givenSettings, RuntimeError } from '@robustmq/node-runtime';
+import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
+import { forgetNode as untrackNode } from '@robustmq/roles';
+import * as z from 'zod';
+import { nodeId } from '../api-schemas/v2/common-fields.js';
+import { Rebalancing, Result, SettingList } from '../api-schemas/v2/index.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { aboveAverage } from './client-balance.js';
+import { removeNode } from './node-removal.js';
+import { assertOffline } from './offline-check.js';
+import { type Context, defineOperation } from './operation.js';
+import { OperationError } from './operation-error.js';
+
+const OfNode = z.strictObject({ nodeId });
+
+export const drainNode = defineOperation({
+  name: 'drainNode',
+  summary: 'Moves the clients of a node to its peers, and refuses new connections',
+  method: 'POST',
+  path: '/nodes/{nodeId}/drain',
+  role: 'operate',
+  needs: 'cluster',
+  input: OfNode,
+  output: Result,
+  run: async ({ nodeId: node }, context) => {
+    await sendOrder(node, { kind: 'drain' }, context);
+    return { message: `Node ${node} is draining.` };
+  },
+  audit: (input) => `drained node ${input.nodeId}`,
+});
+
+export const resumeNode = defineOperation({
+  name: 'resumeNode',
+  summary: 'Lets a drained node accept clients again',
+  method: 'POST',
+  path: '/nodes/{nodeId}/resume',
+  role: 'operate',
+  needs: 'cluster',
+  input: OfNode,
+  output: Result,
+  run: async ({ nodeId: node }, context) => {
+    await sendOrder(node, { kind: 'serve' }, context);
+    return { message: `Node ${node} accepts clients.` };
+  },
+  audit: (input) => `returned node ${input.nodeId} to service`,
+});
+
+export const rebalanceClients = defineOperation({
+  name: 'rebalanceClients',
+  summary: 'Disconnects clients from the nodes that have more than the average; the clients choose where to reconnect',
+  method: 'POST',
+  path: '/nodes/rebalance',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({}),
+  output: Rebalancing,
+  run: async (_, context) => {
+    const excess = aboveAverage((await context.cluster.query('broker', {})).answers);
+    for (const [node, count] of excess) await sendOrder(node, { kind: 'send away', count }, context);
+    const nodes = Array.from(excess, ([node, count]) => ({ nodeId: node, disconnectedClients: count }));
+    return { message: nodes.length === 0 ? 'The clients are balanced.' : `Disconnecting ${describe(nodes)}.`, nodes };
+  },
+  audit: (_, { nodes }) => (nodes.length === 0 ? undefined : `rebalanced the clients: ${describe(nodes)}`),
+});
+
+const describe = (nodes: Rebalancing['nodes']): string =>
+  nodes.map((node) => `${plural(node.disconnectedClients, 'client')} of node ${node.nodeId}`).join(', ');
+
+/** Errors: NOT_FOUND; CONFLICT if the node rejects the order. */
+async function sendOrder(node: number, order: BrokerOrder, { cluster }: Context<'cluster'>): Promise<void> {
+  await cluster.change(node, order).catch((error: unknown) => {
+    if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
+    const code = error.message.endsWith('not found') ? 'NOT_FOUND' : 'CONFLICT';
+    throw new OperationError(code, `Node ${node}: ${error.message}.`);
+  });
+}
+
+export const forgetNode = defineOperation({
+  name: 'forgetNode',
+  summary: 'Stops reporting an unreachable node; it is listed again if it restarts',
+  method: 'POST',
+  path: '/nodes/{nodeId}/forget',
+  role: 'operate',
+  needs: 'metadata',
+  input: OfNode,
+  output: Result,
+  run: async ({ nodeId: node }, context) => {
+    await assertOffline(node, context, `Node ${node} is running: it is removed from the list when it shuts down.`);
+    if (!(await untrackNode(await context.meta(), node)))
+      throw new OperationError('NOT_FOUND', `Node ${node} is not listed as unreachable; see \`brokers list\`.`);
+    return { message: `Node ${node} is no longer on the list.` };
+  },
+  audit: (input) => `forgot the unreachable node ${input.nodeId}`,
+});
+
+export const listSettings = defineOperation({
+  name: 'listSettings',
+  summary: 'Lists the settings of the responding node',
+  method: 'GET',
+  path: '/settings',
+  role: 'admin',
+  needs: 'node',
+  input: z.strictObject({}),
+  output: SettingList,
+  run: async (_, { node: { config, loaded } }) => ({
+    nodeId: config.node_id,
+    items: givenSettings(loaded).map(({ key, value, origin }) => ({ key, value, source: origin })),
+  }),
+});
+
+export const nodeOperations = [drainNode, resumeNode, rebalanceClients, forgetNode, removeNode, listSettings];

@@ -1,0 +1,32 @@
+// Checks that a node is offline, for operations that require this. A dead node stays registered until its leases expire.
+
+import { listJournalNodes } from '@robustmq/journal-engine/client';
+import { listNodes } from '@robustmq/node-runtime';
+import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
+import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import type { Services } from './operation.js';
+import { OperationError } from './operation-error.js';
+
+/** `ifRunning` is the error message for a node that responds. Errors: CONFLICT, NODE_STILL_REGISTERED; MetaError. */
+export async function assertOffline(node: number, services: Services<'metadata'>, ifRunning: string): Promise<void> {
+  const meta = await services.meta();
+  const registered = (await listNodes(meta)).find(({ nodeId }) => nodeId === node);
+  const isInJournal = (await listJournalNodes(meta)).some((one) => one.node === node && one.standing === 'live');
+  if (registered === undefined && !isInJournal) return;
+  const address = registered?.addresses['grpc'];
+  if (address !== undefined && (await responds(address, node, services)))
+    throw new OperationError('CONFLICT', ifRunning);
+  throw new OperationError('NODE_STILL_REGISTERED', `Node ${node} does not respond, but is still registered.`, {
+    hint: 'If it is down, its registration expires within about 10 seconds. If it is running, stop it first.',
+    retryAfterSeconds: 2,
+  });
+}
+
+async function responds(address: string, node: number, { config }: Services<'metadata'>): Promise<boolean> {
+  const { secret, tls } = config().grpc;
+  const calls = new NodeCalls({ secret, credentials: (await loadRpcTls(tls))?.client });
+  return await calls.broker(address, node).then(
+    () => true,
+    () => false,
+  );
+}

@@ -1,0 +1,98 @@
+import * as z from 'zod';
+import { HALF_CHARACTER, isWellFormed, PAGE, timeInput, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { type ApiToken, ApiTokenList, CreatedApiToken, Result, Role } from '../api-schemas/v2/index.js';
+import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
+import { defineOperation } from './operation.js';
+import { invalidField, OperationError } from './operation-error.js';
+import { pageOf } from './paging.js';
+
+const name = z
+  .string()
+  .max(128)
+  .regex(/^(?!\s)[^\p{Cc}]+(?<!\s)$/u, 'must not be empty, contain control characters, or begin or end with a space')
+  .refine(isWellFormed, HALF_CHARACTER)
+  .describe('The audit log shows it as `token:NAME`.');
+
+const toApiToken = (token: Omit<StoredToken, 'hash'>, nowMs: number): ApiToken => ({
+  name: token.name,
+  role: token.role,
+  createdAt: toTimestamp(token.createdMs),
+  createdBy: token.createdBy,
+  expiresAt: toTimestamp(token.expiresMs),
+  expired: isExpired(token, nowMs),
+});
+
+export const listTokens = defineOperation({
+  name: 'listTokens',
+  summary: 'Lists API tokens, without their secrets',
+  method: 'GET',
+  path: '/tokens',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject(PAGE),
+  output: ApiTokenList,
+  run: async (page, { meta, clock }) => {
+    const tokens = (await new ApiTokenStore(await meta()).list()).map((token) => toApiToken(token, clock.wallTime()));
+    return pageOf(tokens, page, (token) => token.name);
+  },
+});
+
+export const createToken = defineOperation({
+  name: 'createToken',
+  summary: 'Creates an API token, and returns its secret once',
+  method: 'POST',
+  path: '/tokens',
+  status: 201,
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({
+    name,
+    role: Role,
+    expiresAt: timeInput.optional().describe('By default, the token is valid until it is revoked.'),
+  }),
+  output: CreatedApiToken,
+  run: async (input, { meta, clock, caller }) => {
+    const createdMs = clock.wallTime();
+    const expiresMs = input.expiresAt === undefined ? undefined : Date.parse(input.expiresAt);
+    const token = { name: input.name, role: input.role, createdMs, createdBy: caller.name, expiresMs };
+    if (isExpired(token, createdMs)) throw invalidField('expiresAt', 'must be in the future');
+    const created = await new ApiTokenStore(await meta()).create(token);
+    if (created === 'exists')
+      throw new OperationError('CONFLICT', `The token ${input.name} already exists.`, {
+        hint: 'Choose another name, or revoke that token first.',
+      });
+    if (created === 'too many')
+      throw new OperationError('CONFLICT', `The cluster has reached its limit of ${TOKENS_MAX} tokens.`, {
+        hint: 'Revoke the tokens that are expired or unused.',
+      });
+    return { ...toApiToken(token, createdMs), token: created.secret };
+  },
+  audit: (_, token) =>
+    `created the API token ${token.name} with the role ${token.role}${token.expiresAt ? `, until ${token.expiresAt}` : ''}`,
+});
+
+const notFound = (token: string) => new OperationError('NOT_FOUND', `There is no token ${token}.`);
+
+export const revokeToken = defineOperation({
+  name: 'revokeToken',
+  summary: 'Revokes an API token',
+  method: 'DELETE',
+  path: '/tokens/{name}',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({ name }),
+  output: Result,
+  preview: async (input, { meta }) => {
+    const tokens = await new ApiTokenStore(await meta()).list();
+    if (!tokens.some((token) => token.name === input.name)) throw notFound(input.name);
+    const message = `The token ${input.name} would be revoked, and programs that use it would lose their access.`;
+    return { message, wouldDelete: { tokens: 1 } };
+  },
+  run: async (input, { meta }) => {
+    if (!(await new ApiTokenStore(await meta()).revoke(input.name))) throw notFound(input.name);
+    return { message: `The token ${input.name} is revoked.` };
+  },
+  audit: (input) => `revoked the API token ${input.name}`,
+});
+
+export const tokenOperations = [listTokens, createToken, revokeToken];
