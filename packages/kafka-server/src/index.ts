@@ -1,3 +1,1 @@
-export { type ClusterView, partitionOf, singleNodeView } from './api/cluster-view.js';
-export { type ApiHandler, handlerOf } from './api/handler.js';
-export { type KafkaServer, startKafkaServer } from './kafka-server.js';
+export { type KafkaNode, startKafkaNode } from './kafka-node.js';

@@ -28,22 +28,3 @@ export function topicHash(topicName: string): number {
 }
 
 export const partitionOf = (topicName: string, partitions: number): number => topicHash(topicName) % partitions;
-
-export interface SingleNodeOptions {
-  readonly nodeId: number;
-  /** Default: the address that the client connected to. */
-  readonly advertise: Readonly<Partial<Record<Endpoint['listener'], AdvertisedAddress | undefined>>>;
-  /** By stream name. Default: 1. */
-  readonly partitions: ReadonlyMap<string, number>;
-}
-
-export function singleNodeView({ nodeId, advertise, partitions }: SingleNodeOptions): ClusterView {
-  return {
-    partitionsOf: (stream) => partitions.get(stream) ?? 1,
-    brokers: (endpoint) => {
-      const { host, port } = advertise[endpoint.listener] ?? endpoint;
-      return [{ nodeId, host, port }];
-    },
-    leaderOf: () => nodeId,
-  };
-}

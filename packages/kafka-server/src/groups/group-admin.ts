@@ -14,13 +14,13 @@ import type { GroupState, Member } from './membership.js';
 export interface PartitionReport {
   readonly stream: string;
   readonly partition: number;
-  readonly memberId: string | null;
-  readonly committedOffset: number | null;
-  readonly endOffset: number | null;
+  readonly memberId?: string | undefined;
+  readonly committedOffset?: number | undefined;
+  readonly endOffset?: number | undefined;
   /** The offsets from the oldest unread message to the log end, including those of other partitions. */
-  readonly offsetLag: number | null;
-  /** The age of the oldest unread message; 0 if there is none. Both lags are null while they are unknown. */
-  readonly lagSeconds: number | null;
+  readonly offsetLag?: number | undefined;
+  /** The age of the oldest unread message; 0 if there is none. Both lags are absent while they are unknown. */
+  readonly lagSeconds?: number | undefined;
 }
 
 export interface GroupReport {
@@ -41,7 +41,7 @@ export interface ResetRequest {
 export interface OffsetChange {
   readonly stream: string;
   readonly partition: number;
-  readonly from: number | null;
+  readonly from?: number | undefined;
   readonly to: number;
 }
 
@@ -117,7 +117,7 @@ export class GroupAdmin {
         return invalid(`offset ${offset} is outside the stream ${name}: use an offset from ${start} to ${end}`);
       for (const [index, commit] of currentOffsets(storedIn(topic), topic, start).commits.entries())
         if (index === (partition ?? index))
-          changes.push({ stream: name, partition: index, from: commit?.offset ?? null, to: offset });
+          changes.push({ stream: name, partition: index, from: commit?.offset, to: offset });
     }
     return changes;
   }
@@ -139,12 +139,9 @@ export class GroupAdmin {
     return 'refused' in report || report.state === 'Empty' ? report : refusalOf(group, 'NON_EMPTY_GROUP');
   }
 
-  /** Returns the group as it was. */
-  async delete(group: string): Promise<GroupReport | Refusal> {
-    const report = await this.planDelete(group);
-    if ('refused' in report) return report;
+  async delete(group: string): Promise<{ readonly deleted: string } | Refusal> {
     const { error = 'NONE' } = await this.#send(group, { kind: 'delete' });
-    return error === 'NONE' ? report : refusalOf(group, error);
+    return error === 'NONE' ? { deleted: group } : refusalOf(group, error);
   }
 
   async #offsetOf({ stream }: Topic, to: Exclude<ResetRequest['to'], string>): Promise<number> {
@@ -171,7 +168,7 @@ export class GroupAdmin {
       const stored = offsets.find((one) => one.id === topic.id);
       if (stored === undefined && !subscribed.includes(topic.name)) continue;
       for (const position of await this.#positions(topic, stored))
-        partitions.push({ ...position, memberId: owners.get(`${topic.name} ${position.partition}`) ?? null });
+        partitions.push({ ...position, memberId: owners.get(`${topic.name} ${position.partition}`) });
     }
     const described = members.map(({ memberId, instanceId, clientId, host }) => ({
       memberId,
@@ -186,12 +183,12 @@ export class GroupAdmin {
   async #positions(topic: Topic, stored: TopicOffsets | undefined): Promise<Omit<PartitionReport, 'memberId'>[]> {
     const { reader, clock } = this.#deps;
     const bounds = await reader.bounds(topic.stream).catch(() => undefined);
-    const committed = currentOffsets(stored, topic, bounds?.start ?? 0).commits.map((commit) => commit?.offset ?? null);
+    const committed = currentOffsets(stored, topic, bounds?.start ?? 0).commits.map((commit) => commit?.offset);
     const unread = bounds && (await this.#scanner.scan(topic.stream, bounds, committed).catch(() => undefined));
     return committed.map((committedOffset, partition) => {
-      const position = { stream: topic.name, partition, committedOffset, endOffset: bounds?.end ?? null };
+      const position = { stream: topic.name, partition, committedOffset, endOffset: bounds?.end };
       const oldest = unread?.[partition] ?? 'unknown';
-      if (oldest === 'unknown' || !bounds) return { ...position, offsetLag: null, lagSeconds: null };
+      if (oldest === 'unknown' || !bounds) return position;
       if (oldest === 'none') return { ...position, offsetLag: 0, lagSeconds: 0 };
       const lagSeconds = Math.max(0, ageOf(clock, oldest.appendedAtMs)) / 1000;
       return { ...position, offsetLag: Math.max(1, bounds.end - oldest.offset), lagSeconds };

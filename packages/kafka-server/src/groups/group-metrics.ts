@@ -10,15 +10,15 @@ export interface GroupNumbers {
 
 export function registerGroupMetrics(metrics: MetricsRegistry, { rebalances, reports }: GroupNumbers): void {
   metrics.counter(
-    { name: 'robustmq_kafka_rebalances_total', help: 'Completed rebalances of Kafka consumer groups.' },
+    { name: 'kafka_rebalances_total', help: 'Completed rebalances of Kafka consumer groups.' },
     rebalances,
   );
-  metrics.gauge({ name: 'robustmq_kafka_group_members', help: 'Members of a Kafka consumer group.' }, () =>
+  metrics.gauge({ name: 'kafka_group_members', help: 'Members of a Kafka consumer group.' }, () =>
     reports().map(({ id, members }) => ({ labels: { group: id }, value: members.length })),
   );
   metrics.gauge(
     {
-      name: 'robustmq_kafka_group_lag_seconds',
+      name: 'kafka_group_lag_seconds',
       help: 'Age of the oldest message of a stream that a Kafka consumer group has not committed; 0 if there is none.',
     },
     () => reports().flatMap(lagSamples),
@@ -28,6 +28,6 @@ export function registerGroupMetrics(metrics: MetricsRegistry, { rebalances, rep
 function lagSamples({ id, partitions }: GroupReport): MetricSample[] {
   const longest = new Map<string, number>();
   for (const { stream, lagSeconds } of partitions)
-    if (lagSeconds !== null) longest.set(stream, Math.max(lagSeconds, longest.get(stream) ?? 0));
+    if (lagSeconds !== undefined) longest.set(stream, Math.max(lagSeconds, longest.get(stream) ?? 0));
   return Array.from(longest, ([stream, value]) => ({ labels: { group: id, stream }, value }));
 }

@@ -542,19 +542,19 @@ describe('administration', () => {
     await consumer.commit(10, 0);
     expect(await lags()).toEqual([
       [6990, 0],
-      [null, null],
+      [undefined, undefined],
     ]);
     await consumer.commit(0, 1);
     expect(await lags()).toEqual([
       [6990, 0],
-      [null, null],
+      [undefined, undefined],
     ]); // more than one scan reads
     await pass(20);
     expect(await lags()).toEqual([
       [6990, 20],
       [0, 0],
     ]);
-    const metric = () => cluster.node(1).gauges.get('robustmq_kafka_group_lag_seconds')?.();
+    const metric = () => cluster.node(1).gauges.get('kafka_group_lag_seconds')?.();
     expect(metric()).toEqual([{ labels: { group: 'lake', stream: 'sensors' }, value: expect.closeTo(20, -1) }]);
     await consumer.commit(7000, 0);
     cluster.log.end += 2 ** 32; // a restore
@@ -578,7 +578,7 @@ describe('administration', () => {
     await consumer.commit(15);
     expect(await cluster.finish(admin().planReset({ group: 'lake', to: 'latest' }))).toEqual([
       { stream: 'sensors', partition: 0, from: 15, to: 20 },
-      { stream: 'sensors', partition: 1, from: null, to: 20 },
+      { stream: 'sensors', partition: 1, to: 20 },
     ]);
     expect(await consumer.offsets(2)).toEqual([15, -1]);
     for (const [to, offset] of [

@@ -27,9 +27,9 @@ export class LagScanner {
   }
 
   /** `committed` and the result have an element for each partition. Errors: StorageError. */
-  async scan(stream: StreamInfo, bounds: StreamBounds, committed: readonly (number | null)[]): Promise<Unread[]> {
+  async scan(stream: StreamInfo, bounds: StreamBounds, committed: readonly (number | undefined)[]): Promise<Unread[]> {
     const cursors = committed.map((offset, partition) => {
-      if (offset === null) return undefined;
+      if (offset === undefined) return undefined;
       const key = `${stream.id} ${partition}/${committed.length} ${offset}`;
       const cursor: { key: string; next: number; found?: Unread } = {
         key,

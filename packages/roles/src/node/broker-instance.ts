@@ -2,6 +2,7 @@
 // so a restart disposes of one object and creates the next.
 
 import type { Bridge } from '@robustmq/bridges';
+import type { KafkaNode } from '@robustmq/kafka-server';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
 import type { Health, NodeMetrics, StartSteps } from '@robustmq/node-runtime';
@@ -55,6 +56,8 @@ export class BrokerInstance implements AsyncDisposable {
   serving: ServingBroker | undefined;
   /** Started after the listeners have opened. */
   bridges: RunningBridges | undefined;
+  /** Undefined without a Kafka listener. */
+  kafkaGroups: KafkaNode['groups'] | undefined;
   /** Runs operator commands. Undefined for a standalone broker. */
   drain: { readonly isDrained: boolean; follow(order: BrokerOrder): Promise<void> } | undefined;
   readonly #closeSteps: () => Promise<void>;

@@ -1,9 +1,14 @@
 // Serves streams to Kafka consumers. Its package is loaded only if a Kafka listener is configured.
 
+import { randomUUID } from 'node:crypto';
+import { firstOffsetAt } from '@robustmq/journal-engine/client';
 import { type ListenerOptions, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
-import { type Config, formatAddress, listenError, RuntimeError } from '@robustmq/node-runtime';
+import { type Config, formatAddress, isWildcard, listenError, RuntimeError } from '@robustmq/node-runtime';
+import { GroupForwarder } from '@robustmq/node-runtime/rpc-nodes';
+import { assert } from '@robustmq/stdx/assert';
 import type { BrokerInstance } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
+import { readRestoreRecord } from '../node/restore-record.js';
 import { tlsOf } from './listener-options.js';
 
 type KafkaListener = Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }> & { readonly name: string };
@@ -50,15 +55,36 @@ export async function startKafkaRole(
   if (listeners.length === 0) return undefined;
   const logger = log.child({ part: 'kafka' });
   for (const warning of kafkaWarnings(config)) logger.warn(warning);
-  const { singleNodeView, startKafkaServer } = await import('@robustmq/kafka-server');
-  const advertise = { plain: kafka.advertise, tls: kafka.tls.advertise };
-  const cluster = singleNodeView({ nodeId: config.node_id, advertise, partitions: kafkaPartitions(config) });
-  const server = await startKafkaServer(
-    { listeners, limits: { connectionsMax: kafka.max_connections } },
-    { broker, cluster, handlers: [], isAccepting: () => true, clock, logger, metrics: instance.metrics },
+  const { startKafkaNode } = await import('@robustmq/kafka-server');
+  const { meta } = node.facts;
+  assert(meta !== undefined, 'the metadata is connected before the broker starts');
+  const forwarder = new GroupForwarder({ secret: config.grpc.secret, credentials: node.tls?.client });
+  const grpcPort = Number(node.addresses.get('grpc')?.split(':').at(-1));
+  const bound = listeners[0]?.host ?? config.advertise_host;
+  const server = await startKafkaNode(
+    {
+      listeners,
+      limits: { connectionsMax: kafka.max_connections },
+      node: config.node_id,
+      rpc: formatAddress({ host: config.advertise_host, port: grpcPort }),
+      advertise: { plain: kafka.advertise, tls: kafka.tls.advertise },
+      defaultHost: isWildcard(bound) ? config.advertise_host : bound,
+      partitions: kafkaPartitions(config),
+      restoredMs: (await readRestoreRecord(meta)).firstOffset / firstOffsetAt(1),
+    },
+    {
+      broker,
+      meta,
+      forward: (to, request, signal) => forwarder.forward(to.rpc, to.node, request, signal),
+      randomId: randomUUID,
+      clock,
+      logger,
+      metrics: instance.metrics,
+    },
   ).catch((error: unknown) => {
     throw withSettingName(error, listeners);
   });
+  instance.kafkaGroups = server.groups;
   for (const listener of server.listeners)
     instance.addresses.set(listener.kind === 'tls' ? 'kafka_tls' : 'kafka', formatAddress(listener));
   instance.reloadable.push({
@@ -68,7 +94,13 @@ export async function startKafkaRole(
     },
     files: () => server.listeners.flatMap(({ files }) => files ?? []),
   });
-  return server;
+  return {
+    [Symbol.asyncDispose]: async () => {
+      instance.kafkaGroups = undefined;
+      await server[Symbol.asyncDispose]();
+      forwarder.close();
+    },
+  };
 }
 
 function withSettingName(error: unknown, listeners: readonly KafkaListener[]): unknown {

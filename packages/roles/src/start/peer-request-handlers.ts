@@ -16,6 +16,11 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
       if (facts.ask) return facts.ask(query, input);
       throw new RuntimeError('USAGE', 'it is still starting');
     },
+    coordinateGroup: async (request) => {
+      const groups = facts.brokerInstance?.kafkaGroups;
+      if (groups) return groups.onForwarded(request);
+      throw new RuntimeError('USAGE', 'it has no Kafka listener');
+    },
     broker: () => summaryOf(node),
     clients: (matching) => {
       const broker = runningBroker(node);
