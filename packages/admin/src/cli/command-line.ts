@@ -101,7 +101,7 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
       ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
       ...retainedCommands(open),
-      ...silentCommands(load, terminal),
+      ...silentCommands(open),
       ...configCommands(app, context, open),
       ...clientCommands({
         list: async (flags) => listClients(load(flags), flags, terminal),

@@ -1,54 +1,56 @@
 // The `silent` commands.
 
-import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
-import type { Done, SilentTopics } from '../api-schemas/index.js';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
+import type { SilentTopics } from '../api-schemas/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
 import { plural } from '../peer-queries/status-descriptions.js';
-import type { AccessTerminal } from './access-commands.js';
-import { callApi } from './api-client.js';
-import { warnOfMissingNodes } from './client-commands.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import type { AdminCommand, Open } from './command-context.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { withV1Fields } from './json-output.js';
 
 export const SILENT_GROUP = { silent: 'list, forget or resume topics that are no longer published' };
 
-export const silentCommands = (
-  load: (flags: ConfigFlags) => LoadedConfig,
-  { print, remark }: AccessTerminal,
-): Command<Promise<ExitCode>>[] => [
+export const silentCommands = (open: Open): AdminCommand[] => [
   command({
     typed: 'silent list',
     about: 'list up to 1,000 silent topics, grouped by client',
     args: {},
-    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+    flags: SERVER_FLAGS,
     examples: [{ typed: 'silent', does: 'show which topics have stopped, and for how long' }],
     run: async (flags) => {
-      const response = await callApi<SilentTopics>(load(flags), { method: 'GET', path: '/silent' });
-      print(flags.json ? JSON.stringify(response, undefined, 2) : formatSilentTopics(response));
-      warnOfMissingNodes(response.missing, remark);
-      return EXIT_CODES.ok;
+      const { client, result, warn } = open(flags);
+      const { listSilentTopics } = await import('../operations/watched-topics.js');
+      const { toV1SilentTopics } = await import('../http-api/v1/silent-topics.js');
+      const list = await client.call(listSilentTopics, { limit: 1000 });
+      const v1 = toV1SilentTopics(list);
+      result(withV1Fields(list, v1), formatSilentTopics(v1));
+      warn(list);
     },
   }),
   command({
     typed: 'silent forget <filter>',
     about: 'clear the alarms of topics, and stop watching those without a configured limit',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-    flags: CONFIG_FLAGS,
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
     examples: [{ typed: "silent forget 'cellar/freezer/#'", does: 'stop reporting a device that was removed' }],
     run: async ({ filter, ...flags }) => {
-      print((await callApi<Done>(load(flags), { method: 'POST', path: '/silent/forget', body: { filter } })).say);
-      return EXIT_CODES.ok;
+      const { client, result } = open(flags);
+      const { forgetWatchedTopics } = await import('../operations/watched-topics.js');
+      const output = await client.call(forgetWatchedTopics, { topicFilter: filter });
+      result(output, output.message);
     },
   }),
   command({
     typed: 'silent resume <filter>',
     about: 'watch forgotten topics again',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-    flags: CONFIG_FLAGS,
+    flags: SERVER_FLAGS,
     examples: [{ typed: "silent resume 'cellar/freezer/#'", does: 'undo silent forget' }],
     run: async ({ filter, ...flags }) => {
-      print((await callApi<Done>(load(flags), { method: 'POST', path: '/silent/resume', body: { filter } })).say);
-      return EXIT_CODES.ok;
+      const { client, result } = open(flags);
+      const { resumeWatchedTopics } = await import('../operations/watched-topics.js');
+      const output = await client.call(resumeWatchedTopics, { topicFilter: filter });
+      result(output, output.message);
     },
   }),
 ];
