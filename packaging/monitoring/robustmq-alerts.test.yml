@@ -188,6 +188,18 @@ tests:
               description: "Run robust-server bridges list."
   - interval: 1m
     input_series:
+      - { series: 'kafka_group_lag_seconds{job="robustmq",instance="a",group="lake",stream="sensors"}', values: 0x5 600x10 }
+    alert_rule_test:
+      - { alertname: RobustMQKafkaGroupLagging, eval_time: 8m }
+      - alertname: RobustMQKafkaGroupLagging
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { group: lake, stream: sensors, severity: warning }
+            exp_annotations:
+              summary: "The Kafka consumer group lake lags by 10m 0s in sensors"
+              description: "Run robust-server kafka groups. Delete the group if it is unused."
+  - interval: 1m
+    input_series:
       - { series: 'backup_last_success_timestamp_seconds{job="robustmq",instance="a"}', values: 60x3000 }
     alert_rule_test:
       - { alertname: RobustMQBackupTooOld, eval_time: 47h }

@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: "The bridge {{ $labels.bridge }} lags by {{ $value | humanizeDuration }}"
           description: "Run robust-server bridges list."
+      - alert: RobustMQKafkaGroupLagging
+        expr: max by (group, stream) (kafka_group_lag_seconds{job="robustmq"}) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The Kafka consumer group {{ $labels.group }} lags by {{ $value | humanizeDuration }} in {{ $labels.stream }}"
+          description: "Run robust-server kafka groups. Delete the group if it is unused."
       - alert: RobustMQSilentTopics
         expr: max(mqtt_silent_topics{job="robustmq"}) > 0
         labels: { severity: warning }
