@@ -142,9 +142,6 @@ const CLUSTER: Samples = {
 export const SAMPLES: Samples = {
   // one line for each resource
   ...ACCESS_CONTROL,
-  },
-};
-
   ...CLUSTER,
   ...RETAINED_MESSAGES,
   ...STORED_MESSAGES,
