@@ -28,6 +28,7 @@ const CATALOGUES = [
   ['journal-engine', 'JournalError', 'JOURNAL_ERRORS'],
   ['meta-raft', 'MetaError', 'META_ERRORS'],
   ['bridges', 'BridgeError', 'BRIDGE_ERRORS'],
+  ['kafka-wire', 'KafkaWireError', 'KAFKA_WIRE_ERRORS'],
   ['wal', 'WalError', 'WAL_ERRORS'],
 ];
 const OPTION_TABLES = 'packages/mqtt-broker/src/limits/option-tables.ts';

@@ -195,8 +195,8 @@ describe('a scripted Kafka broker', () => {
     onRequest = (socket, request) => {
       const name = request.subarray(24).toString();
       requests.push(name);
-      if (name === 'a') setImmediate(() => socket.write(Buffer.from([0, 0, 0, 6, 0, 0, 0, 0, 0, 1])));
-      else socket.write(Buffer.from([0, 0, 0, 6, 0, 0, 0, 0, 0, 2]));
+      if (name === 'a') setImmediate(() => socket.write(Buffer.from([0, 0, 0, 10, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0])));
+      else socket.write(Buffer.from([0, 0, 0, 10, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0]));
     };
     const { port } = server.address() as { port: number };
     const kafka = new KafkaConnection(await dialSocket({ host: '127.0.0.1', port }, undefined), clock);

@@ -3,12 +3,12 @@
 import { Duplex } from 'node:stream';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
-import { writeText } from '../src/kafka/requests.js';
 
 /** The leader has appended the records, but its replicas have not. */
 export const AFTER_APPEND = 20;
 const OUT_OF_ORDER = 45;
 
+const writeText = (writer: ByteWriter, text: string) => writer.u16(text.length).raw(Buffer.from(text));
 const readText = (reader: ByteReader) => String(reader.raw(reader.u16()));
 
 export class MemoryKafka {

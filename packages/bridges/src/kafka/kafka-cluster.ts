@@ -1,12 +1,12 @@
 // The producer's view of a Kafka cluster: the broker addresses, and a connection to each partition leader in use.
 
 import type { Duplex } from 'node:stream';
+import type { ProducerId } from '@robustmq/kafka-wire';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { ClosedByServer, KafkaConnection } from './kafka-connection.js';
-import type { ProducerId } from './record-batch.js';
 import {
   type Address,
   initProducerIdRequest,

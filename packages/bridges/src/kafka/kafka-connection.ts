@@ -1,12 +1,11 @@
 // A connection to one Kafka broker, with one request in flight at a time.
 
 import type { Duplex } from 'node:stream';
-import { ByteReader } from '@robustmq/stdx/byte-reader';
-import { ByteWriter } from '@robustmq/stdx/byte-writer';
+import { FrameSplitter } from '@robustmq/kafka-wire';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { BridgeError } from '../errors.js';
-import { type KafkaRequest, writeText } from './requests.js';
+import type { KafkaRequest } from './requests.js';
 
 /** The request timeout. */
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -15,7 +14,6 @@ const REQUEST_TIMEOUT_MS = 30_000;
  * decode to a larger length.
  */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
-const CLIENT_ID = 'robustmq';
 
 /** The broker closed the connection, which is how Kafka rejects a request that it cannot parse. */
 export class ClosedByServer extends BridgeError {}
@@ -23,8 +21,7 @@ export class ClosedByServer extends BridgeError {}
 export class KafkaConnection {
   readonly #stream: Duplex;
   readonly #clock: Clock;
-  #chunks: Buffer[] = [];
-  #bytes = 0;
+  readonly #frames = new FrameSplitter();
   #hasResponded = false;
   #pending: { readonly resolve: (response: Buffer) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
@@ -53,22 +50,16 @@ export class KafkaConnection {
     return response;
   }
 
-  async #send<Answer>({ api, version, body, read }: KafkaRequest<Answer>): Promise<Answer> {
+  async #send<Answer>({ frame, read }: KafkaRequest<Answer>): Promise<Answer> {
     if (this.#closedBecause !== undefined) throw this.#closedBecause;
     const response = new Promise<Buffer>((resolve, reject) => {
       this.#pending = { resolve, reject };
     });
-    const head = writeText(new ByteWriter(32).u32(0).u16(api).u16(version).u32(0), CLIENT_ID).finish();
-    head.writeUInt32BE(head.length - 4 + body.length);
-    this.#stream.cork();
-    this.#stream.write(head);
-    this.#stream.write(body);
-    this.#stream.uncork();
+    this.#stream.write(frame);
     const timeoutMessage = `the Kafka broker did not respond within ${REQUEST_TIMEOUT_MS / 1000} s`;
     const timer = this.#clock.setTimer(REQUEST_TIMEOUT_MS, () => this.close(timeoutMessage));
     try {
-      const bytes = await response;
-      return read(new ByteReader(bytes, 8)); // skip the length and the correlation id
+      return read(await response);
     } catch (cause) {
       throw cause instanceof BridgeError ? cause : new BridgeError('UNREACHED', NOT_KAFKA, { cause });
     } finally {
@@ -88,18 +79,15 @@ export class KafkaConnection {
   }
 
   #onBytes(chunk: Buffer): void {
-    this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
-    if (this.#bytes < 4) return;
-    if ((this.#chunks[0]?.length ?? 0) < 4) this.#chunks = [Buffer.concat(this.#chunks)];
-    const wanted = 4 + (this.#chunks[0]?.readUInt32BE() ?? 0);
-    if (wanted > RESPONSE_BYTES_MAX) this.close(NOT_KAFKA);
-    if (this.#bytes < wanted) return;
-    const response = Buffer.concat(this.#chunks);
-    this.#chunks = [];
-    this.#bytes = 0;
-    this.#hasResponded = true;
-    this.#pending?.resolve(response);
+    this.#frames.push(chunk);
+    try {
+      const response = this.#frames.next(RESPONSE_BYTES_MAX);
+      if (response === undefined) return;
+      this.#hasResponded = true;
+      this.#pending?.resolve(response);
+    } catch {
+      this.close(NOT_KAFKA);
+    }
   }
 }
 

@@ -5,6 +5,7 @@
 //     batch only if it has the same producer id, sequence number and length.
 //   - A rejected batch is bisected until the offending records are found.
 
+import { encodeRecordBatch, type KafkaRecord, type ProducerId } from '@robustmq/kafka-wire';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -14,7 +15,6 @@ import { DUPLICATE, describeTopicError, needsNewProducer, rejectionReason, UNKNO
 import type { KafkaCluster } from './kafka-cluster.js';
 import { ClosedByServer } from './kafka-connection.js';
 import { partitionOf } from './partitioner.js';
-import { encodeRecordBatch, type KafkaRecord, type ProducerId } from './record-batch.js';
 import type { TopicMetadata } from './topic-metadata.js';
 import { isTopicName } from './topic-name-validation.js';
 

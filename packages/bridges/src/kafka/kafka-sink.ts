@@ -1,6 +1,7 @@
 // The Kafka sink. Each message becomes a record whose key is its MQTT topic, so the messages of a topic stay in order
 // in one partition.
 
+import { type KafkaRecord, recordBytesMax } from '@robustmq/kafka-wire';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Deferral, Deferrals, Sink, SinkMessage, SinkWork } from '../contract/sink-interface.js';
@@ -8,7 +9,6 @@ import { BridgeError } from '../errors.js';
 import { describeTopicError } from './error-codes.js';
 import { KafkaCluster, type KafkaClusterDeps, type KafkaClusterOptions } from './kafka-cluster.js';
 import { KafkaProducer, type Outgoing } from './kafka-producer.js';
-import { type KafkaRecord, recordBytesMax } from './record-batch.js';
 import { TopicMetadata } from './topic-metadata.js';
 
 export interface KafkaOptions extends KafkaClusterOptions {
