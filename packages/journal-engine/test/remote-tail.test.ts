@@ -3,10 +3,18 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import { type AppendRecord, MemoryShardStorage, type ShardStorage, type StoredRecord } from '@robustmq/storage-adapter';
+import {
+  type AppendRecord,
+  MemoryShardStorage,
+  parseOffset,
+  type ShardStorage,
+  type StoredRecord,
+} from '@robustmq/storage-adapter';
+import { SimDisk } from '@robustmq/wal/testing';
 import { type JournalNode, NodeConnection } from '../src/client/node-connection.js';
 import { resolveRemoteStorageOptions } from '../src/client/remote-options.js';
-import { CLUSTER, JournalServer } from './rpc-server.js';
+import { startJournal } from '../src/start-journal.js';
+import { CLUSTER, createMemoryMeta, JournalServer, remoteOf } from './rpc-server.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {
@@ -127,4 +135,38 @@ describe('a tail', () => {
     await opened.splice(0, 1)[0]?.();
     expect(await listening).toBe('UNAVAILABLE');
   });
+});
+
+it('watch() receives the records of other clients, and a read does not return them after a trim', async () => {
+  const meta = createMemoryMeta({ clock });
+  const disk = new SimDisk(createPrng('disk'));
+  const journal = await startJournal(
+    { directory: '/journal', diskReserveBytes: 0 },
+    { disk, clock, meta: meta.connect() },
+  );
+  opened.push(() => journal.close());
+  const { node } = await serve(journal.storage);
+  const [own, peer] = [await remoteOf(() => [node], { clock, meta }), await remoteOf(() => [node], { clock, meta })];
+  opened.push(() => Promise.all([own.close(), peer.close()]));
+  const shard = await own.createShard('shard', { cleanup: 'keep' });
+  await peer.append(shard, [record('before')]);
+  const pages: string[] = [];
+  let notify = () => {};
+  const notified = () =>
+    new Promise<void>((resolve) => {
+      notify = resolve;
+    });
+  const subscribed = notified();
+  own.watch(shard, {
+    onEnd: () => notify(),
+    onPage: ({ from, records }) => void pages.push(`${from} ${records.map(({ payload }) => payload).join()}`),
+    demand: () => 'immediate',
+  });
+  await subscribed;
+  await own.append(shard, [record('own')]);
+  await Promise.all([notified(), peer.append(shard, [record('a'), record('b')])]);
+  expect(pages).toEqual(['2 a,b']);
+  await peer.trim(shard, parseOffset(4));
+  const read = own.read(shard, { from: parseOffset(2), maxRecords: 1, maxBytes: 1 });
+  await expect(read).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
 });

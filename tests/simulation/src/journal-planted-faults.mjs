@@ -160,6 +160,20 @@ export const JOURNAL_PLANTED_FAULTS = [
     changes: [['assertEnd(this.id, this.#nextOffset, ifEnd)', 'assertEnd(this.id, this.committedEnd, ifEnd)']],
   },
   {
+    name: 'stale-page',
+    what: 'a subscriber whose demand changes is sent a page from before its log end',
+    file: `${JOURNAL}/service/tail-stream.ts`,
+    changes: [['const from = old?.next ?? end;', 'const from = Math.max(0, (old?.next ?? end) - 1);']],
+  },
+  {
+    name: 'gap-in-page',
+    what: 'a page claims the omitted records before it',
+    file: `${JOURNAL}/service/tail-stream.ts`,
+    changes: [
+      ['subscription.id, page, from, next, end }', 'subscription.id, page, from: subscription.reported, next, end }'],
+    ],
+  },
+  {
     name: 'waits-for-a-disk-that-hangs',
     what: 'peers are not notified of a disk on which a write hangs',
     file: `${JOURNAL}/disk/hang-detector.ts`,

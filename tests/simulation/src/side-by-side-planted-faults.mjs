@@ -67,6 +67,22 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [['if (at.offset === dispatched.endOf(at.shard)) {', 'if (at.offset >= dispatched.endOf(at.shard)) {']],
   },
   {
+    name: 'stale-page',
+    what: 'a page that arrives late is dispatched, although its records already were',
+    from: 70,
+    seconds: 1,
+    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    changes: [["if (at.offset < this.#deps.dispatched.endOf(at.shard)) return 'taken';", '']],
+  },
+  {
+    name: 'gap-before-page',
+    what: 'a page is dispatched although the records before it are missing',
+    from: 70,
+    seconds: 1,
+    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    changes: [['const isNext = page.from <= this.#deps.dispatched.endOf(this.#shard);', 'const isNext = true;']],
+  },
+  {
     name: 'will-without-producer',
     what: 'a will that two brokers publish is delivered twice',
     from: 6,

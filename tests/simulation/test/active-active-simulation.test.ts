@@ -18,6 +18,11 @@ describe('active-active brokers under chaos', () => {
     expect(reports.filter(({ calls }) => calls.acknowledged > 50).length).toBeGreaterThan(SEEDS / 2);
   });
 
+  it('keep them when storage sends pages with the log ends', async () => {
+    const { run } = await reportsOf('--many-brokers', '--from', '70', '--seeds', '4', '--seconds', '15');
+    expect([run.code, run.lines.filter((line) => line.includes('VIOLATION'))]).toEqual([0, []]);
+  });
+
   it('keep them while their streams change', async () => {
     const { run } = await reportsOf('--many-brokers', '--from', '442', '--seeds', '4', '--seconds', '15');
     expect([run.code, run.lines.filter((line) => line.includes('VIOLATION'))]).toEqual([0, []]);

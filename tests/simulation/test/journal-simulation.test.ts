@@ -20,6 +20,7 @@ describe('the replicated journal under chaos', () => {
     const share = (happened: (report: JournalSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
     expect(share(({ calls }) => calls.acknowledged > 30)).toBeGreaterThan(0.8);
     expect(share(({ calls }) => calls.unknown > 0)).toBeGreaterThan(0.3);
+    expect(share(({ calls }) => calls.pages > 10)).toBeGreaterThan(0.1);
     expect(share(({ epochs }) => epochs > 3)).toBeGreaterThan(0.5);
     expect(share(({ repaired }) => repaired > 0)).toBeGreaterThan(0.3);
     expect(share(({ swaps }) => swaps > 0)).toBeGreaterThan(0.1);

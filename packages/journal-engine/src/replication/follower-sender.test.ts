@@ -12,8 +12,8 @@ const DISK = { node: 2, incarnation: 'disk' };
 const BATCH_BYTES = 100;
 const BATCHES = 100;
 
-/** Returns a follower that lacks `BATCHES` of the maximum message size, and the messages sent to it. */
-async function owing() {
+/** Returns a follower that lacks `count` batches of the maximum message size, and the messages sent to it. */
+async function owing(count = BATCHES) {
   const clock = new ManualClock();
   const sent: PushFrame[] = [];
   let receiver: PushReceiver | undefined;
@@ -41,13 +41,14 @@ async function owing() {
     fenced: () => {},
   };
   const follower = new Follower(DISK, push, owner);
-  for (let i = 0; i < BATCHES; i++) {
+  const add = (delayMs = 0) => {
     // no other member is read
     const batch = { position: owner.sentBytes, buffer: Buffer.alloc(BATCH_BYTES) } as StoredBatch;
     batches.push(batch);
     owner.sentBytes += BATCH_BYTES;
-    follower.add(batch);
-  }
+    follower.add(batch, delayMs);
+  };
+  for (let i = 0; i < count; i++) add();
   const answer = async (
     given: { kind: 'durable'; bytes: number } | { kind: 'refused'; reason: 'gap'; bytes: number },
   ) => {
@@ -55,8 +56,25 @@ async function owing() {
     await clock.advanceAndSettle(0);
   };
   await clock.advanceAndSettle(0);
-  return { clock, sent, push, follower, answer };
+  return { clock, sent, push, follower, answer, add };
 }
+
+it('as a spare, is sent a lone batch at once, and later ones within the delay', async () => {
+  const { clock, sent, answer, add } = await owing(0);
+  add(5);
+  await clock.advanceAndSettle(0);
+  expect(sent).toHaveLength(1);
+  add(5);
+  add(5);
+  await answer({ kind: 'durable', bytes: BATCH_BYTES });
+  expect(sent).toHaveLength(1);
+  await clock.advanceAndSettle(5);
+  expect(sent).toHaveLength(3);
+  add(5);
+  add(0); // the quorum needs it again
+  await clock.advanceAndSettle(0);
+  expect(sent).toHaveLength(5);
+});
 
 it('is sent a limited window, and more as it acknowledges', async () => {
   const { sent, push, follower, answer } = await owing();

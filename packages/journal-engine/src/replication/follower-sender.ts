@@ -5,9 +5,12 @@
 //     requested it.
 //   - In-flight data is bounded. When the replica rejects a message, it also rejects the following ones, and every
 //     rejection requests the same position. Only the first rejection triggers an immediate resend.
+//   - A spare replica, which the quorum does not need, gets small batches together. None waits longer than the delay
+//     that the writer allows, and the first one after a pause does not wait.
 //   - If a replica is busy, for example because its disk is full, resends back off to once a second.
 
 import { assert } from '@robustmq/stdx/assert';
+import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Replica } from '../model/meta-records.js';
 import type { PushAnswer, RefusalReason, SegmentKey } from '../model/replica-transport.js';
@@ -21,6 +24,8 @@ const BUSY_PAUSE_MAX_MS = 1_000;
  * Maximum messages in flight, in addition to the largest batch. 16 MiB is more than a disk writes between two syncs.
  */
 const MESSAGES_IN_FLIGHT_MAX = 16;
+/** Maximum bytes that are gathered for a spare replica. Beyond this, the cost of a message and a sync is negligible. */
+const GATHERED_BYTES_MAX = 64 * KiB;
 
 export interface FollowerOwner {
   readonly key: SegmentKey;
@@ -48,6 +53,9 @@ export class Follower implements PushedSegment {
   #droppedSinceMs: number | undefined;
   #pause: Timer | undefined;
   #busyPauseMs = BUSY_PAUSE_MS;
+  /** Set while batches are gathered for a spare replica. */
+  #gathering: Timer | undefined;
+  #lastSentMs = Number.NEGATIVE_INFINITY;
 
   constructor(replica: Replica, push: PeerPush, owner: FollowerOwner) {
     this.replica = replica;
@@ -78,11 +86,22 @@ export class Follower implements PushedSegment {
     };
   }
 
-  /** Sends a new batch of the segment. */
-  add({ buffer }: StoredBatch): void {
+  /** Sends a new batch of the segment. A small batch may wait until `delayMs` after the previous message. */
+  add({ buffer }: StoredBatch, delayMs = 0): void {
     if (!this.isActive) return;
+    const { clock, sentBytes } = this.#owner;
+    const nowMs = clock.now();
     this.#addUnacked(buffer.length);
-    this.#unackedSinceMs ??= this.#owner.clock.now();
+    this.#unackedSinceMs ??= nowMs;
+    const waitMs = this.#lastSentMs + delayMs - nowMs;
+    if (waitMs <= 0 || sentBytes - this.#sentTo > GATHERED_BYTES_MAX) this.#sendGathered();
+    else this.#gathering ??= clock.setTimer(Math.ceil(waitMs), () => this.#sendGathered());
+  }
+
+  #sendGathered(): void {
+    this.#gathering?.cancel();
+    this.#gathering = undefined;
+    this.#lastSentMs = this.#owner.clock.now();
     this.#send();
   }
 
@@ -128,6 +147,7 @@ export class Follower implements PushedSegment {
 
   end(): void {
     this.#pause?.cancel();
+    this.#gathering?.cancel();
     this.#addUnacked(-this.#unackedBytes);
     this.#sentTo = this.ackedBytes;
     this.#push.remove(this);
@@ -147,7 +167,7 @@ export class Follower implements PushedSegment {
 
   /** Sends unsent batches, up to the in-flight limit. */
   #send(): void {
-    if (!this.isActive || this.#pause || this.#sentTo === this.#owner.sentBytes) return;
+    if (!this.isActive || this.#pause || this.#gathering || this.#sentTo === this.#owner.sentBytes) return;
     assert(this.#sentTo >= this.ackedBytes, 'the sent position is not below the acknowledged position');
     const { messageBytes, largestBytes } = this.#push;
     const sentToMax = this.ackedBytes + largestBytes + MESSAGES_IN_FLIGHT_MAX * messageBytes;

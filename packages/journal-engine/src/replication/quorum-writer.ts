@@ -9,6 +9,8 @@
 //   - While `frozen`, nothing is committed or sent, so the end recorded in the metadata is final. Only the metadata
 //     response ends the freeze.
 //   - `deposed` is permanent. In-flight appends fail with UNKNOWN_OUTCOME.
+//   - While the local disk and the same followers commit quickly, the other followers are spares. They get batches
+//     together, which saves messages and syncs. If the quorum stalls, a spare has the batch within spareReplicaDelayMs.
 //   - A batch is retained until every active follower has it. A follower that lags too far is dropped.
 
 import { assert } from '@robustmq/stdx/assert';
@@ -33,7 +35,7 @@ export interface QuorumWriterDeps {
   readonly clock: Clock;
   readonly writer: WalBatchWriter<ShardLog>;
   readonly self: Replica;
-  readonly limits: RollLimits;
+  readonly limits: RollLimits & { readonly spareReplicaDelayMs: number };
   readonly pushTo: (replica: Replica) => PeerPush;
   /** Called when this node no longer writes the shard. */
   readonly deposed: (log: ShardLog) => void;
@@ -50,6 +52,7 @@ export interface QuorumOf {
 
 interface Uncommitted extends WaitingAppends {
   readonly batch: StoredBatch;
+  readonly sentMs: number;
 }
 
 /** `frozen`: the segment is being closed. `deposed`: another node may write the shard. */
@@ -65,6 +68,8 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #local: LocalReplica;
   #replicas: readonly Replica[];
   #followers: readonly Follower[] = [];
+  /** The followers that the last commit did not need, if it was quick. */
+  #spares: readonly Follower[] = [];
   #uncommitted: Uncommitted[] = [];
   /** The batches that followers may still need, in position order. */
   #retained: StoredBatch[] = [];
@@ -136,13 +141,15 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       return;
     }
     assert(batch.segment === this.#segment, 'the batch belongs to the open segment');
-    this.#uncommitted.push({ batch, ...waiting });
+    this.#uncommitted.push({ batch, appends: waiting.appends, bytes: waiting.bytes, sentMs: this.clock.now() });
     if (this.#state === 'frozen') return; // the batch moves to the next segment
     this.#retained.push(batch);
     assert(batch.position === this.#sentBytes, 'batches are sent contiguously');
     this.#sentBytes = batch.position + batch.buffer.length;
     this.#deps.writer.write(this.#log, batch, (error) => this.#settledHere(batch, error));
-    for (const follower of this.#followers) follower.add(batch);
+    const { spareReplicaDelayMs } = this.#deps.limits;
+    for (const follower of this.#followers)
+      follower.add(batch, this.#spares.includes(follower) ? spareReplicaDelayMs : 0);
     if (this.#followers.some(({ peerUnackedBytes }) => peerUnackedBytes > this.#deps.limits.followerBytesMax))
       this.#dropOverdue();
   }
@@ -319,9 +326,18 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
       };
       // Update the local replica before acknowledging the appends, so that its vote in a takeover covers them.
       this.#local.committedBytes = this.#end.bytes;
+      this.#spares = this.#sparesAfter(next);
       this.#log.commits.committed(batch, next);
     }
     this.#trimRetained();
+  }
+
+  #sparesAfter({ sentMs }: Uncommitted): readonly Follower[] {
+    const { bytes } = this.#end;
+    const isQuick = this.clock.now() - sentMs < this.#deps.limits.spareReplicaDelayMs / 2;
+    return isQuick && this.#segment.bytes >= bytes
+      ? this.#followers.filter(({ ackedBytes }) => ackedBytes < bytes)
+      : [];
   }
 
   #trimRetained(): void {

@@ -1,8 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
+import type { AppendedPage } from '@robustmq/storage-adapter';
 import type { CachedPageReader } from './cached-page-reader.js';
 import { DispatchedOffsets } from './dispatched-offsets.js';
-import type { MessagePage } from './message-page.js';
+import type { MessagePage, MessageRange } from './message-page.js';
 import { OrderedLogDispatcher } from './ordered-log-dispatcher.js';
 
 describe('A log with several writers', () => {
@@ -26,5 +27,82 @@ describe('A log with several writers', () => {
     page([7, 8], 9);
     await new Promise((resolve) => setImmediate(resolve));
     expect({ got, ends: dispatched.ends() }).toEqual({ got: [7, 8], ends: [9] });
+  });
+});
+
+describe('Pages that storage sends unasked', () => {
+  const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i);
+  const messagesOf = (from: number, next: number) => ({
+    messages: range(from, next).map((offset) => ({ offset, message: {} })),
+    next,
+  });
+  const settle = () => new Promise((resolve) => setImmediate(resolve));
+
+  function setUp() {
+    const reads: string[] = [];
+    const reader = {
+      clock: systemClock,
+      accept: (_: number, { from, next }: AppendedPage) => messagesOf(from, next),
+      read: async (_: number, { from, maxRecords }: MessageRange) => {
+        reads.push(`${from}-${from + maxRecords}`);
+        return messagesOf(from, from + maxRecords);
+      },
+    };
+    const got: number[] = [];
+    const awaited = new Set<number>();
+    const follower = new OrderedLogDispatcher({
+      reader: reader as unknown as CachedPageReader, // only what a single-shard reader calls
+      dispatched: new DispatchedOffsets([0]),
+      onRead: (_, { offset }) => got.push(offset) > 0 && awaited.has(offset),
+    });
+    const send = (from: number, next: number, payload = Buffer.alloc(1)) => {
+      const records = range(from, next).map((offset) => ({ offset, payload }));
+      follower.onPage(0, { from, next, records } as unknown as AppendedPage); // no other field is read
+    };
+    const store = (offset: number) => {
+      expect(follower.onStored({ shard: 0, offset })).toBe('now');
+      got.push(offset);
+    };
+    return { follower, reads, got, awaited, send, store };
+  }
+
+  it('are dispatched once and in order among local messages, without a read', async () => {
+    const { reads, got, send, store } = setUp();
+    send(0, 2);
+    send(1, 3);
+    send(4, 5);
+    send(6, 7);
+    store(3);
+    store(5);
+    await settle();
+    send(0, 2);
+    expect({ got, reads }).toEqual({ got: range(0, 7), reads: [] });
+  });
+
+  it('wait until the gap before them has been read', async () => {
+    const { follower, reads, got, send } = setUp();
+    send(3, 5);
+    follower.onGrown({ shard: 0, offset: 6 });
+    await settle();
+    expect({ got, reads }).toEqual({ got: range(0, 6), reads: ['0-3', '5-6'] });
+  });
+
+  it('are dropped and declined beyond the memory limit, and read later', async () => {
+    const { follower, reads, got, send } = setUp();
+    for (const offset of range(1, 10)) send(offset, offset + 1, Buffer.alloc(1024 * 1024));
+    expect(follower.demandOf(0)).toBe('none');
+    follower.onGrown({ shard: 0, offset: 10 });
+    await settle();
+    expect({ got, reads }).toEqual({ got: range(0, 10), reads: ['0-1', '5-10'] });
+    expect(follower.demandOf(0)).toBe('immediate');
+  });
+
+  it('may be batched only while nobody awaits their messages', () => {
+    const { follower, awaited, send } = setUp();
+    for (const offset of range(0, 40)) send(offset, offset + 1);
+    expect(follower.demandOf(0)).toBe('batched');
+    awaited.add(40);
+    send(40, 41);
+    expect(follower.demandOf(0)).toBe('immediate');
   });
 });

@@ -70,6 +70,8 @@ const LOST_FROM_SEED = 1_001;
 const CHECKPOINTS_FROM_SEED = 500;
 /** In each five hundred seeds, the streams of active-active brokers change from this seed on. */
 const STREAMS_FROM_SEED = 400;
+/** In each hundred seeds, storage sends pages with the log ends from this seed on, as the journal does. */
+const PAGES_FROM_SEED = 70;
 /** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
 const REWINDS_FROM_SEED = 10_000;
 /** All clients must be served within this time after the last fault. */
@@ -115,6 +117,7 @@ class BrokerSimulation {
     const owners = new Owners((what) => this.#violate(what));
     const far = { world, network: this.#network, prng: this.#prng.fork('services'), owners };
     this.#storage = new SharedStorage(far, newHost(STORAGE, 1));
+    this.#storage.sendsPages = seed % 100 >= PAGES_FROM_SEED;
     this.#meta = new SharedMeta(far, newHost(META, 1), seed);
     const say = (who: string, text: string) => this.#say(who, text);
     const find = (process: string) => this.#nodes.find((node) => node.process === process);

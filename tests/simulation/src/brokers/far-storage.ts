@@ -3,7 +3,9 @@
 
 import type { SimHost } from '@robustmq/meta-raft/testing';
 import type { Clock } from '@robustmq/stdx/clock';
+import type { Prng } from '@robustmq/stdx/prng';
 import {
+  type AppendListener,
   type AppendOptions,
   type AppendRecord,
   type AppendResult,
@@ -36,6 +38,9 @@ const HELD_MS_MAX = 4_000;
 const CLAIM_MS_MAX = 400;
 /** The retry delay for a rejected will, including the duration of an attempt. */
 const WILL_AGAIN_MS = 6_000;
+/** The probabilities that the records of an append are omitted, and that a page repeats earlier records. */
+const OMITTED_CHANCE = 0.3;
+const OVERLAP_CHANCE = 0.1;
 
 export class SharedStorage {
   readonly #deps: FarServiceDeps;
@@ -48,6 +53,8 @@ export class SharedStorage {
   readonly #withoutWills: { readonly fromMs: number; toMs: number }[] = [];
   /** If set, appends fail with this code and store nothing. */
   refusesAppends: 'DISK_FULL' | 'OVERLOADED' | undefined;
+  /** Whether watch() sends pages. They may be omitted, overlap, overtake each other or arrive long after a read. */
+  sendsPages = false;
 
   constructor(deps: FarServiceDeps, origin: SimHost) {
     this.#deps = deps;
@@ -107,6 +114,7 @@ class FarStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #owners: Owners;
   readonly #process: string;
+  readonly #prng: Prng;
   readonly #shared: SharedStorage;
   readonly #records: MemoryShardStorage;
   readonly #appends: FarService;
@@ -124,6 +132,7 @@ class FarStorage extends ShardStorage {
     const { losses } = shared;
     this.#owners = deps.owners;
     this.#process = `${host.id}/${host.life}`;
+    this.#prng = deps.prng;
     this.#shared = shared;
     this.#records = records;
     this.capabilities = records.capabilities;
@@ -213,6 +222,29 @@ class FarStorage extends ShardStorage {
     // Like the real drivers, report the current end too: a peer may have appended since this broker opened the shard.
     void this.#records.describeShard(shard).then(({ end }) => listener(end));
     return this.#records.onEnd(shard, (end) => void this.#calls.told().then(() => listener(end)));
+  }
+  protected override _watch(shard: ShardId, listener: AppendListener): () => void {
+    const stopEnds = this._onEnd(shard, listener.onEnd);
+    if (!this.#shared.sendsPages) return stopEnds;
+    let next: number | undefined;
+    const stopPages = this.#records.onEnd(shard, (end) => {
+      const start = next;
+      next = end;
+      if (start === undefined || listener.demand() === 'none' || this.#prng.chance(OMITTED_CHANCE)) return;
+      const from = (this.#prng.chance(OVERLAP_CHANCE) ? start - 1 : start) as Offset; // `start` is an end after a record
+      void this.#records.read(shard, { from, maxRecords: end - from, maxBytes: Number.POSITIVE_INFINITY }).then(
+        async (page) => {
+          await this.#calls.told();
+          if (next !== undefined) listener.onPage({ from, records: page.records, next: page.next });
+        },
+        () => {}, // trimmed
+      );
+    });
+    return () => {
+      next = undefined;
+      stopPages();
+      stopEnds();
+    };
   }
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {
     return this.#calls.call(() => this.#records.trim(shard, before));

@@ -137,7 +137,15 @@ class JournalSimulation {
     this.#objects = tier.chance(0.5) ? new SimObjects(world, tier.fork('store')) : undefined;
     this.#tierOracle = this.#objects && new TierOracle(this.#objects);
     const diskHangMs = this.#prng.fork('hang').pick([300, 5_000]);
-    const options = { ...randomOptions(setup, this.#replication), ...randomTierOptions(tier), diskHangMs };
+    // Every fourth seed has watchers and delays the spare replicas. The delay is long, so that it applies often.
+    const isLive = seed % 4 === 1;
+    const spareReplicaDelayMs = isLive ? 30 : 0;
+    const options = {
+      ...randomOptions(setup, this.#replication),
+      ...randomTierOptions(tier),
+      diskHangMs,
+      spareReplicaDelayMs,
+    };
     const { inflightBytesMax = 0, followerBytesMax = 0, replicaBytesMax = 0 } = options;
     this.#oracle = new JournalOracle({ inflightBytesMax, followerBytesMax, replicaBytesMax, appendBytesMax: 4 * KiB });
     this.#nodes = [...this.#hosts.values()].map((host) => this.#node(host, options));
@@ -149,6 +157,7 @@ class JournalSimulation {
       prng: this.#prng.fork('clients'),
       clients: setup.between(2, 6),
       pauseMs: setup.pick([10, 40, 150]),
+      watches: isLive,
       acknowledged: (shard, last) => this.#oracle.checkAcknowledged(this.#nodes, shard, last),
       seen: this.#seen,
       violated: (error) => this.#violate(error),

@@ -1,5 +1,7 @@
-// The clients of the simulated journal. They append with and without a producer, read (sim-reader.ts) and occasionally
-// trim. Each response is checked against the shard's history immediately. At the end, all responses are checked
+// The clients of the simulated journal. They append with and without a producer, read (sim-reader.ts), watch
+// (sim-watcher.ts) and occasionally trim.
+//
+// Each response is checked against the shard's history immediately. At the end, all responses are checked
 // together (history-anomaly-checker.ts). In compacted shards, the clients repeatedly overwrite and delete a few keys
 // while reading the whole shard (compacted-shard-checker.ts).
 
@@ -17,9 +19,10 @@ import {
 import { findAnomalies, type HistoryRecorder, type SendEvent } from '../history-anomaly-checker.js';
 import { CompactedShardChecker } from './compacted-shard-checker.js';
 import { type SeenRecord, ShardHistoryChecker, type WholeShard } from './shard-history-checker.js';
-import type { SimJournalNode } from './sim-journal-node.js';
+import type { JournalInstance, SimJournalNode } from './sim-journal-node.js';
 import { SimReader, textOf } from './sim-reader.js';
 import { callNode, writerOf } from './sim-rpc-call.js';
+import { SimWatcher } from './sim-watcher.js';
 
 export interface SimShard {
   readonly name: ShardId;
@@ -33,6 +36,8 @@ export interface SimClientsDeps {
   readonly shards: readonly SimShard[];
   readonly clients: number;
   readonly pauseMs: number;
+  /** Whether each client also watches its shard, unless the shard is compacted. */
+  readonly watches: boolean;
   readonly recordBytesMax: number;
   readonly acknowledged: (shard: string, lastOffset: number) => void;
   /** The recorded operations of all clients. */
@@ -57,7 +62,8 @@ export class SimClients {
   readonly #histories: ReadonlyMap<ShardId, ShardHistoryChecker>;
   readonly #deps: SimClientsDeps;
   readonly #seen: HistoryRecorder;
-  readonly calls = { acknowledged: 0, refused: 0, unknown: 0, reads: 0, scans: 0, trims: 0 };
+  readonly calls = { acknowledged: 0, refused: 0, unknown: 0, reads: 0, scans: 0, trims: 0, pages: 0 };
+  readonly #watchers = new Map<string, SimWatcher>();
   readonly #living: Promise<void>[] = [];
   #stopped = false;
   #values = 0;
@@ -82,6 +88,10 @@ export class SimClients {
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(this.#living);
+    for (const watcher of this.#watchers.values()) {
+      watcher.close();
+      this.calls.pages += watcher.pages;
+    }
   }
 
   /** Attempts one append on the shard's writer. Returns whether it was acknowledged. */
@@ -138,6 +148,10 @@ export class SimClients {
     const { name: shard } = prng.pick(shards);
     const history = this.#history(shard);
     const reader = new SimReader(client, shard, { ...this.#deps, seen: this.#seen, history });
+    if (this.#deps.watches && !(history instanceof CompactedShardChecker)) {
+      const deps = { world, nodes, history, prng: prng.fork('watch'), violated: this.#deps.violated };
+      this.#watchers.set(client, new SimWatcher(shard, client, deps));
+    }
     let sequence = 0;
     while (!this.#stopped) {
       await world.passed(-Math.log(1 - prng.next()) * pauseMs, { source: 'script' });
@@ -188,7 +202,17 @@ export class SimClients {
   async #attempt(shard: ShardId, { records, producer, node }: Append): Promise<SendEvent['outcome']> {
     if (!node) return { kind: 'refused' };
     const options = producer ? { producer } : {};
-    const answer = await callNode(node, ({ storage }) => storage.append(shard, records, options), this.#deps);
+    const watcher = producer && this.#watchers.get(producer.id);
+    const append = ({ storage }: JournalInstance) => {
+      const appended = storage.append(shard, records, options);
+      if (watcher)
+        appended.then(
+          ({ firstOffset }) => watcher.onStored(node, firstOffset, records),
+          () => {},
+        );
+      return appended;
+    };
+    const answer = await callNode(node, append, this.#deps);
     if (answer.kind === 'answer') {
       const { firstOffset, lastOffset } = answer.value;
       assert(lastOffset - firstOffset + 1 === records.length, 'offsets of an append follow each other');
