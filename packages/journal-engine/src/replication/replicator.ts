@@ -44,6 +44,7 @@ import type { RollLimits } from './slow-replica-roll-policy.js';
 export interface ReplicatorOptions extends RollLimits {
   readonly tendIntervalMs: number;
   readonly closeGraceMs: number;
+  readonly spareReplicaDelayMs: number;
 }
 
 export interface ReplicatorDeps {
