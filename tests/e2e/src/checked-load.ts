@@ -24,7 +24,10 @@ export interface LoadReport {
 }
 
 export interface LoadOptions {
-  /** The delay between an acknowledgement and the next publish. Default: none. */
+  /**
+   * The interval at which a publisher refills its window. Default: after each acknowledgement. The messages of an
+   * interval are sent together, because a replicated append costs about as much for one message as for a window.
+   */
   readonly pauseMs?: number;
   /** In seconds. A client fails over after 1.5 times this interval without traffic. */
   readonly keepalive?: number;
@@ -49,6 +52,7 @@ class Publisher {
   readonly #plan: PublisherPlan;
   #sequence = 0;
   #state: 'running' | 'stopping' = 'running';
+  #interval: Promise<unknown> | undefined;
   readonly #workers: Promise<void>[];
 
   constructor(client: MqttClient, plan: PublisherPlan) {
@@ -83,8 +87,15 @@ class Publisher {
         .then(() => 'acknowledged', outcomeOf);
       if (outcome === 'acknowledged') this.acknowledged.push(payload);
       else if (outcome === 'refused') this.refused++;
-      if (pauseMs > 0) await pause(pauseMs);
+      if (pauseMs > 0) await this.#nextInterval();
     }
+  }
+
+  #nextInterval(): Promise<unknown> {
+    this.#interval ??= pause(this.#plan.pauseMs).then(() => {
+      this.#interval = undefined;
+    });
+    return this.#interval;
   }
 }
 

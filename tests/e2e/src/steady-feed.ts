@@ -5,7 +5,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { cleanups, DASHBOARD } from './clients.js';
 
-const EVERY_MS = 20;
+const EVERY_MS = 100;
 
 /** Numbers the feeds, because unacknowledged messages of one feed may be delivered to the next. */
 let feeds = 0;

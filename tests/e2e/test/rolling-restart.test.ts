@@ -9,7 +9,7 @@ const NODES = [1, 2, 3];
 it('a rolling restart: each client reconnects once per stopping node, and no message is lost', async () => {
   const set = { 'mqtt.cluster.drain_delay_seconds': '0' };
   await using cluster = await ServingTogether.start(NODES, set);
-  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 50 }); // the nodes share one machine
+  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
   for (const node of NODES) {
     await load.goesOn();
     const before = load.reconnects;
