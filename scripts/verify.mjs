@@ -12,7 +12,6 @@ const steps = [
   ['generated code is what the protos say', 'pnpm', ['gen:check']],
   ['the reference is what the code says', process.execPath, ['scripts/reference.mjs', '--check']],
   ['build, types, tests, tidiness', process.execPath, ['scripts/bootstrap.mjs', 'test-all']],
-  ['packages are fit to publish', process.execPath, ['scripts/publint.mjs']],
 ];
 
 const failed = [];

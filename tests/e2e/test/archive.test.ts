@@ -125,11 +125,14 @@ describe('the archive', () => {
     90_000,
   );
 
-  it('the standalone libraries have no workspace-only references', async () => {
+  it('the standalone libraries pass publint, and have no workspace-only references', async () => {
     const libraries = join(scratch, 'libraries');
     const files = await readdir(libraries);
     expect(files).toContainEqual(expect.stringMatching(/^robustmq-mqtt-broker-/));
     for (const file of files) {
+      const publint = ['run', join(libraries, file), '--strict'];
+      const report = spawnSync(join(repositoryRoot, 'node_modules/.bin/publint'), publint, { encoding: 'utf8' });
+      expect(report.status === 0 ? '' : report.stdout + report.stderr).toBe('');
       const { stdout } = await run('tar', ['-xzOf', join(libraries, file), 'package/package.json']);
       const { dependencies = {} } = JSON.parse(stdout) as { dependencies?: Readonly<Record<string, string>> };
       expect(Object.values(dependencies).filter((range) => /^(workspace|catalog):/.test(range))).toEqual([]);
