@@ -1,8 +1,11 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { loadConfig } from '@robustmq/node-runtime';
 import type { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { clientRoutes, findEvents } from '../src/http-api/routes/client-routes.js';
+import { deleteSession } from '../src/operations/clients.js';
+import { findEvents } from '../src/operations/events.js';
+import { runOperation } from '../src/operations/run-operation.js';
 import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
 
 /** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
@@ -43,18 +46,22 @@ it('events name the nodes that are offline, and those that started after the old
   const { cluster } = clusterWith(() => false, { events: [event], sinceMs: 2_000 });
   const offline = [2, 3].map((node) => ({ node, since: '2026-12-23T09:54:00.000Z', roles: ['broker'] }));
   expect(await findEvents(cluster, { limit: 10 }, offline)).toMatchObject({
-    begins: [{ node: 2, atMs: 2_000 }],
-    missing: [{ node: 3, reason: expect.stringContaining('offline since 2026-12-23T09:54') }],
+    recentlyStartedNodes: [{ nodeId: 2, startedAt: '1970-01-01T00:00:02.000Z' }],
+    unreachableNodes: [{ nodeId: 3, reason: expect.stringContaining('offline since 2026-12-23T09:54') }],
   });
 });
 
 it('a session is reported as deleted only if its node confirms that', async () => {
   const forget = (isSlow: (question: string) => boolean) => {
     const { clock, cluster } = clusterWith(isSlow, { client: { state: 'away' } });
-    const routes = clientRoutes({ cluster, clock, meta: () => createMemoryMeta({ clock }) });
-    const route = routes.find(({ method, path }) => method === 'DELETE' && path === '/client');
-    return route?.handle({ id: 'a', session: true } as never, { audit: () => {} } as never); // it reads only the query
+    const meta = createMemoryMeta({ clock });
+    const services = { program: '', clock, cluster, config: () => loadConfig({}).config, meta: async () => meta };
+    return runOperation(
+      deleteSession,
+      { clientId: 'a' },
+      { services, caller: { name: 'ann', role: 'admin', address: '' } },
+    );
   };
-  expect(await forget(() => false)).toEqual({ say: 'a was offline. Its session and queued messages are deleted.' });
+  expect(await forget(() => false)).toEqual({ message: 'a was offline. Its session and queued messages are deleted.' });
   await expect(forget((question) => question === 'end client')).rejects.toThrow('Node 2, which has a, did not confirm');
 });

@@ -11,7 +11,7 @@ import { z } from 'zod';
 import { httpRequest } from '../src/api-schemas/v2/index.js';
 import { serveDashboard } from '../src/http-api/dashboard.js';
 import { newCode } from '../src/http-api/login-sessions.js';
-import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
+import { protectedRoutes } from '../src/http-api/protected-routes.js';
 import { History } from '../src/peer-queries/metrics-history.js';
 import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
 import { createQueryHandler } from '../src/peer-queries/peer-query-handlers.js';

@@ -3,9 +3,9 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { createLoginApi } from '../src/http-api/login.js';
 import { LoginSessions, newCode } from '../src/http-api/login-sessions.js';
-import { createLoginApi } from '../src/http-api/routes/login-routes.js';
-import { protectedRoutes } from '../src/http-api/routes/protected-routes.js';
+import { protectedRoutes } from '../src/http-api/protected-routes.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 it('a link logs in once, at any node, and a logout ends it', async () => {
@@ -69,7 +69,7 @@ it.each([
   const clock = new ManualClock();
   const { config } = loadConfig({ set: [`http.login=${login}`] });
   const logins = () => new LoginSessions(createMemoryMeta({ clock }), clock);
-  const { identify } = createLoginApi({ config, version: '1', clock, logins });
+  const { identify } = createLoginApi({ config, clock, logins });
   const headers = { authorization: `Basic ${btoa('ann:x')}`, 'x-forwarded-proto': 'https' };
   await expect(identify({ headers, socket: { remoteAddress } } as unknown as IncomingMessage)).rejects.toMatchObject({
     code,

@@ -58,6 +58,54 @@ const WATCHED_TOPICS: Samples = {
   },
 };
 
+/** The id has the characters that a URL must escape. */
+const withClient =
+  (input: object = {}) =>
+  async ({ broker }: DashboardFixture) => {
+    const clientId = `a/%ü ${broker.clock.wallTime()}`;
+    const client = await broker.connect({ clientId, cleanStart: false, properties: { sessionExpiryInterval: 60 } });
+    await client.subscribe('logs/#', { qos: 1 });
+    return { input: { ...input, clientId } };
+  };
+
+async function withTrace(api: DashboardFixture): Promise<Sample> {
+  const { body } = await api.call({ method: 'POST', path: '/traces' }, { type: 'topic', value: '#' });
+  await api.broker.connect({ clientId: 'traced' });
+  return { input: { traceId: body.id } };
+}
+
+const TRAFFIC: Samples = {
+  getOverview: { input: {} },
+  listAlarms: { input: {} },
+  getMetrics: { input: {} },
+  getMetricsHistory: { input: { range: '24h' } },
+  listClients: { input: { connected: true } },
+  getClient: withClient(),
+  disconnectClient: withClient(),
+  deleteSession: withClient(),
+  rewindSession: async (api) => {
+    await withStream({})(api);
+    const sample = await withClient({ from: 'earliest' })(api);
+    await withStream({})(api);
+    return sample;
+  },
+  listSubscriptions: withClient({ matchTopic: 'logs/1' }),
+  listClientSubscriptions: withClient(),
+  listTopics: withRetained({}),
+  listSubtopics: withRetained({ parent: 'a' }),
+  getTopic: withRetained({ topic: 'a/b' }),
+  getTopicHistory: { input: { topic: 'a/b' } },
+  listLiveMessages: { input: { topicFilter: 'a/#' } },
+  getMessageFlow: { input: {} },
+  publish: { input: { topic: 'a/b', payload: '1', retain: true } },
+  listTraces: { input: {} },
+  startTrace: { input: { type: 'client', value: 'a' } },
+  stopTrace: withTrace,
+  listTraceEntries: withTrace,
+  listEvents: { input: { limit: 2 } },
+  getDiagnosis: withClient({ action: 'publish', topic: 'a' }),
+};
+
 const withUser = (input: object) => async (api: DashboardFixture) => {
   await new AccessStore(api.meta).setUser('ann', 'secret', { scram: 'none' });
   return { input };
@@ -145,5 +193,6 @@ export const SAMPLES: Samples = {
   ...CLUSTER,
   ...RETAINED_MESSAGES,
   ...STORED_MESSAGES,
+  ...TRAFFIC,
   ...WATCHED_TOPICS,
 };

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { missing, qos } from './common-fields.js';
 
 /** Accepts both alphabets, optional padding, and the line breaks that the `base64` command writes. */
-function isBase64(text: string): boolean {
+export function isBase64(text: string): boolean {
   const [, digits] = /^([\w+/-]*)={0,2}$/.exec(text.replace(/[\r\n]/g, '')) ?? [];
   return digits !== undefined && digits.length % 4 !== 1;
 }

@@ -112,7 +112,7 @@ export async function errorResponse(
     return;
   }
   const { retryAfterSeconds, headers = {} } = error.details;
-  const body = format(error);
+  const body = format(error.problemDetails);
   response.req.resume(); // discard the rest of the body
   await send(response, {
     status: body.status,

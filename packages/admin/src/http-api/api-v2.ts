@@ -17,7 +17,7 @@ export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
   routes: [...OPERATIONS.map(routeOf), ...httpRoutes],
   schemas,
   errorSchema: schemas.ProblemDetails,
-  formatError: (error) => error.problemDetails,
+  formatError: (problem) => problem,
   notFoundHint: () =>
     `${API_V2}/openapi.json lists the routes. Write a / in an id as %2F. If a proxy decodes the path, pass the id in the query: /clients/-?clientId=ID.`,
   readInput,

@@ -1,15 +1,23 @@
-// The parts of a live stream (event-stream.ts), and how each part detects changes.
+// The parts of an event stream (event-stream.ts), and how each part detects changes.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { LiveEvents, Role, TopicRow } from '../api-schemas/index.js';
+import type { Role, StreamEvents, TopicSummary } from '../api-schemas/v2/index.js';
+import { findEvents } from '../operations/events.js';
+import { getMessageFlow } from '../operations/message-flow.js';
+import type { Services } from '../operations/operation.js';
+import { getOverview } from '../operations/overview.js';
+import {
+  getTopic,
+  listLiveMessages,
+  mergeRows,
+  PEER_ORDERS,
+  samplingOf,
+  toTopicSummary,
+} from '../operations/topics.js';
+import { listTraceEntries } from '../operations/traces.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
-import type { LiveInput, Poller, StreamSources } from './event-stream.js';
-import { currentFlow } from './flow-diagram-route.js';
-import { currentOverview, type OverviewDeps } from './overview.js';
-import { findEvents } from './routes/client-routes.js';
-import { mergeRows, rowFor, seenOf, topicDetail } from './routes/topic-routes.js';
-import { readTrace } from './routes/trace-routes.js';
+import type { Poller, StreamInput, StreamSources } from './event-stream.js';
 
 /** The row limits per open branch and in total. The dashboard shows how many rows are omitted. */
 const BRANCH_ROWS_MAX = 1_000;
@@ -23,33 +31,52 @@ const EVENTS_MAX = 50;
 /** The tolerated clock skew. If a node's clock is slow by up to this much, its events are still picked up. */
 const CLOCK_SKEW_MS = 5_000;
 
-export interface StreamSourcesDeps {
-  readonly clock: Clock;
-  readonly cluster: ClusterQueries;
-  readonly overview: OverviewDeps;
-}
-
-export function streamSources({ clock, cluster, overview }: StreamSourcesDeps): StreamSources {
-  const now = shared(clock, () => currentOverview(overview));
+export function streamSources({ clock, cluster }: Services<'cluster'>): StreamSources {
+  const everyMs = POLL_INTERVAL_MS;
+  const shareOverview = shared<StreamEvents['overview']>(clock);
   return {
-    overview: { everyMs: 1000, start: () => now },
-    events: { everyMs: 500, start: () => pollEvents(cluster, clock) },
-    topics: { everyMs: POLL_INTERVAL_MS, start: (input, { role }) => pollTopics(input, { clock, cluster, role }) },
-    topic: {
-      everyMs: POLL_INTERVAL_MS,
-      role: 'read',
-      start: ({ name = '' }) => ifChanged(() => topicDetail(cluster, name)),
+    overview: {
+      everyMs: 1000,
+      role: getOverview.role,
+      start:
+        (_, { run }) =>
+        () =>
+          shareOverview(() => run(getOverview, {})),
     },
-    messages: { everyMs: POLL_INTERVAL_MS, role: 'read', start: ({ name = '' }) => pollMessages(cluster, name) },
-    trace: { everyMs: POLL_INTERVAL_MS, role: 'operate', start: ({ id = '' }) => pollTrace(cluster, id) },
-    flow: { everyMs: 1000, start: (input) => ifChanged(() => currentFlow(cluster, input)) },
+    events: { everyMs: 500, role: 'view', start: () => pollEvents(cluster, clock) },
+    topics: {
+      everyMs,
+      role: 'view',
+      start: (input, { caller }) => pollTopics(input, { clock, cluster, role: caller.role }),
+    },
+    topic: {
+      everyMs,
+      role: getTopic.role,
+      start: ({ topic = '' }, { run }) => ifChanged(() => run(getTopic, { topic })),
+    },
+    messages: {
+      everyMs,
+      role: listLiveMessages.role,
+      start: ({ topic = '#' }, { run }) => follow((cursor) => run(listLiveMessages, { topicFilter: topic, cursor })),
+    },
+    trace: {
+      everyMs,
+      role: listTraceEntries.role,
+      start: ({ traceId = '' }, { run }) => follow((cursor) => run(listTraceEntries, { traceId, cursor, limit: 1000 })),
+    },
+    flow: {
+      everyMs: 1000,
+      role: getMessageFlow.role,
+      start: ({ topicFilter, groupPublishers }, { run }) =>
+        ifChanged(() => run(getMessageFlow, { topicFilter, groupPublishers })),
+    },
   };
 }
 
 /** Shares one result among all streams that poll within 500 ms. */
-function shared<Data>(clock: Clock, ask: () => Promise<Data>): () => Promise<Data> {
+function shared<Data>(clock: Clock): (ask: () => Promise<Data>) => Promise<Data> {
   let last: { readonly data: Promise<Data>; readonly atMs: number } | undefined;
-  return () => {
+  return (ask) => {
     if (last === undefined || clock.now() - last.atMs > 500) last = { data: ask(), atMs: clock.now() };
     return last.data;
   };
@@ -83,56 +110,50 @@ function pollEvents(cluster: ClusterQueries, clock: Clock): Poller<'events'> {
     const changed = items.filter(({ id, count }) => reported.get(id) !== count);
     for (const { id, count } of changed) reported.set(id, count);
     for (const id of reported.keys()) if (reported.size > 4 * EVENTS_MAX) reported.delete(id); // evict the oldest
-    sinceMs = Math.max(sinceMs, ...items.map(({ lastMs }) => Math.min(lastMs, nowMs) - CLOCK_SKEW_MS));
+    sinceMs = Math.max(
+      sinceMs,
+      ...items.map((event) => Math.min(Date.parse(event.lastOccurredAt), nowMs) - CLOCK_SKEW_MS),
+    );
     if (changed.length === 0 && !isFirst) return undefined;
     isFirst = false;
     return { items: changed };
   };
 }
 
-/** Returns new messages from all nodes. The first result confirms that the nodes are listening. */
-function pollMessages(cluster: ClusterQueries, name: string): Poller<'messages'> {
-  const numbers = new Map<number, number>();
+/** Follows a list by its cursor. The first result is sent even if it is empty, to confirm that the nodes listen. */
+function follow<Page extends { items: unknown[]; nextCursor: string; skippedMessages?: number }>(
+  read: (cursor: string | undefined) => Promise<Page>,
+) {
+  let cursor: string | undefined;
   return async () => {
-    const isFirst = numbers.size === 0;
-    const { answers } = await cluster.query('messages', (node) => {
-      const behind = numbers.get(node);
-      return behind === undefined ? { name } : { name, behind };
-    });
-    for (const { node, number } of answers) numbers.set(node, number);
-    const items = answers.flatMap(({ messages }) => messages).sort((one, other) => one.atMs - other.atMs);
-    const more = answers.reduce((sum, response) => sum + response.more, 0);
-    return items.length === 0 && more === 0 && !isFirst ? undefined : { items, more };
+    const isFirst = cursor === undefined;
+    const { nextCursor, ...page } = await read(cursor);
+    cursor = nextCursor;
+    return isFirst || page.items.length > 0 || page.skippedMessages ? page : undefined;
   };
 }
 
-/** The first result confirms that the trace is being followed. */
-function pollTrace(cluster: ClusterQueries, id: string): Poller<'trace'> {
-  const cursors = new Map<number, number>();
-  return async () => {
-    const isFirst = cursors.size === 0;
-    const { items } = await readTrace(cluster, id, cursors);
-    return items.length === 0 && !isFirst ? undefined : { items };
-  };
-}
-
-interface TopicsDeps extends Pick<StreamSourcesDeps, 'clock' | 'cluster'> {
+interface TopicsDeps extends Pick<Services<'cluster'>, 'clock' | 'cluster'> {
   readonly role: Role;
 }
 
 type Row = QueryResult<'topics'>['rows'][number];
 
-function pollTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Poller<'topics'> {
-  const { matching, sort } = input;
-  const limits = { limit: BRANCH_ROWS_MAX, limitAll: ROWS_MAX };
-  const query = { open: [null, ...input.open], sort, ...limits, ...(matching ? { matching } : {}) };
+function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): Poller<'topics'> {
+  const query = {
+    open: [null, ...input.expand],
+    matching: input.search || undefined,
+    sort: PEER_ORDERS[input.sortBy],
+    limit: BRANCH_ROWS_MAX,
+    limitAll: ROWS_MAX,
+  };
   const byNode = new Map<number, { rows: Map<string, Row>; round: number }>();
   /** The rows as last sent. */
   const reported = new Map<string, string>();
   /** The paths of rows that may have changed since they were sent, oldest first. */
   const due = new Set<string>();
   let allMs = Number.NEGATIVE_INFINITY;
-  let about: Pick<LiveEvents['topics'], 'more' | 'seen'> | undefined;
+  let about: Pick<StreamEvents['topics'], 'omittedCounts' | 'sampling'> | undefined;
   let isFirst = true;
 
   /** Fetches changed rows, and periodically all rows. Returns the paths that have disappeared. */
@@ -152,35 +173,36 @@ function pollTopics(input: LiveInput, { clock, cluster, role }: TopicsDeps): Pol
       }
       byNode.set(node, { rows: known, round });
     }
-    const seen = seenOf(answers);
-    about = { more: moreOf(answers), seen: { ...seen, rate: roundedRate(seen.rate) } };
+    const sampling = samplingOf(answers);
+    sampling.publishedPerSecond = roundedRate(sampling.publishedPerSecond);
+    about = { omittedCounts: omittedCounts(answers), sampling };
     if (!isAll) return [];
     const exists = (path: string) => Array.from(byNode.values()).some(({ rows }) => rows.has(path));
     return [...reported.keys()].filter((path) => !exists(path));
   };
 
   return async () => {
-    const gone = due.size < ROW_BATCH_SIZE ? await poll() : [];
-    for (const path of gone) reported.delete(path);
-    const items: TopicRow[] = [];
+    const removedTopics = due.size < ROW_BATCH_SIZE ? await poll() : [];
+    for (const path of removedTopics) reported.delete(path);
+    const items: TopicSummary[] = [];
     for (const path of due) {
       if (items.length >= ROW_BATCH_SIZE) break;
       due.delete(path);
       const [row] = mergeRows([...byNode.values()].flatMap(({ rows }) => rows.get(path) ?? []));
       if (row === undefined) continue;
-      const item = { ...rowFor(role, row), rate: roundedRate(row.rate) };
+      const item = toTopicSummary({ ...row, rate: roundedRate(row.rate) }, role);
       const text = JSON.stringify(item);
       if (reported.get(path) === text) continue;
       reported.set(path, text);
       items.push(item);
     }
-    if (about === undefined || (!isFirst && items.length === 0 && gone.length === 0)) return undefined;
+    if (about === undefined || (!isFirst && items.length === 0 && removedTopics.length === 0)) return undefined;
     isFirst = false;
-    return { items, gone, ...about };
+    return { items, removedTopics, ...about };
   };
 }
 
-function moreOf(responses: readonly QueryResult<'topics'>[]): LiveEvents['topics']['more'] {
+function omittedCounts(responses: readonly QueryResult<'topics'>[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const { more } of responses)
     for (const { branch, count } of more) counts[branch ?? ''] = Math.max(counts[branch ?? ''] ?? 0, count);

@@ -1,18 +1,19 @@
-// GET /live: server-sent events for one browser tab.
+// Server-sent events for one browser tab.
 //
 // Each part is polled at its own interval and is sent only if it has changed. Nothing is queued for a browser that
 // stops reading; it gets the latest state when it resumes.
 
 import { randomUUID } from 'node:crypto';
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn, pause } from '@robustmq/stdx/pause';
-import { type LiveEvents, LivePart, type LiveQuery, type Role } from '../api-schemas/index.js';
+import * as z from 'zod';
+import { type Role, StreamEvents, StreamPart, StreamPing, StreamQuery } from '../api-schemas/v2/index.js';
 import type { Caller } from '../operations/operation.js';
 import { asOperationError, OperationError } from '../operations/operation-error.js';
 import { checkRole } from '../operations/run-operation.js';
+import { defineRoute, type Exchange, type Route } from './route.js';
 import { jsonText } from './sanitize-json-response.js';
-import { toV1Error } from './v1/errors.js';
 
 /** The maximum number of streams on this node. */
 const STREAMS_MAX = 32;
@@ -34,34 +35,34 @@ const BACKOFF_FACTOR = { timesTook: 20, timesEvery: 4 } as const;
 /** The keepalive interval. The server and proxies close connections that are idle for longer. */
 const KEEPALIVE_MS = 15_000;
 
-export type LiveInput = Omit<LiveQuery, 'of' | 'open' | 'sort' | 'filter' | 'group'> & {
-  /** Part names, possibly including those of a later version. */
-  readonly of: readonly string[];
-  readonly open: readonly string[];
-  readonly sort: 'name' | 'rate';
-  readonly filter: string;
-  readonly group: boolean;
-};
+export type StreamInput = z.output<typeof StreamQuery>;
+
+/** Returns the name and the data of an event as an API version sends them. */
+export type EventFormat = <Name extends keyof StreamEvents>(name: Name, data: StreamEvents[Name]) => [string, object];
 
 /** Returns the next update of a part, or undefined if nothing has changed. */
-export type Poller<Part extends LivePart> = () => Promise<LiveEvents[Part] | undefined>;
+export type Poller<Part extends StreamPart> = () => Promise<StreamEvents[Part] | undefined>;
 
-export interface StreamSource<Part extends LivePart> {
+export interface StreamSource<Part extends StreamPart> {
   /** The poll interval. */
   readonly everyMs: number;
-  /** The role required for this part. By default any logged-in user may see it. */
-  readonly role?: Role;
+  readonly role: Role;
   /** Starts the part for one stream. */
-  readonly start: (input: LiveInput, caller: Caller) => Poller<Part>;
+  readonly start: (input: StreamInput, exchange: Exchange) => Poller<Part>;
 }
 
-interface Subscriber {
-  readonly response: ServerResponse;
-  /** Returns the user's current role, or undefined after a logout. */
-  readonly roleNow: () => Promise<Role | undefined>;
+interface EventStreamsDeps {
+  readonly clock: Clock;
+  readonly sources: StreamSources;
+  /** Aborts when the node stops, so that streams do not delay shutdown. */
+  readonly stopping: AbortSignal;
+  /** Returns the current role of a request's user, or undefined after a logout. */
+  readonly roleOf: (request: IncomingMessage) => Promise<Role | undefined>;
 }
 
 interface Stream {
+  readonly response: ServerResponse;
+  readonly format: EventFormat;
   readonly id: string;
   readonly caller: Caller;
   /** When the stream was opened, or last received a pong. */
@@ -70,37 +71,66 @@ interface Stream {
   pingedMs: number | undefined;
 }
 
-export type StreamSources = { readonly [Part in LivePart]?: StreamSource<Part> };
+export type StreamSources = { readonly [Part in StreamPart]: StreamSource<Part> };
 
-/** Serves the live streams of one node. */
-export class LiveStreams {
+export const streamRoutes = (streams: EventStreams): Route[] => [
+  defineRoute({
+    name: 'streamEvents',
+    summary: 'Streams events, metrics, topics and messages as server-sent events',
+    method: 'GET',
+    path: '/events/stream',
+    role: 'view',
+    isEventStream: true,
+    input: StreamQuery,
+    output: StreamEvents,
+    handle: (input, exchange) => streams.serve(input, exchange, (name, data) => [name, data]),
+  }),
+  defineRoute({
+    name: 'acknowledgePing',
+    summary: 'Acknowledges the ping event of an event stream',
+    method: 'POST',
+    path: '/events/stream/pong',
+    role: 'view',
+    input: StreamPing,
+    output: z.object({}),
+    handle: async ({ streamId }) => streams.pong(streamId),
+  }),
+];
+
+/** Serves the event streams of one node. */
+export class EventStreams {
+  readonly #deps: EventStreamsDeps;
   readonly #clock: Clock;
-  readonly #sources: StreamSources;
-  /** Aborts when the node stops, so that streams do not delay shutdown. */
-  readonly #stopping: AbortSignal;
   readonly #streams = new Map<string, Stream>();
 
-  constructor(clock: Clock, { parts, stopping }: { readonly parts: StreamSources; readonly stopping: AbortSignal }) {
-    this.#clock = clock;
-    this.#sources = parts;
-    this.#stopping = stopping;
+  constructor(deps: EventStreamsDeps) {
+    this.#deps = deps;
+    this.#clock = deps.clock;
   }
 
-  /** Resolves when the stream has ended. Calls `roleNow` periodically. Errors: TOO_MANY_REQUESTS. */
-  async serve(input: LiveInput, caller: Caller, { response, roleNow }: Subscriber): Promise<void> {
+  /** Resolves when the stream has ended. Errors: TOO_MANY_REQUESTS. */
+  async serve(input: StreamInput, exchange: Exchange, format: EventFormat): Promise<object> {
+    const { caller, response } = exchange;
     const limit = this.#limitFor(caller.name);
     if (limit !== undefined)
       throw new OperationError('TOO_MANY_REQUESTS', limit, {
         retryAfterSeconds: 10,
         hint: 'Close a tab, or open the dashboard of another node.',
       });
-    const { pollers, refused } = this.#start(input, caller);
-    const stream: Stream = { id: randomUUID(), caller, confirmedMs: this.#clock.now(), pingedMs: undefined };
+    const { pollers, refused } = this.#start(input, exchange);
+    const stream: Stream = {
+      id: randomUUID(),
+      caller,
+      response,
+      format,
+      confirmedMs: this.#clock.now(),
+      pingedMs: undefined,
+    };
     this.#streams.set(stream.id, stream);
     const closed = new AbortController();
     response.once('close', () => closed.abort());
     if (response.destroyed) closed.abort(); // the client disconnected during the login check
-    const end = AbortSignal.any([closed.signal, this.#stopping]);
+    const end = AbortSignal.any([closed.signal, this.#deps.stopping]);
     try {
       response.writeHead(200, {
         'content-type': 'text/event-stream; charset=utf-8',
@@ -108,20 +138,22 @@ export class LiveStreams {
         'x-accel-buffering': 'no', // otherwise nginx buffers the events
       });
       response.write('retry: 2000\n\n');
-      for (const error of refused) response.write(eventOf('trouble', toV1Error(error)));
-      if (response.req.method !== 'HEAD') await this.#run(pollers, { response, end, roleNow, stream });
+      for (const error of refused) response.write(eventOf(format('failure', error.problemDetails)));
+      if (response.req.method !== 'HEAD') await this.#run(pollers, stream, end);
     } finally {
       this.#streams.delete(stream.id);
     }
     if (!response.destroyed) await new Promise<void>((resolve) => response.once('close', resolve).end());
+    return {};
   }
 
   /** Records a reply to a ping. Ignores the id of a closed stream. */
-  pong(id: string): void {
+  pong(id: string): Record<string, never> {
     const stream = this.#streams.get(id);
-    if (stream === undefined) return;
+    if (stream === undefined) return {};
     stream.confirmedMs = this.#clock.now();
     stream.pingedMs = undefined;
+    return {};
   }
 
   /** Describes the limit that prevents this user from opening another stream, if any. */
@@ -138,18 +170,18 @@ export class LiveStreams {
     if (stream.pingedMs !== undefined) return nowMs - stream.pingedMs < PING.answerMs;
     if (nowMs - stream.confirmedMs >= PING.everyMs && this.#limitFor(stream.caller.name) !== undefined) {
       stream.pingedMs = nowMs;
-      write(eventOf('ping', { id: stream.id }));
+      write(eventOf(stream.format('ping', { streamId: stream.id })));
     }
     return true;
   }
 
   /** Starts all known parts of a stream. A newer dashboard may request parts that this server does not have. */
-  #start(input: LiveInput, caller: Caller) {
+  #start(input: StreamInput, exchange: Exchange) {
     const pollers: RunningSource[] = [];
     const refused: OperationError[] = [];
-    for (const name of new Set(input.of))
+    for (const name of new Set(input.include))
       try {
-        pollers.push(this.#startSource(name, input, caller));
+        pollers.push(this.#startSource(name, input, exchange));
       } catch (error) {
         refused.push(asOperationError(error));
       }
@@ -158,23 +190,21 @@ export class LiveStreams {
     return { pollers, refused };
   }
 
-  #startSource(name: string, input: LiveInput, caller: Caller): RunningSource {
-    const { success, data: part } = LivePart.safeParse(name);
-    const deps = success ? this.#sources[part] : undefined;
-    if (part === undefined || deps === undefined)
+  #startSource(name: string, input: StreamInput, exchange: Exchange): RunningSource {
+    const part = StreamPart.safeParse(name).data;
+    if (part === undefined)
       throw new OperationError('INVALID_REQUEST', `The stream part ${JSON.stringify(name)} does not exist.`, {
-        hint: `Available parts: ${LivePart.options.join(', ')}.`,
+        hint: `Available parts: ${StreamPart.options.join(', ')}.`,
       });
-    if (deps.role !== undefined) checkRole(deps.role, caller);
-    return { part, everyMs: deps.everyMs, poll: deps.start(input, caller), dueMs: 0, isBusy: false };
+    const { role, everyMs, start } = this.#deps.sources[part];
+    checkRole(role, exchange.caller);
+    return { part, everyMs, poll: start(input, exchange), dueMs: 0, isBusy: false };
   }
 
-  async #run(
-    parts: readonly RunningSource[],
-    { response, end, roleNow, stream }: Subscriber & { readonly end: AbortSignal; readonly stream: Stream },
-  ): Promise<void> {
+  async #run(parts: readonly RunningSource[], stream: Stream, end: AbortSignal): Promise<void> {
+    const { response, format } = stream;
     let writtenMs = this.#clock.now();
-    const roleOf = watchRole(this.#clock, stream.caller.role, roleNow);
+    const roleOf = watchRole(this.#clock, stream.caller.role, () => this.#deps.roleOf(response.req));
     const write = (text: string) => {
       if (end.aborted || response.writableEnded) return; // a poll may complete after the stream has ended
       response.write(text);
@@ -189,10 +219,10 @@ export class LiveStreams {
         void one
           .poll()
           .then((data) => {
-            if (data !== undefined) write(eventOf(one.part, data));
+            if (data !== undefined) write(eventOf(format(one.part, data)));
           })
           .catch((error: unknown) => {
-            write(eventOf('trouble', toV1Error(asOperationError(error))));
+            write(eventOf(format('failure', asOperationError(error).problemDetails)));
           })
           .finally(() => {
             const tookMs = this.#clock.now() - nowMs;
@@ -204,7 +234,7 @@ export class LiveStreams {
       }
       if (nowMs - writtenMs >= KEEPALIVE_MS && !response.writableNeedDrain) write(':\n\n');
       const role = roleOf();
-      if (role === undefined) write(eventOf('end', { say: 'You are logged out.' }));
+      if (role === undefined) write(eventOf(format('end', { message: 'You are logged out.' })));
       if (role !== stream.caller.role) return; // the browser reconnects with its new permissions
       if (!this.#checkReader(stream, write)) response.destroy();
       await pause(this.#clock, TICK_MS, end);
@@ -216,7 +246,7 @@ export class LiveStreams {
  * Returns a function that gives the last known role. The role is refreshed in the background, so that slow metadata
  * does not stall the stream.
  */
-function watchRole(clock: Clock, first: Role, roleNow: Subscriber['roleNow']): () => Role | undefined {
+function watchRole(clock: Clock, first: Role, roleNow: () => Promise<Role | undefined>): () => Role | undefined {
   let role: Role | undefined = first;
   let dueMs = clock.now() + LOGIN_CHECK_MS;
   const check = async (): Promise<void> => {
@@ -233,12 +263,12 @@ function watchRole(clock: Clock, first: Role, roleNow: Subscriber['roleNow']): (
 }
 
 interface RunningSource {
-  readonly part: LivePart;
+  readonly part: StreamPart;
   readonly everyMs: number;
-  readonly poll: () => Promise<object | undefined>;
+  readonly poll: Poller<StreamPart>;
   dueMs: number;
   isBusy: boolean;
 }
 
 /** Serialized JSON has no line breaks, so one `data` line is enough. */
-const eventOf = (name: string, data: object): string => `event: ${name}\ndata: ${jsonText(data)}\n\n`;
+const eventOf = ([name, data]: [string, object]): string => `event: ${name}\ndata: ${jsonText(data)}\n\n`;

@@ -20,7 +20,7 @@ import { commandHandler } from './command-requests.js';
 import { serveDashboard } from './dashboard.js';
 import { loginUrl, newCode } from './login-sessions.js';
 import { nodeReports } from './node-reports.js';
-import { protectedRoutes } from './routes/protected-routes.js';
+import { protectedRoutes } from './protected-routes.js';
 
 /** Returns the handler of the queries that other nodes and commands send to this node. */
 export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {

@@ -5,20 +5,41 @@ import { listAuditEntries } from './audit-entries.js';
 import { backupOperations } from './backups.js';
 import { banOperations } from './bans.js';
 import { bridgeOperations } from './bridges.js';
+import { clientOperations } from './clients.js';
 import { lossOperations } from './data-losses.js';
+import { getDiagnosis } from './diagnosis.js';
+import { listEvents } from './events.js';
 import { journalOperations } from './journal.js';
 import { memberOperations } from './members.js';
+import { getMessageFlow } from './message-flow.js';
 import { nodeLifecycleOperations } from './node-lifecycle.js';
 import { nodeOperations } from './nodes.js';
 import type { Operation } from './operation.js';
+import { overviewOperations } from './overview.js';
+import { publish } from './publish.js';
 import { retainedMessageOperations } from './retained-messages.js';
+import { rewindSession } from './rewind.js';
 import { storedMessageOperations } from './stored-messages.js';
+import { subscriptionOperations } from './subscriptions.js';
 import { tokenOperations } from './tokens.js';
+import { getTopicHistory } from './topic-history.js';
+import { topicOperations } from './topics.js';
+import { traceOperations } from './traces.js';
 import { userOperations } from './users.js';
 import { watchedTopicOperations } from './watched-topics.js';
 
 export const OPERATIONS: readonly Operation[] = [
-  // one line for each resource
+  ...overviewOperations,
+  ...clientOperations,
+  rewindSession,
+  ...subscriptionOperations,
+  ...topicOperations,
+  getTopicHistory,
+  getMessageFlow,
+  publish,
+  ...traceOperations,
+  listEvents,
+  getDiagnosis,
   ...retainedMessageOperations,
   ...storedMessageOperations,
   ...watchedTopicOperations,

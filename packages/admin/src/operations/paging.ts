@@ -33,3 +33,14 @@ export function pageOf<Item>(
   const last = rest.length > limit ? rest[limit - 1] : undefined;
   return { items: rest.slice(0, limit).map(({ item }) => item), nextCursor: last && encodeCursor(last.key) };
 }
+
+/** Encodes the cursor of a list that each node numbers: the number of the last item that was read, by node. */
+export const encodePositions = (positions: ReadonlyMap<number, number>): string =>
+  encodeCursor(Array.from(positions, (position) => position.join(':')).join(','));
+
+/** Errors: INVALID_REQUEST. */
+export function decodePositions(cursor: string | undefined): Map<number, number> {
+  const text = decodeCursor(cursor) ?? '';
+  if (!/^(\d+:\d+(,\d+:\d+)*)?$/.test(text)) throw invalidCursor();
+  return new Map(Array.from(text.matchAll(/(\d+):(\d+)/g), ([, node, number]) => [Number(node), Number(number)]));
+}

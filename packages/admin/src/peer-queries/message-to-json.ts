@@ -57,3 +57,9 @@ function propertiesOf(properties: MessageProperties = {}): Record<string, string
   const data = correlationData === undefined ? [] : [['correlationData', correlationData.toString('hex')]];
   return Object.fromEntries([...named, ...data, ...userProperties]);
 }
+
+/** Returns the first level of a topic. */
+export function firstLevel(path: string): string {
+  const end = path.indexOf('/');
+  return end < 0 ? path : path.slice(0, end);
+}

@@ -8,7 +8,7 @@ import { nextTurn } from '@robustmq/stdx/pause';
 import { EarlierEventKind } from '../api-schemas/index.js';
 import { closestMatch } from './closest-match.js';
 import { inspectionHandlers } from './inspection-query-handlers.js';
-import { messageOf, payloadOf } from './message-to-json.js';
+import { firstLevel, messageOf, payloadOf } from './message-to-json.js';
 import { type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
@@ -95,7 +95,7 @@ const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 't
 /** Queries that list, disconnect and rewind clients. */
 const clientHandlers = (
   node: NodeWithHistory,
-): Pick<QueryHandlers, 'clients' | 'client' | 'end client' | 'rewind client'> => ({
+): Pick<QueryHandlers, 'clients' | 'client' | 'subscriptions' | 'end client' | 'rewind client'> => ({
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
     const { total, clients } = await brokerOf(node).insight.clients({ ...query, top: sorted });
@@ -114,6 +114,7 @@ const clientHandlers = (
     const more = { expirySeconds, keepAliveS, oldestMs, subscriptions: [...subscriptions], will: left };
     return { client: { ...clientRow(found), ...more } };
   },
+  subscriptions: async (query) => ({ subscriptions: await brokerOf(node).insight.subscriptions(query) }),
   'end client': async ({ id, session }) => ({
     was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
   }),
@@ -201,12 +202,6 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
     };
   },
 });
-
-/** Returns the first level of a topic. */
-export function firstLevel(path: string): string {
-  const end = path.indexOf('/');
-  return end < 0 ? path : path.slice(0, end);
-}
 
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 

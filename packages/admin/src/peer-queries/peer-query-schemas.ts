@@ -280,6 +280,19 @@ export const QUERIES = {
         .optional(),
     }),
   },
+  /** Sorted by key, which is the client id and the filter with U+0000 between them. `after` is such a key. */
+  subscriptions: {
+    input: z.object({
+      clientId: z.string().optional(),
+      topicFilter: z.string().optional(),
+      matchTopic: z.string().optional(),
+      after: z.string().optional(),
+      limit: z.number(),
+    }),
+    answer: z.object({
+      subscriptions: z.array(z.object({ clientId: z.string(), topicFilter: z.string(), qos, noLocal: z.boolean() })),
+    }),
+  },
   /** Disconnects the client, and optionally ends its session. */
   'end client': {
     input: z.object({ id: z.string(), session: z.boolean() }),

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { SilenceReport } from '@robustmq/mqtt-broker';
-import { describeSilence, leadingReport, silenceProblems } from './silent-topics.js';
+import { describeSilence, leadingReport, silenceAlarms } from './silent-topics.js';
 
 const alarm = (clientId: string, topicCount: number) => ({
   clientId,
@@ -53,7 +53,7 @@ it('gateways with many topics do not hide another client, and the rest is counte
 
 it('the longest possible names do not fill the overview', () => {
   const found = report({ alarms: [alarm('c '.repeat(256), 1)] });
-  expect(silenceProblems(found)[0]?.say.length).toBeLessThan(400);
+  expect(silenceAlarms(found)[0]?.message.length).toBeLessThan(400);
 });
 
 it.each<[Partial<SilenceReport>, RegExp]>([
@@ -87,5 +87,5 @@ it.each([
   [[alarm('gateway', 500)], ['500 topics are silent, including gateway/0 of gateway']],
   [[alarm('sensor', 1), alarm('gateway', 500)], ['501 topics are silent, including sensor/0 of sensor']],
 ])('silent topics are at most one problem (%#)', (alarms, says) => {
-  expect(silenceProblems(report({ alarms })).map(({ say }) => say)).toEqual(says);
+  expect(silenceAlarms(report({ alarms })).map(({ message }) => message)).toEqual(says);
 });

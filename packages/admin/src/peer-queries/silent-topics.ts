@@ -3,7 +3,9 @@
 import type { SilenceReport, SilentTopic } from '@robustmq/mqtt-broker';
 import { formatDuration } from '@robustmq/roles';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
-import { type Problem, SilentTopics } from '../api-schemas/index.js';
+import { SilentTopics } from '../api-schemas/index.js';
+import { toTimestamp } from '../api-schemas/v2/common-fields.js';
+import type { Alarm } from '../api-schemas/v2/index.js';
 import { int, plural } from './status-descriptions.js';
 
 type NodeReport = Omit<SilentTopics, 'missing'>;
@@ -56,19 +58,19 @@ function describeTopic({ limitSource, intervalMs, longestGapMs, ...row }: Silent
 export const leadingReport = <Report extends NodeReport>(reports: readonly Report[]): Report | undefined =>
   SilentTopics.shape.state.options.flatMap((state) => reports.filter((report) => report.state === state))[0];
 
-/** All silent topics are one problem, so that they cannot fill the overview. */
-export function silenceProblems(report: NodeReport | undefined): Problem[] {
+/** All silent topics are one alarm, so that they cannot fill the overview. */
+export function silenceAlarms(report: NodeReport | undefined): Alarm[] {
   const alarm = report?.items[0];
   if (report === undefined || alarm?.topics[0] === undefined) return [];
   const { topic, lastPublishedAtMs } = alarm.topics[0];
   const name = `${shortText(topic)}${alarm.clientId && ` of ${shortText(alarm.clientId)}`}`;
   const summary =
     report.silent === 1
-      ? { say: `${name} has been silent`, sinceMs: lastPublishedAtMs }
-      : { say: `${int(report.silent)} topics are silent, including ${name}` };
-  const todo = [
-    { say: 'Check the devices that publish to the silent topics.', command: 'robust-server silent' },
-    { say: 'To stop watching a topic, forget it.', command: "robust-server silent forget 'FILTER'" },
+      ? { message: `${name} has been silent`, activeSince: toTimestamp(lastPublishedAtMs) }
+      : { message: `${int(report.silent)} topics are silent, including ${name}` };
+  const recommendations = [
+    { message: 'Check the devices that publish to the silent topics.', command: 'robust-server silent' },
+    { message: 'To stop watching a topic, forget it.', command: "robust-server silent forget 'FILTER'" },
   ];
-  return [{ id: 'silent-topics', grave: false, ...summary, todo }];
+  return [{ id: 'silent-topics', severity: 'warning', ...summary, recommendations }];
 }

@@ -1,7 +1,7 @@
 // Text shared by the dashboard and the CLI.
 
 import { commandOf } from '@robustmq/roles';
-import type { ApiEvent, ClientState, Outcome, ToDo } from '../api-schemas/index.js';
+import type { ClientState, PublishResult, Recommendation } from '../api-schemas/v2/index.js';
 import type { BrokerEvent, DeliveryOutcome, PermissionChange } from './peer-query-schemas.js';
 
 export const int = (count: number): string => Math.round(count).toLocaleString('en');
@@ -9,23 +9,25 @@ export const int = (count: number): string => Math.round(count).toLocaleString('
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${int(count)} ${count === 1 ? one : many}`;
 
+type Outcome = PublishResult['subscribers'][number]['outcome'];
+
 /** The outcome of a message for one client, with the reason if it is not delivered immediately. */
 export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outcome; readonly reason?: string }>> = {
-  got: { outcome: 'got' },
-  behind: { outcome: 'will', reason: 'it has not acknowledged earlier messages' },
-  away: { outcome: 'will', reason: 'it is offline' },
-  'not kept': { outcome: 'not', reason: 'it is offline, and QoS 0 messages are not queued' },
-  slow: { outcome: 'not', reason: 'it reads too slowly, and QoS 0 messages are not queued' },
-  'queue full': { outcome: 'not', reason: 'its queue is full' },
-  'too large': { outcome: 'not', reason: 'the message exceeds its maximum packet size' },
-  'no local': { outcome: 'not', reason: 'it subscribed with No Local and published the message itself' },
-  revoked: { outcome: 'not', reason: 'it is not allowed to read this topic' },
-  nobody: { outcome: 'not', reason: 'no member of the group is connected' },
+  got: { outcome: 'delivered' },
+  behind: { outcome: 'queued', reason: 'it has not acknowledged earlier messages' },
+  away: { outcome: 'queued', reason: 'it is offline' },
+  'not kept': { outcome: 'dropped', reason: 'it is offline, and QoS 0 messages are not queued' },
+  slow: { outcome: 'dropped', reason: 'it reads too slowly, and QoS 0 messages are not queued' },
+  'queue full': { outcome: 'dropped', reason: 'its queue is full' },
+  'too large': { outcome: 'dropped', reason: 'the message exceeds its maximum packet size' },
+  'no local': { outcome: 'dropped', reason: 'it subscribed with No Local and published the message itself' },
+  revoked: { outcome: 'dropped', reason: 'it is not allowed to read this topic' },
+  nobody: { outcome: 'dropped', reason: 'no member of the group is connected' },
 };
 
 /** "Delivered to 2 clients, queued for 1." `deletion` is the effect of an empty retained message. */
 export function describePublish(
-  { got, will, not }: Readonly<Record<Outcome, number>>,
+  { delivered, queued, dropped }: Readonly<Record<Outcome, number>>,
   {
     topic,
     isRetained,
@@ -37,18 +39,20 @@ export function describePublish(
       deletion === 'deleted'
         ? `The retained message of ${topic} was deleted.`
         : `${topic} had no retained message to delete.`;
-    return got + will + not === 0 ? result : `${result} ${describePublish({ got, will, not }, { topic, isRetained })}`;
+    return delivered + queued + dropped === 0
+      ? result
+      : `${result} ${describePublish({ delivered, queued, dropped }, { topic, isRetained })}`;
   }
-  if (got + will + not === 0) {
+  if (delivered + queued + dropped === 0) {
     const retention = isRetained
       ? 'The message is retained for future subscribers.'
       : 'The message was not retained, so it is discarded.';
     return `Not delivered: no client is subscribed to ${topic}. ${retention}`;
   }
   const [first = '', ...others] = [
-    got > 0 || (will === 0 && not > 0) ? `Delivered to ${plural(got, 'client')}` : '',
-    will > 0 ? (got > 0 ? `queued for ${int(will)}` : `Queued for ${plural(will, 'client')}`) : '',
-    not > 0 ? `dropped for ${int(not)}` : '',
+    delivered > 0 || (queued === 0 && dropped > 0) ? `Delivered to ${plural(delivered, 'client')}` : '',
+    queued > 0 ? (delivered > 0 ? `queued for ${int(queued)}` : `Queued for ${plural(queued, 'client')}`) : '',
+    dropped > 0 ? `dropped for ${int(dropped)}` : '',
   ].filter((part) => part !== '');
   return `${[first, ...others].join(', ')}.`;
 }
@@ -56,7 +60,9 @@ export function describePublish(
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number): string | undefined {
   const backlog = waiting > 0 ? `, ${int(waiting)} queued` : '';
-  return { now: undefined, away: `offline${backlog}`, slow: `slow${backlog}`, losing: 'dropping messages' }[state];
+  return { healthy: undefined, offline: `offline${backlog}`, slow: `slow${backlog}`, dropping: 'dropping messages' }[
+    state
+  ];
 }
 
 /** Reasons why messages for a client are dropped, by the labels of `mqtt_messages_dropped_total`. */
@@ -70,17 +76,20 @@ export const DROPS: Readonly<Record<string, string>> = {
 };
 
 /** Advice for a client that loses messages, by the labels of `DROPS`. */
-export const DROP_ADVICE: Readonly<Record<string, ToDo[]>> = {
+export const DROP_ADVICE: Readonly<Record<string, Recommendation[]>> = {
   congested: [
-    { say: 'Make the client read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' },
+    { message: 'Make the client read faster, or subscribe at QoS 1. For bursts, raise mqtt.limits.max_burst_bytes.' },
   ],
   queueFull: [
     {
-      say: 'Make the client read faster, or use a persistent session, whose messages are queued on disk instead of in memory.',
+      message:
+        'Make the client read faster, or use a persistent session, whose messages are queued on disk instead of in memory.',
     },
-    { say: 'If the queue is too small, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
+    { message: 'If the queue is too small, raise mqtt.limits.max_queued_messages and max_queued_bytes.' },
   ],
-  tooLarge: [{ say: 'Raise the Maximum Packet Size that the client sends in CONNECT, or publish smaller messages.' }],
+  tooLarge: [
+    { message: 'Raise the Maximum Packet Size that the client sends in CONNECT, or publish smaller messages.' },
+  ],
 };
 
 /** Describes the effect of proposed access rules on one client. */
@@ -110,8 +119,8 @@ export function describePermissionChanges({
 }
 
 /** Replaces robust-server in a suggested command with the name of the running program. */
-export const withProgramName = (program: string, { say, command }: ToDo): ToDo =>
-  command === undefined ? { say } : { say, command: commandOf(program, command) };
+export const withProgramName = (program: string, { message, command }: Recommendation): Recommendation =>
+  command === undefined ? { message } : { message, command: commandOf(program, command) };
 
 /** Capitalizes the text and appends a period. */
 export const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
@@ -149,11 +158,6 @@ export function describeEvent(event: BrokerEvent): string {
     case 'silent':
       return `${topic ?? 'A topic'}${client ? ` of ${client}` : ''} is silent: ${reason}${times}.`;
   }
-}
-
-export function eventOf(event: BrokerEvent, node: number): ApiEvent {
-  const { number, action: _, ...fields } = event;
-  return { ...fields, id: `${node}-${number}`, node, say: describeEvent(event) };
 }
 
 /** Returns a sentence for each node, with a leading space. */

@@ -7,6 +7,7 @@ import type { EventLog } from '../diagnostics/event-log.js';
 import { intervalRate } from '../diagnostics/message-rate.js';
 import { TopK } from '../diagnostics/top-k.js';
 import type { ProtocolVersion, QoS, Will } from '../protocol/packets.js';
+import { topicMatches } from '../protocol/topic-filter.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { ReplaySubscriptions } from '../streams/replay-subscriptions.js';
 import { addressOf } from '../transport/transport.js';
@@ -52,6 +53,16 @@ export interface ClientsQuery {
   /** The field to sort by, in descending order. Default: sorted by client id. */
   readonly top?: 'publishes' | 'gets' | 'waiting' | undefined;
   /** Pagination cursor for a list sorted by client id: the list starts after this id. */
+  readonly after?: string | undefined;
+  readonly limit: number;
+}
+
+export interface SubscriptionsQuery {
+  readonly clientId?: string | undefined;
+  readonly topicFilter?: string | undefined;
+  /** A topic that the filter must match. */
+  readonly matchTopic?: string | undefined;
+  /** The list starts after this client id and filter, which are joined by U+0000. */
   readonly after?: string | undefined;
   readonly limit: number;
 }
@@ -110,6 +121,23 @@ export class ClientStatusQueries {
       keepAliveSeconds: link?.port.keepAliveSeconds,
       oldestMs: await oldest.then(earliest, () => undefined), // storage may be unavailable
     };
+  }
+
+  /** Lists subscriptions, sorted by client id and filter. */
+  async subscriptions({ clientId: only, topicFilter: filter, matchTopic, after = '', limit }: SubscriptionsQuery) {
+    type Match = { key: string; clientId: string; topicFilter: string; qos: QoS; noLocal: boolean };
+    const first = new TopK<Match>(limit, (one, other) => (one.key < other.key ? -1 : 1));
+    await inPortions(this.#deps.clock, this.#deps.sessions(), ({ clientId, subscriptions }) => {
+      if (clientId !== (only ?? clientId)) return;
+      for (const { record, target } of subscriptions.values()) {
+        const { topicFilter, qos, noLocal } = record;
+        if (topicFilter !== (filter ?? topicFilter)) continue;
+        if (matchTopic !== undefined && !topicMatches(target.filter, matchTopic)) continue;
+        const key = `${clientId}\0${topicFilter}`;
+        if (key > after) first.offer({ key, clientId, topicFilter, qos, noLocal });
+      }
+    });
+    return first.items.map(({ key: _, ...subscription }) => subscription);
   }
 
   /** Counts the subscriptions per filter. Only the first FILTERS_MAX distinct filters are counted. */

@@ -34,7 +34,12 @@ import type { RetainedStore } from '../retained/retained-store.js';
 import type { SilenceWatch } from '../silence/silence-watch.js';
 import { comparePermissions, type PermissionChanges, type PermissionComparison } from './acl-change-preview.js';
 import { BridgeSessionQueries, type BridgeSessionQueriesDeps } from './bridge-session-queries.js';
-import { type ClientDetails, ClientStatusQueries, type ClientsQuery } from './client-status-queries.js';
+import {
+  type ClientDetails,
+  ClientStatusQueries,
+  type ClientsQuery,
+  type SubscriptionsQuery,
+} from './client-status-queries.js';
 import { peekQueue, type QueuePage, type QueueQueriesDeps, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
@@ -146,6 +151,10 @@ export class EngineQueries {
 
   clients(query: ClientsQuery): ReturnType<ClientStatusQueries['list']> {
     return this.#clients.list(query);
+  }
+
+  subscriptions(query: SubscriptionsQuery): ReturnType<ClientStatusQueries['subscriptions']> {
+    return this.#clients.subscriptions(query);
   }
 
   /** Counts the subscriptions per filter, for at most 2,000 filters. */

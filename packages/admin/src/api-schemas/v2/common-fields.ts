@@ -39,8 +39,9 @@ export const unreachableNodes = z
   .array(UnreachableNode)
   .describe('The nodes that did not respond. Their data is missing from this response.');
 
+/** Lists each node once. */
 export const toUnreachableNodes = (missing: readonly { node: number; reason: string }[]): UnreachableNode[] =>
-  missing.map(({ node, reason }) => ({ nodeId: node, reason }));
+  Array.from(new Map(missing.map(({ node, reason }) => [node, reason])), ([id, reason]) => ({ nodeId: id, reason }));
 
 /** The parameters of every list. */
 export const PAGE = {

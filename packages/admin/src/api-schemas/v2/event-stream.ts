@@ -56,5 +56,8 @@ export const StreamEvents = z
     ),
     end: z.object({ message: z.string() }).describe('The login has ended. Do not reopen the stream before the next.'),
   })
+  .partial()
   .describe('Each event is named after one of these fields, and its data is that field as JSON.');
-export type StreamEvents = z.infer<typeof StreamEvents>;
+export type StreamEvents = {
+  [Name in keyof typeof StreamEvents.shape]: NonNullable<z.infer<typeof StreamEvents>[Name]>;
+};

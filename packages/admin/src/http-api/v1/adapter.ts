@@ -2,7 +2,7 @@
 // the output.
 
 import type { z } from 'zod';
-import type { MissingNode, Payload } from '../../api-schemas/index.js';
+import type { MissingNode, Payload, ToDo } from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
 import { OperationError } from '../../operations/operation-error.js';
 import { decodeCursor, encodeCursor } from '../../operations/paging.js';
@@ -34,6 +34,8 @@ export const toMissing = (nodes: readonly v2.UnreachableNode[]): MissingNode[] =
 /** The `after` and `next` of /api/v1 are the key that a cursor contains. */
 export const toCursor = (after: string | undefined) => (after === undefined ? undefined : encodeCursor(after));
 export const toNext = decodeCursor;
+
+export const toV1ToDo = ({ message, command }: v2.Recommendation): ToDo => ({ say: message, command });
 
 export function toV1Payload({ data, encoding, sizeBytes, truncated }: v2.Payload): Payload {
   if (encoding === 'utf8') return { bytes: sizeBytes, text: data, isCut: truncated };

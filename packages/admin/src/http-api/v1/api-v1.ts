@@ -1,24 +1,36 @@
 // /api/v1. It gets no new routes.
 
 import * as schemas from '../../api-schemas/index.js';
+import type { EventStreams } from '../event-stream.js';
+import type { LoginApi } from '../login.js';
 import { jsonBody, queryOf } from '../request-validation.js';
 import type { ApiVersion, Route } from '../route.js';
 import { accessControlRoutes } from './access-control.js';
+import { clientRoutes } from './clients.js';
 import { toV1Error } from './errors.js';
+import { eventsRoute } from './events.js';
+import { liveRoutes } from './live.js';
+import { loginRoutes } from './login.js';
+import { overviewRoute } from './overview.js';
 import { retainedRoutes } from './retained.js';
 import { silentTopicRoutes } from './silent-topics.js';
+import { topicRoutes } from './topics.js';
+import { traceRoutes } from './traces.js';
 
 const ROUTES: readonly Route[] = [
-  // one line for each resource
+  overviewRoute,
+  ...clientRoutes,
+  eventsRoute,
+  ...topicRoutes,
+  ...traceRoutes,
   ...accessControlRoutes,
   ...retainedRoutes,
   ...silentTopicRoutes,
 ];
 
-/** `httpRoutes` are the routes that make sense only over HTTP, such as the login. */
-export const apiV1 = (httpRoutes: readonly Route[]): ApiVersion => ({
+export const apiV1 = (login: LoginApi, streams: EventStreams, version: string): ApiVersion => ({
   prefix: '/api/v1',
-  routes: [...httpRoutes, ...ROUTES],
+  routes: [...loginRoutes(login, version), ...ROUTES, ...liveRoutes(streams)],
   schemas,
   errorSchema: schemas.ApiError,
   formatError: toV1Error,

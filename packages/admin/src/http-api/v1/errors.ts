@@ -1,8 +1,7 @@
 // The errors of /api/v1.
 
 import type { ApiError } from '../../api-schemas/index.js';
-import type { ErrorCode } from '../../api-schemas/v2/index.js';
-import type { OperationError } from '../../operations/operation-error.js';
+import type { ErrorCode, ProblemDetails } from '../../api-schemas/v2/index.js';
 
 const WRONG_INPUT = { code: 'WRONG_INPUT', status: 400, title: 'The request is invalid' };
 
@@ -29,8 +28,7 @@ const DIFFERENCES: Readonly<Partial<Record<ErrorCode, Partial<ApiError>>>> = {
   UNAVAILABLE: { code: 'NOT_READY' },
 };
 
-export function toV1Error(error: OperationError): ApiError {
-  const { status, title, code, detail, hint, errors } = error.problemDetails;
+export function toV1Error({ status, title, code, detail, hint, errors }: ProblemDetails): ApiError {
   const fields = errors?.map(({ field, message }) => ({ field, say: message }));
   return { status, title, code, detail, todo: hint, fields, ...DIFFERENCES[code] };
 }

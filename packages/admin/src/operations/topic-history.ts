@@ -1,24 +1,19 @@
-// GET /history: the numeric values of a topic, read from its stream or from the nodes' in-memory history.
+// The numeric values of a topic, read from its stream or from the nodes' in-memory history.
 
 import { MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
-import type { Clock } from '@robustmq/stdx/clock';
-import { type HistoryPoint, HistoryQuery, TopicHistory } from '../api-schemas/index.js';
-import { OperationError } from '../operations/operation-error.js';
+import * as z from 'zod';
+import { timeInput, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { TopicHistory } from '../api-schemas/v2/index.js';
 import { numberIn } from '../peer-queries/extract-payload-number.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import { SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
-import { type ApiRoute, route } from './routes/legacy-route.js';
+import { defineOperation } from './operation.js';
+import { invalidField } from './operation-error.js';
 
+const HOUR_MS = 3_600_000;
 const POINTS_MAX = 500;
 /** The maximum messages read per response. This takes at most a second, and yields between pages. */
 const MESSAGES_MAX = 200_000;
-
-interface Deps {
-  readonly clock: Clock;
-  readonly cluster: ClusterQueries;
-  /** Errors: UNAVAILABLE. */
-  readonly broker: () => RunningBroker;
-}
 
 interface HistoryRequest {
   readonly topic: string;
@@ -26,29 +21,33 @@ interface HistoryRequest {
   readonly sinceMs: number;
 }
 
-export function historyRoute({ clock, cluster, broker }: Deps): ApiRoute {
-  return route({
-    method: 'GET',
-    path: '/history',
-    role: 'read',
-    about: 'Returns the history of a numeric value in a topic',
-    input: HistoryQuery,
-    output: TopicHistory,
-    answer: async ({ topic, field, since: sinceMs }) => {
-      const untilMs = clock.wallTime();
-      if (sinceMs >= untilMs) throw invalidField('since', 'must not be in the future');
-      if (/[+#]/.test(topic)) throw invalidField('topic', 'must be a topic name without + and #');
-      const request = { topic, field, sinceMs };
-      const recorded = await fromMemory(cluster, request, untilMs);
-      // Prefer the stream, which has a finer resolution. The in-memory history is enough only if the range is within
-      // the last 15 minutes and was fully recorded.
-      const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
-      const { sinceMs: recordedMs, ...whole } = recorded;
-      if (isRecent && recordedMs <= sinceMs) return whole;
-      return (await fromStream(broker(), request, untilMs)) ?? recorded;
-    },
-  });
-}
+export const getTopicHistory = defineOperation({
+  name: 'getTopicHistory',
+  summary: 'Returns the history of a numeric value in a topic',
+  method: 'GET',
+  path: '/topics/{topic}/history',
+  role: 'read',
+  needs: 'node',
+  input: z.strictObject({
+    topic: z.string().min(1).describe('A topic name, without + and #.'),
+    field: z.array(z.string()).default([]).describe('The path in a JSON payload, such as `field=soil&field=moisture`.'),
+    since: timeInput.optional().describe('By default, an hour ago.'),
+  }),
+  output: TopicHistory,
+  run: async ({ topic, field, since }, { clock, cluster, broker }) => {
+    const untilMs = clock.wallTime();
+    const sinceMs = Math.max(0, since === undefined ? untilMs - HOUR_MS : Date.parse(since));
+    if (sinceMs >= untilMs) throw invalidField('since', 'must not be in the future');
+    if (/[+#]/.test(topic)) throw invalidField('topic', 'must be a topic name without + and #');
+    const request = { topic, field, sinceMs };
+    const { recordedMs, ...recorded } = await fromMemory(cluster, request, untilMs);
+    // Prefer the stream, which has a finer resolution. The in-memory history is enough only if the range is within
+    // the last 15 minutes and was fully recorded.
+    const isRecent = sinceMs > untilMs - SPANS['15min'].everyMs * SPANS['15min'].steps;
+    if (isRecent && recordedMs <= sinceMs) return recorded;
+    return (await fromStream(broker(), request, untilMs)) ?? { ...recorded, recordedSince: toTimestamp(recordedMs) };
+  },
+});
 
 /** Returns undefined if no stream stores the topic. */
 async function fromStream(
@@ -79,7 +78,7 @@ async function fromStream(
     if (error.code === 'STREAM_NOT_KEPT') return undefined;
     throw invalidField('topic', error.message);
   }
-  return { ...historyOf(steps), ...(cutMs === undefined ? {} : { untilMs: cutMs }) };
+  return { ...historyOf(steps), sampled: false, truncatedAt: toTimestamp(cutMs) };
 }
 
 /** Merges the histories of all nodes, because each node records only the messages published to it. */
@@ -87,7 +86,7 @@ async function fromMemory(
   cluster: ClusterQueries,
   { topic, field, sinceMs }: HistoryRequest,
   nowMs: number,
-): Promise<TopicHistory & { readonly sinceMs: number }> {
+): Promise<TopicHistory & { readonly recordedMs: number }> {
   const { answers } = await cluster.query('numbers', { topic, field: [...field] });
   const found: TimeSeriesStep[] = [];
   let startedMs = 0;
@@ -108,7 +107,7 @@ async function fromMemory(
     const index = Math.min(POINTS_MAX - 1, Math.floor((step.atMs - firstMs) / stepMs));
     steps.set(index, mergeSteps(steps.get(index), { ...step, atMs: Math.max(step.atMs, readMs) }));
   }
-  return { ...historyOf(steps), sinceMs: startedMs, ...(isSampled ? { isSampled } : {}) };
+  return { ...historyOf(steps), recordedMs: startedMs, sampled: isSampled };
 }
 
 function mergeSteps(one: TimeSeriesStep | undefined, other: TimeSeriesStep): TimeSeriesStep {
@@ -123,13 +122,15 @@ function mergeSteps(one: TimeSeriesStep | undefined, other: TimeSeriesStep): Tim
   };
 }
 
-function historyOf(steps: ReadonlyMap<number, TimeSeriesStep>): Pick<TopicHistory, 'points' | 'messages'> {
+function historyOf(steps: ReadonlyMap<number, TimeSeriesStep>): Pick<TopicHistory, 'points' | 'messageCount'> {
   const sorted = [...steps].sort(([one], [other]) => one - other).map(([, step]) => step);
   return {
-    points: sorted.map(({ count: _, ...point }): HistoryPoint => point),
-    messages: sorted.reduce((all, { count }) => all + count, 0),
+    points: sorted.map(({ atMs, value, least, most }) => ({
+      time: toTimestamp(atMs),
+      mean: value,
+      min: least,
+      max: most,
+    })),
+    messageCount: sorted.reduce((all, { count }) => all + count, 0),
   };
 }
-
-const invalidField = (field: string, say: string): OperationError =>
-  new OperationError('INVALID_REQUEST', `${field}: ${say}`, { fields: [{ field, message: say }] });

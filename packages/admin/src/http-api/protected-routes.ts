@@ -3,10 +3,10 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Config, HttpHandler } from '@robustmq/node-runtime';
-import { asOperationError, OperationError } from '../../operations/operation-error.js';
-import { errorResponse } from '../api-server.js';
-import type { Identity } from '../login-sessions.js';
-import { toV1Error } from '../v1/errors.js';
+import { asOperationError, OperationError } from '../operations/operation-error.js';
+import { errorResponse } from './api-server.js';
+import type { Identity } from './login-sessions.js';
+import { toV1Error } from './v1/errors.js';
 
 interface ProtectedRoutesDeps {
   readonly config: Pick<Config, 'http'>;

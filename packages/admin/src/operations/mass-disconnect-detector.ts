@@ -3,7 +3,8 @@
 // The detector watches the cluster-wide client count rather than individual disconnects. So short-lived clients raise
 // no alarm, and neither do clients that move to another node.
 
-import type { Problem } from '../api-schemas/index.js';
+import { toTimestamp } from '../api-schemas/v2/common-fields.js';
+import type { Alarm } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import { int, sentence } from '../peer-queries/status-descriptions.js';
 
@@ -58,7 +59,7 @@ export class MassDisconnects {
   }
 
   /** `counts` is as for findDrop(). */
-  async problems(counts: readonly ClientCount[]): Promise<Problem[]> {
+  async alarms(counts: readonly ClientCount[]): Promise<Alarm[]> {
     const drop = findDrop(counts);
     if (drop === undefined) return [];
     const { from, to, count } = drop;
@@ -68,13 +69,13 @@ export class MassDisconnects {
     return [
       {
         id: 'mass-disconnect',
-        grave: true,
-        atMs: to.atMs,
-        say: `${int(count)} clients disconnected within ${Math.max(1, Math.ceil((to.atMs - from.atMs) / 1000))} s`,
-        more: `${cause}Connected before: ${int(from.clients)}, now: ${int(counts.at(-1)?.clients ?? 0)}.`,
-        todo: [
-          { say: 'Check the disconnect reasons.', command: 'robust-server events' },
-          { say: 'Check what they have in common: a gateway, a proxy, a network or a power supply.' },
+        severity: 'critical',
+        occurredAt: toTimestamp(to.atMs),
+        message: `${int(count)} clients disconnected within ${Math.max(1, Math.ceil((to.atMs - from.atMs) / 1000))} s`,
+        details: `${cause}Connected before: ${int(from.clients)}, now: ${int(counts.at(-1)?.clients ?? 0)}.`,
+        recommendations: [
+          { message: 'Check the disconnect reasons.', command: 'robust-server events' },
+          { message: 'Check what they have in common: a gateway, a proxy, a network or a power supply.' },
         ],
       },
     ];

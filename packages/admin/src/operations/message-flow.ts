@@ -1,30 +1,35 @@
-// GET /flow: publishers, topics and receivers, for the whole cluster, a branch or a topic.
+// Publishers, topics and subscribers, for the whole cluster, a branch or a topic.
 
-import { Flow, FlowQuery } from '../api-schemas/index.js';
+import * as z from 'zod';
+import { topicFilter, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { type ClientState, MessageFlow } from '../api-schemas/v2/index.js';
+import { firstLevel } from '../peer-queries/message-to-json.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
-import { firstLevel } from '../peer-queries/peer-query-handlers.js';
 import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
-import { int } from '../peer-queries/status-descriptions.js';
-import { type ApiRoute, route } from './routes/legacy-route.js';
+import { defineOperation } from './operation.js';
 
 const SIDE_MAX = 8;
 const GROUPS_MAX = 8;
 
-export const flowRoute = (cluster: ClusterQueries): ApiRoute =>
-  route({
-    method: 'GET',
-    path: '/flow',
-    role: 'view',
-    about: 'Returns the message flow between clients',
-    input: FlowQuery,
-    output: Flow,
-    answer: (query) => currentFlow(cluster, query),
-  });
+export const getMessageFlow = defineOperation({
+  name: 'getMessageFlow',
+  summary: 'Returns the busiest publishers, topics and subscribers, and the rates between them',
+  method: 'GET',
+  path: '/message-flow',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({
+    topicFilter: topicFilter.default('#'),
+    groupPublishers: z.boolean().default(false).describe('Merges many small publishers by the prefix of their ids.'),
+  }),
+  output: MessageFlow,
+  run: (input, { cluster }) => currentFlow(cluster, { filter: input.topicFilter, isGrouped: input.groupPublishers }),
+});
 
-export async function currentFlow(
+async function currentFlow(
   cluster: ClusterQueries,
-  { filter, group: isGrouped }: { readonly filter: string; readonly group: boolean },
-): Promise<Flow> {
+  { filter, isGrouped }: { readonly filter: string; readonly isGrouped: boolean },
+): Promise<MessageFlow> {
   const by = filter === '#' ? 'first level' : 'filter';
   const publishing = await cluster.query('publishers', { filter, by, isGrouped });
   const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
@@ -53,42 +58,41 @@ export async function currentFlow(
   const leftShown = new Set(left.shown.map(([client]) => client));
   const rightShown = new Set(right.shown.map(([client]) => client));
   return {
-    filter,
-    publishers: left.shown.map(([client, rate]) => ({ client, rate: round(rate), ...fleetOf(client, publishers) })),
-    morePublishers: {
+    topicFilter: filter,
+    publishers: left.shown.map(([clientId, rate]) => ({
+      clientId,
+      messagesPerSecond: round(rate),
+      clientCount: groupSize(clientId, publishers),
+    })),
+    otherPublishers: {
       count: [...publishers.filter(({ client }) => !leftShown.has(client)), ...others].reduce(
         (sum, { count = 1 }) => sum + count,
         0,
       ),
-      rate: round(others.reduce((sum, { rate }) => sum + rate, left.more.rate)),
+      messagesPerSecond: round(others.reduce((sum, { rate }) => sum + rate, left.more.rate)),
     },
-    topics: topics.map(([path, rate]) => ({ path, rate: round(rate) })),
-    receivers: right.shown.map(([client, rate]) => ({
-      client,
-      rate: round(rate),
+    topics: topics.map(([topic, rate]) => ({ topic, messagesPerSecond: round(rate) })),
+    subscribers: right.shown.map(([client, rate]) => ({
+      clientId: client,
+      messagesPerSecond: round(rate),
       ...deliveryStateOf(received.filter((one) => one.client === client)),
     })),
-    moreReceivers: {
+    otherSubscribers: {
       count: receiving.answers.reduce((sum, { more }) => sum + more, right.more.count),
-      rate: round(right.more.rate),
+      messagesPerSecond: round(right.more.rate),
     },
-    published: lines(
+    publishEdges: edges(
       published.filter(({ group }) => shown.has(group)),
-      ({ client }) => (client !== undefined && leftShown.has(client) ? client : null),
-    ).map(({ end, ...line }) => ({ client: end, ...line })),
-    received: lines(received, ({ client }) => (rightShown.has(client) ? client : null)).map(({ end, ...line }) => ({
-      ...line,
-      client: end,
-    })),
-    missing: [...publishing.missing],
+      leftShown,
+    ),
+    deliveryEdges: edges(received, rightShown),
+    unreachableNodes: toUnreachableNodes(publishing.missing),
   };
 }
 
 /** If the name is a client id prefix, returns how many clients in the cluster have that prefix. */
-function fleetOf(name: string, publishers: QueryResult<'publishers'>['publishers']): { readonly count?: number } {
-  const count = publishers.reduce((sum, one) => sum + (one.client === name ? (one.count ?? 0) : 0), 0);
-  return count === 0 ? {} : { count };
-}
+const groupSize = (name: string, publishers: QueryResult<'publishers'>['publishers']): number | undefined =>
+  publishers.reduce((sum, one) => sum + (one.client === name ? (one.count ?? 0) : 0), 0) || undefined;
 
 /** Sums the rates of topics that are published on several nodes. */
 function mergeTopics(responses: readonly QueryResult<'publishers'>[]): QueryResult<'publishers'>['topics'] {
@@ -119,36 +123,28 @@ function busiest(rates: ReadonlyMap<string, number>, most: number) {
   };
 }
 
-function lines<Item extends { readonly group: string; readonly rate: number }>(
-  items: readonly Item[],
-  endOf: (item: Item) => string | null,
-) {
-  const byEnds = new Map<string, { readonly path: string; readonly end: string | null; rate: number }>();
-  for (const item of items) {
-    const end = endOf(item);
-    const key = JSON.stringify([item.group, end]);
-    const known = byEnds.get(key);
-    if (known === undefined) byEnds.set(key, { path: item.group, end, rate: item.rate });
-    else known.rate += item.rate;
-  }
-  return Array.from(byEnds.values(), (line) => ({ ...line, rate: round(line.rate) }));
+/** Sums the rates between each client and topic. All clients that are not shown share one edge for each topic. */
+function edges(items: QueryResult<'publishers'>['published'], shown: ReadonlySet<string | undefined>) {
+  const rates = sums(items, ({ group, client }) => JSON.stringify([shown.has(client) ? client : null, group]));
+  return Array.from(rates, ([ends, rate]) => {
+    const [clientId, topic]: [string | null, string] = JSON.parse(ends);
+    return { clientId, topic, messagesPerSecond: round(rate) };
+  });
 }
 
 const DROP_OUTCOMES: ReadonlySet<DeliveryOutcome> = new Set(['queue full', 'slow', 'too large', 'revoked']);
 
-function deliveryStateOf(
-  received: readonly { readonly fate: DeliveryOutcome; readonly waiting: number }[],
-): Pick<Flow['receivers'][number], 'state' | 'say' | 'waiting' | 'isDiscarded'> {
-  const waiting = Math.max(0, ...received.map((one) => one.waiting));
+function deliveryStateOf(received: QueryResult<'flow'>['receivers']) {
+  const queuedMessages = Math.max(0, ...received.map(({ waiting }) => waiting));
   const outcomes = new Set(received.map(({ fate }) => fate));
-  const waits = waiting > 0 ? { waiting } : {};
-  if ([...outcomes].some((fate) => DROP_OUTCOMES.has(fate)))
-    return { state: 'losing', say: 'dropping messages', ...waits };
-  if (outcomes.has('away') || (waiting > 0 && outcomes.has('not kept')))
-    return { state: 'away', say: waiting > 0 ? `offline, ${int(waiting)} queued` : 'offline', ...waits };
-  if (outcomes.has('not kept')) return { state: 'away', say: 'offline, QoS 0 is dropped', isDiscarded: true };
-  if (outcomes.has('behind')) return { state: 'slow', say: `slow, ${int(waiting)} queued`, ...waits };
-  return { state: 'now', ...waits };
+  let state: ClientState = outcomes.has('behind') ? 'slow' : 'healthy';
+  if (outcomes.has('away') || outcomes.has('not kept')) state = 'offline';
+  if ([...outcomes].some((outcome) => DROP_OUTCOMES.has(outcome))) state = 'dropping';
+  return {
+    state,
+    queuedMessages,
+    droppedWhileOffline: state === 'offline' && !outcomes.has('away') && queuedMessages === 0,
+  };
 }
 
 /** Rounds to three significant digits, as shown by the dashboard. */

@@ -1,21 +1,20 @@
-// POST /login, GET /login, POST /logout.
+// Authenticates requests, and serves the routes that log in and out.
 
 import type { IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
 import { type Config, isLoopback } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
-import { Login, LoginRequest } from '../../api-schemas/index.js';
-import { hashOfToken, TOKEN_PREFIX } from '../../operations/api-token-store.js';
-import { OperationError } from '../../operations/operation-error.js';
-import type { Identity, LoginSessions } from '../login-sessions.js';
-import { LoginThrottle } from '../login-throttle.js';
-import { basicLogin, bearerToken, cookieIn } from '../request-validation.js';
-import { type ApiRoute, route } from './legacy-route.js';
+import { CurrentUser, LoginRequest } from '../api-schemas/v2/index.js';
+import { hashOfToken, TOKEN_PREFIX } from '../operations/api-token-store.js';
+import { OperationError } from '../operations/operation-error.js';
+import type { Identity, LoginSessions } from './login-sessions.js';
+import { LoginThrottle } from './login-throttle.js';
+import { basicLogin, bearerToken, cookieIn } from './request-validation.js';
+import { defineRoute, type Exchange, type Route } from './route.js';
 
 export interface LoginDeps {
   readonly config: Pick<Config, 'cluster_name' | 'http'>;
-  readonly version: string;
   readonly clock: Clock;
   /** Errors: UNAVAILABLE until the metadata is available. */
   readonly logins: () => LoginSessions;
@@ -30,15 +29,19 @@ const SECURE_PREFIX = '__Host-';
 const isHttps = ({ socket, headers }: IncomingMessage): boolean =>
   socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
 
-interface LoginApi {
-  readonly routes: readonly ApiRoute[];
+type Credentials = { readonly code: string } | { readonly name: string; readonly password: string };
+
+export interface LoginApi {
+  /** Sets the cookie. */
+  readonly logIn: (given: Credentials, exchange: Exchange) => Promise<Identity>;
+  readonly logOut: (exchange: Exchange) => Record<string, never>;
   /** Returns the authenticated user, or undefined if the request has no login. Errors: as for a login. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
 
 /** Browsers log in once and get a cookie. Other clients send an API token or Basic credentials with each request. */
 export function createLoginApi(deps: LoginDeps): LoginApi {
-  const { config, version, clock, logins } = deps;
+  const { config, clock, logins } = deps;
   const throttle = new LoginThrottle(clock);
 
   /** Returns the remote address. Errors: ENCRYPTION_REQUIRED. */
@@ -61,7 +64,7 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
   };
 
   /** Errors: ENCRYPTION_REQUIRED, TOO_MANY_REQUESTS, INVALID_CREDENTIALS, ROLE_REQUIRED; MetaError. */
-  const check = async (given: LoginRequest, request: IncomingMessage): Promise<Identity> => {
+  const check = async (given: Credentials, request: IncomingMessage): Promise<Identity> => {
     const address = safeAddress(request);
     const identity = await throttle.attempt(address, given, async () =>
       'code' in given ? await logins().redeemCode(given.code) : await logins().userWith(given),
@@ -74,47 +77,20 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
     const attributes = `Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${prefix === SECURE_PREFIX ? '; Secure' : ''}`;
     return `${prefix}${cookieName(config)}=${value}; ${attributes}`;
   };
-  const routes = [
-    route({
-      method: 'POST',
-      path: '/login',
-      role: undefined,
-      about: 'Logs in and sets a cookie that is valid for 12 hours',
-      input: LoginRequest,
-      output: Login,
-      answer: async (given, _caller, { request, response }) => {
-        const identity = await check(given, request);
-        const { value, seconds } = await logins().sign('code' in given ? identity : { name: identity.name });
-        response.setHeader('set-cookie', cookie(isHttps(request) ? SECURE_PREFIX : '', value, seconds));
-        return { ...identity, version };
-      },
-    }),
-    route({
-      method: 'GET',
-      path: '/login',
-      role: 'view',
-      about: 'Returns the logged-in user',
-      input: z.strictObject({}),
-      output: Login,
-      answer: async (_, { name, role }) => ({ name, role, version }),
-    }),
-    route({
-      method: 'POST',
-      path: '/logout',
-      role: undefined,
-      about: 'Logs out and removes the cookie',
-      input: z.strictObject({}),
-      output: z.object({}),
-      answer: async (_, _caller, { request, response }) => {
-        const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
-        response.setHeader(
-          'set-cookie',
-          prefixes.map((prefix) => cookie(prefix, '', 0)),
-        );
-        return {};
-      },
-    }),
-  ];
+  const logIn: LoginApi['logIn'] = async (given, { request, response }) => {
+    const identity = await check(given, request);
+    const { value, seconds } = await logins().sign('code' in given ? identity : { name: identity.name });
+    response.setHeader('set-cookie', cookie(isHttps(request) ? SECURE_PREFIX : '', value, seconds));
+    return identity;
+  };
+  const logOut: LoginApi['logOut'] = ({ request, response }) => {
+    const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
+    response.setHeader(
+      'set-cookie',
+      prefixes.map((prefix) => cookie(prefix, '', 0)),
+    );
+    return {};
+  };
   const identify = async (request: IncomingMessage): Promise<Identity | undefined> => {
     const token = bearerToken(request.headers);
     if (token?.startsWith(TOKEN_PREFIX)) return await checkToken(token, request);
@@ -131,7 +107,44 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
       async () => undefined,
     );
   };
-  return { routes, identify };
+  return { logIn, logOut, identify };
+}
+
+export function loginRoutes({ logIn, logOut }: LoginApi, serverVersion: string): Route[] {
+  const describe = ({ name, role }: Identity): CurrentUser => ({ username: name, role, serverVersion });
+  return [
+    defineRoute({
+      name: 'logIn',
+      summary: 'Logs in and sets a cookie that is valid for 12 hours',
+      method: 'POST',
+      path: '/login',
+      role: undefined,
+      input: LoginRequest,
+      output: CurrentUser,
+      handle: async (given, exchange) =>
+        describe(await logIn('code' in given ? given : { name: given.username, password: given.password }, exchange)),
+    }),
+    defineRoute({
+      name: 'getCurrentUser',
+      summary: 'Returns the authenticated user',
+      method: 'GET',
+      path: '/whoami',
+      role: 'view',
+      input: z.strictObject({}),
+      output: CurrentUser,
+      handle: async (_, { caller }) => describe(caller),
+    }),
+    defineRoute({
+      name: 'logOut',
+      summary: 'Logs out and removes the cookie',
+      method: 'POST',
+      path: '/logout',
+      role: undefined,
+      input: z.strictObject({}),
+      output: z.object({}),
+      handle: async (_, exchange) => logOut(exchange),
+    }),
+  ];
 }
 
 const unsafe = (): OperationError =>
@@ -143,7 +156,7 @@ const unsafe = (): OperationError =>
     },
   );
 
-function refused(given: LoginRequest): OperationError {
+function refused(given: Credentials): OperationError {
   const advice = 'Print a new login URL on any node: robust-server dashboard';
   if ('code' in given)
     return new OperationError(

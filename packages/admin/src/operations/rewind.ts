@@ -1,19 +1,19 @@
-// POST /client/rewind. All nodes are asked for the session, and only its owner receives the rewind. If all received it,
-// a client that reconnects to another node could be rewound there a second time.
+// All nodes are asked for the session, and only its owner receives the rewind. If all received it, a client that
+// reconnects to another node could be rewound there a second time.
 
 import type { RewindResult } from '@robustmq/mqtt-broker';
 import { pause } from '@robustmq/stdx/pause';
 import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
-import { Rewind, RewindRequest } from '../../api-schemas/index.js';
-import { AuditLog } from '../../operations/audit-log.js';
-import { rewindRequested } from '../../operations/audit-messages.js';
-import { OperationError } from '../../operations/operation-error.js';
-import { closestMatch } from '../../peer-queries/closest-match.js';
-import type { ClusterQueries } from '../../peer-queries/peer-query-fan-out.js';
-import type { Input } from '../../peer-queries/peer-query-schemas.js';
-import { plural } from '../../peer-queries/status-descriptions.js';
-import { type ClientDeps, findClient } from './client-routes.js';
-import { type ApiRoute, route } from './legacy-route.js';
+import * as z from 'zod';
+import { clientId } from '../api-schemas/v2/common-fields.js';
+import { Rewind, RewindPreview } from '../api-schemas/v2/index.js';
+import { closestMatch } from '../peer-queries/closest-match.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { Input } from '../peer-queries/peer-query-schemas.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { findClient } from './clients.js';
+import { type Context, defineOperation } from './operation.js';
+import { OperationError } from './operation-error.js';
 
 /** A migrating session is briefly on no node, or on one that is about to release it. */
 const ATTEMPTS_MAX = 4;
@@ -24,29 +24,48 @@ const CANDIDATES_MAX = 200;
 const TOO_OLD = 'its version';
 const LISTED_MAX = 20;
 
-export function rewindRoute(deps: ClientDeps): ApiRoute {
-  return route({
-    method: 'POST',
-    path: '/client/rewind',
-    role: 'operate',
-    about: 'Delivers past messages to a client again',
-    input: RewindRequest,
-    output: Rewind,
-    answer: async ({ from: text, timeZone, ...given }, { name: who, address }) => {
-      const request = { ...given, from: readStart(text, timeZone, deps.clock.wallTime()) };
-      // The audit entry precedes the rewind, so that no crash loses it. A dry run keeps refusals out of the log.
-      const preview = await rewindAtOwner({ ...request, dryRun: true }, deps);
-      if (request.dryRun || preview.outcome === 'unchanged') return preview;
-      await new AuditLog(deps.meta(), deps.clock).add({ who, from: address, what: rewindRequested(request) });
-      return await rewindAtOwner(request, deps);
-    },
-  });
-}
+const RewindRequest = z.strictObject({
+  clientId: clientId.min(1),
+  from: z.string().describe('`14:00`, `2h`, `yesterday`, `2026-11-24T18:00:00Z`, `earliest` or `offset-4711`.'),
+  timeZone: z.string().max(64).default('UTC').describe('The time zone of `from`, such as Europe/Berlin.'),
+  stream: z.string().max(1024).optional().describe('Rewinds only this stream.'),
+});
+
+export const rewindSession = defineOperation({
+  name: 'rewindSession',
+  summary: 'Delivers past messages to a client again',
+  method: 'POST',
+  path: '/sessions/{clientId}/rewind',
+  role: 'operate',
+  needs: 'cluster',
+  input: RewindRequest,
+  output: Rewind,
+  previewOutput: RewindPreview,
+  // A rewind only moves a session backward, so it skips no queued message.
+  preview: async (input, context) => ({ ...(await rewindAtOwner(dryRunOf(input, context), context)), wouldDelete: {} }),
+  run: async (input, context) => {
+    const request = dryRunOf(input, context);
+    // The audit entry precedes the rewind, so that no crash loses it. A dry run keeps refusals out of the log.
+    const preview = await rewindAtOwner(request, context);
+    if (preview.messageCount === 0 && preview.messageCountIsExact) return preview;
+    const scope = request.stream === undefined ? '' : ` in the stream ${request.stream}`;
+    await context.audit(`requested a rewind of the client ${request.id} from ${request.from}${scope}`);
+    return await rewindAtOwner({ ...request, dryRun: false }, context);
+  },
+  audit: () => undefined,
+});
+
+const dryRunOf = (input: z.output<typeof RewindRequest>, { clock }: Context<'cluster'>): Input<'rewind client'> => ({
+  id: input.clientId,
+  from: readStart(input.from, input.timeZone, clock.wallTime()),
+  stream: input.stream,
+  dryRun: true,
+});
 
 /** Returns the start as text that means the same at any time and in any time zone. Errors: INVALID_REQUEST. */
 function readStart(text: string, timeZone: string, nowMs: number): string {
-  const invalid = (field: string, say: string) =>
-    new OperationError('INVALID_REQUEST', `${say}.`, { fields: [{ field, message: say }] });
+  const invalid = (field: string, message: string) =>
+    new OperationError('INVALID_REQUEST', `${message}.`, { fields: [{ field, message }] });
   try {
     formatTime(nowMs, timeZone);
   } catch {
@@ -58,7 +77,7 @@ function readStart(text: string, timeZone: string, nowMs: number): string {
 }
 
 /** Errors: CLIENT_NOT_FOUND, NOT_REWINDABLE, NODE_UNAVAILABLE. */
-async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: ClientDeps): Promise<Rewind> {
+async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: Context<'cluster'>): Promise<Rewind> {
   const name = JSON.stringify(request.id);
   const tryAgain = (why: string) =>
     new OperationError('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
@@ -74,7 +93,7 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
         const effect = request.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
         throw new OperationError('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
       }
-      if (result.outcome !== 'refused') return { ...describe(name, result), node, from: request.from };
+      if (result.outcome !== 'refused') return { ...describe(name, result), nodeId: node, from: request.from };
       if (result.reason === 'not-persistent') throw cannot(result.message, await hint(cluster, request.id));
       if (result.reason !== 'busy' && result.reason !== 'unknown') throw cannot(result.message);
     } else if (missing.length > 0) {
@@ -99,12 +118,13 @@ function describe(name: string, { filters, ...report }: Exclude<RewindResult, { 
     throw cannot(`${name} has no subscription that can be rewound`, ['', ...warnings].join(' '));
   const count = `${report.isCountComplete ? '' : 'at least '}${plural(report.messages, 'message')}`;
   const what = `${count} of ${shortened(filters, 'more filter').join(', ')}`;
-  const say = {
+  const message = {
     'dry-run': `${name} would receive ${what}.`,
     rewound: `${name} is rewound by ${what}. It receives them when it reconnects.`,
     unchanged: `${name} has no messages to rewind.`,
   }[report.outcome];
-  return { say, ...report, warnings };
+  const { outcome, messages: messageCount, isCountComplete: messageCountIsExact } = report;
+  return { message, rewound: outcome === 'rewound', messageCount, messageCountIsExact, warnings };
 }
 
 /** Suggests the nearest id. A typing error leaves a part of the id intact, so the nodes search for its parts. */

@@ -1,0 +1,44 @@
+import { type ApiEvent, Events, EventsQuery } from '../../api-schemas/index.js';
+import type { BrokerEvent, EventList } from '../../api-schemas/v2/index.js';
+import { EVENT_TYPES, kindOf, listEvents } from '../../operations/events.js';
+import { toCursor, toMissing, toMs, toNext, v1Route } from './adapter.js';
+
+export const toV1Event = (event: BrokerEvent): ApiEvent => ({
+  id: event.id,
+  atMs: Date.parse(event.firstOccurredAt),
+  lastMs: Date.parse(event.lastOccurredAt),
+  count: event.count,
+  kind: kindOf(event.type) ?? 'closed',
+  node: event.nodeId,
+  client: event.clientId,
+  user: event.username,
+  address: event.remoteAddress,
+  topic: event.topic,
+  reason: event.reason,
+  say: event.message,
+});
+
+export const toV1Begins = (nodes: EventList['recentlyStartedNodes']) =>
+  nodes.map(({ nodeId, startedAt }) => ({ node: nodeId, atMs: Date.parse(startedAt) }));
+
+export const toV1Events = (page: EventList): Events => ({
+  items: page.items.map(toV1Event),
+  next: toNext(page.nextCursor)?.split(':')[0],
+  begins: page.recentlyStartedNodes.length === 0 ? undefined : toV1Begins(page.recentlyStartedNodes),
+  completeSinceMs: toMs(page.completeSince),
+  missing: toMissing(page.unreachableNodes),
+});
+
+export const eventsRoute = v1Route({
+  method: 'GET',
+  path: '/events',
+  role: 'view',
+  summary: 'Lists events, newest first',
+  input: EventsQuery,
+  output: Events,
+  handle: async ({ client, topic, kind, limit, after }, { run }) => {
+    const cursor = toCursor(after?.toString());
+    const type = kind && EVENT_TYPES[kind];
+    return toV1Events(await run(listEvents, { clientId: client, topicFilter: topic, type, limit, cursor }));
+  },
+});

@@ -1,0 +1,34 @@
+import * as z from 'zod';
+import { Login, LoginRequest } from '../../api-schemas/index.js';
+import type { LoginApi } from '../login.js';
+import { v1Route } from './adapter.js';
+
+export const loginRoutes = ({ logIn, logOut }: LoginApi, version: string) => [
+  v1Route({
+    method: 'POST',
+    path: '/login',
+    role: undefined,
+    summary: 'Logs in and sets a cookie that is valid for 12 hours',
+    input: LoginRequest,
+    output: Login,
+    handle: async (given, exchange) => ({ ...(await logIn(given, exchange)), version }),
+  }),
+  v1Route({
+    method: 'GET',
+    path: '/login',
+    role: 'view',
+    summary: 'Returns the logged-in user',
+    input: z.strictObject({}),
+    output: Login,
+    handle: async (_, { caller: { name, role } }) => ({ name, role, version }),
+  }),
+  v1Route({
+    method: 'POST',
+    path: '/logout',
+    role: undefined,
+    summary: 'Logs out and removes the cookie',
+    input: z.strictObject({}),
+    output: z.object({}),
+    handle: async (_, exchange) => logOut(exchange),
+  }),
+];

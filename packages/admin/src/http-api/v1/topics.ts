@@ -1,0 +1,178 @@
+import * as v1 from '../../api-schemas/index.js';
+import { toTimestamp } from '../../api-schemas/v2/common-fields.js';
+import type * as v2 from '../../api-schemas/v2/index.js';
+import { PEER_STATES } from '../../operations/clients.js';
+import { getMessageFlow } from '../../operations/message-flow.js';
+import { publish } from '../../operations/publish.js';
+import { getTopicHistory } from '../../operations/topic-history.js';
+import { getTopic, listSubtopics, listTopics } from '../../operations/topics.js';
+import { describeState } from '../../peer-queries/status-descriptions.js';
+import { toCursor, toMissing, toMs, toNext, toV1Payload, v1Route } from './adapter.js';
+
+export const ORDERS = { name: 'topic', rate: 'messagesPerSecond' } as const;
+const OUTCOMES = { delivered: 'got', queued: 'will', dropped: 'not' } as const;
+/** The last time that RFC 3339 can express. */
+const TIME_MS_MAX = Date.parse('9999-12-31T23:59:59Z');
+
+export const toV1TopicRow = (topic: v2.TopicSummary): v1.TopicRow => ({
+  path: topic.topic,
+  rate: topic.messagesPerSecond,
+  topics: topic.topicCount,
+  isBranch: topic.hasSubtopics,
+  value: topic.lastPayload && toV1Payload(topic.lastPayload),
+  atMs: toMs(topic.lastPublishedAt),
+  isRetained: topic.hasRetainedMessage,
+});
+
+export const toV1Seen = ({ publishedPerSecond, sampleRatio, untrackedTopics }: v2.TopicSampling): v1.Seen => ({
+  rate: publishedPerSecond,
+  oneOf: Math.round(1 / sampleRatio),
+  uncounted: untrackedTopics,
+});
+
+/** The topic is omitted if it is the one that was requested. */
+export const toV1Message = (message: v2.Message, requested: string | undefined): v1.TopicMessage => ({
+  atMs: Date.parse(message.publishedAt),
+  topic: message.topic === requested ? undefined : message.topic,
+  publisher: message.clientId,
+  qos: message.qos,
+  isRetained: message.retain,
+  payload: toV1Payload(message.payload),
+  properties: message.properties,
+});
+
+export const toV1Topic = ({
+  topic,
+  messagesPerSecond,
+  lastMessage,
+  retainedMessage,
+  unreachableNodes,
+}: v2.Topic): v1.Topic => ({
+  name: topic,
+  rate: messagesPerSecond,
+  last: lastMessage && toV1Message(lastMessage, topic),
+  retained: retainedMessage && toV1Message(retainedMessage, topic),
+  missing: toMissing(unreachableNodes),
+});
+
+export function toV1Flow(flow: v2.MessageFlow): v1.Flow {
+  const others = ({ count, messagesPerSecond }: v2.MessageFlow['otherPublishers']) => ({
+    count,
+    rate: messagesPerSecond,
+  });
+  const edges = (list: v2.MessageFlow['publishEdges']) =>
+    list.map(({ clientId, topic, messagesPerSecond }) => ({ client: clientId, path: topic, rate: messagesPerSecond }));
+  return {
+    filter: flow.topicFilter,
+    publishers: flow.publishers.map((one) => ({
+      client: one.clientId,
+      rate: one.messagesPerSecond,
+      count: one.clientCount,
+    })),
+    morePublishers: others(flow.otherPublishers),
+    topics: flow.topics.map(({ topic, messagesPerSecond }) => ({ path: topic, rate: messagesPerSecond })),
+    receivers: flow.subscribers.map(({ clientId, messagesPerSecond, state, queuedMessages, droppedWhileOffline }) => ({
+      client: clientId,
+      rate: messagesPerSecond,
+      state: PEER_STATES[state],
+      say: droppedWhileOffline ? 'offline, QoS 0 is dropped' : describeState(state, queuedMessages),
+      waiting: queuedMessages || undefined,
+      isDiscarded: droppedWhileOffline || undefined,
+    })),
+    moreReceivers: others(flow.otherSubscribers),
+    published: edges(flow.publishEdges),
+    received: edges(flow.deliveryEdges),
+    missing: toMissing(flow.unreachableNodes),
+  };
+}
+
+export const toV1Published = (result: v2.PublishResult): v1.Published => ({
+  say: result.message,
+  got: result.delivered,
+  will: result.queued,
+  not: result.dropped,
+  receivers: result.subscribers.map(({ clientId = '', sharedSubscription, nodeId, outcome, reason }) => ({
+    client: sharedSubscription ?? clientId,
+    node: nodeId,
+    outcome: OUTCOMES[outcome],
+    reason,
+  })),
+  missing: toMissing(result.unreachableNodes),
+});
+
+export const topicRoutes = [
+  v1Route({
+    method: 'GET',
+    path: '/topics',
+    role: 'view',
+    summary: 'Lists topics with their rates and values',
+    input: v1.TopicsQuery,
+    output: v1.Topics,
+    handle: async ({ under, matching, sort, limit, after }, { run }) => {
+      const page = { sortBy: ORDERS[sort], limit, cursor: toCursor(after) };
+      const { items, nextCursor, sampling, unreachableNodes } = await (matching === undefined
+        ? run(listSubtopics, { ...page, parent: under })
+        : run(listTopics, { ...page, search: matching }));
+      return {
+        items: items.map(toV1TopicRow),
+        next: toNext(nextCursor),
+        seen: toV1Seen(sampling),
+        missing: toMissing(unreachableNodes),
+      };
+    },
+  }),
+  v1Route({
+    method: 'GET',
+    path: '/topic',
+    role: 'read',
+    summary: 'Returns the last message and the retained message of a topic',
+    input: v1.TopicQuery,
+    output: v1.Topic,
+    handle: async ({ name }, { run }) => toV1Topic(await run(getTopic, { topic: name })),
+  }),
+  v1Route({
+    method: 'POST',
+    path: '/publish',
+    role: 'operate',
+    summary: 'Publishes a message and reports its deliveries',
+    input: v1.PublishRequest,
+    output: v1.Published,
+    handle: async ({ topic, text, base64, qos, retain }, { run }) => {
+      const payloadEncoding = base64 === undefined ? 'utf8' : 'base64';
+      return toV1Published(await run(publish, { topic, payload: base64 ?? text, payloadEncoding, qos, retain }));
+    },
+  }),
+  v1Route({
+    method: 'GET',
+    path: '/history',
+    role: 'read',
+    summary: 'Returns the history of a numeric value in a topic',
+    input: v1.HistoryQuery,
+    output: v1.TopicHistory,
+    handle: async ({ topic, field, since }, { run }) => {
+      const history = await run(getTopicHistory, { topic, field, since: toTimestamp(Math.min(since, TIME_MS_MAX)) });
+      return {
+        points: history.points.map(({ time, mean, min, max }) => ({
+          atMs: Date.parse(time),
+          value: mean,
+          least: min,
+          most: max,
+        })),
+        messages: history.messageCount,
+        sinceMs: toMs(history.recordedSince),
+        isSampled: history.sampled || undefined,
+        untilMs: toMs(history.truncatedAt),
+      };
+    },
+  }),
+  v1Route({
+    method: 'GET',
+    path: '/flow',
+    role: 'view',
+    summary: 'Returns the message flow between clients',
+    input: v1.FlowQuery,
+    output: v1.Flow,
+    handle: async ({ filter, group }, { run }) =>
+      toV1Flow(await run(getMessageFlow, { topicFilter: filter, groupPublishers: group })),
+  }),
+];

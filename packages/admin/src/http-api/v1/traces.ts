@@ -1,0 +1,82 @@
+import * as z from 'zod';
+import * as v1 from '../../api-schemas/index.js';
+import type * as v2 from '../../api-schemas/v2/index.js';
+import { asOperationError } from '../../operations/operation-error.js';
+import { listTraceEntries, listTraces, startTrace, stopTrace } from '../../operations/traces.js';
+import { toCursor, toMissing, toNext, toV1Payload, v1Route } from './adapter.js';
+
+const WAYS = { inbound: 'in', outbound: 'out', internal: 'broker' } as const;
+
+const toV1Trace = ({ id, type, value, includePayloads, expiresAt }: v2.Trace): v1.Trace => ({
+  id,
+  of: type,
+  value,
+  payloads: includePayloads,
+  untilMs: Date.parse(expiresAt),
+});
+
+export const toV1TraceEntry = (entry: v2.TraceEntry): v1.TraceEntry => ({
+  id: entry.id,
+  atMs: Date.parse(entry.time),
+  node: entry.nodeId,
+  way: WAYS[entry.direction],
+  client: entry.clientId,
+  say: entry.message,
+  topic: entry.topic,
+  payload: entry.payload && toV1Payload(entry.payload),
+});
+
+export const traceRoutes = [
+  v1Route({
+    method: 'GET',
+    path: '/traces',
+    role: 'operate',
+    summary: 'Lists traces',
+    input: z.strictObject({}),
+    output: v1.Traces,
+    handle: async (_, { run }) => {
+      const { items, unreachableNodes } = await run(listTraces, {});
+      return { items: items.map(toV1Trace), missing: toMissing(unreachableNodes) };
+    },
+  }),
+  v1Route({
+    method: 'POST',
+    path: '/traces',
+    role: 'operate',
+    summary: 'Starts a trace',
+    input: v1.BeginTrace,
+    output: v1.Trace,
+    handle: async ({ of, value, minutes, payloads }, { run }) =>
+      toV1Trace(await run(startTrace, { type: of, value, durationSeconds: 60 * minutes, includePayloads: payloads })),
+  }),
+  v1Route({
+    method: 'DELETE',
+    path: '/traces',
+    role: 'operate',
+    summary: 'Stops a trace',
+    input: v1.EndTraceQuery,
+    output: v1.Done,
+    handle: async ({ id }, { run }) => {
+      await run(stopTrace, { traceId: id }).catch((error: unknown) => {
+        if (asOperationError(error).code !== 'NOT_FOUND') throw error;
+      });
+      return { say: 'The trace is stopped.' };
+    },
+  }),
+  v1Route({
+    method: 'GET',
+    path: '/trace',
+    role: 'operate',
+    summary: 'Lists the packets of a trace',
+    input: v1.TraceQuery,
+    output: v1.TraceEntries,
+    handle: async ({ id, after }, { run }) => {
+      const page = await run(listTraceEntries, { traceId: id, cursor: toCursor(after), limit: 1000 });
+      return {
+        items: page.items.map(toV1TraceEntry),
+        next: toNext(page.nextCursor),
+        missing: toMissing(page.unreachableNodes),
+      };
+    },
+  }),
+];

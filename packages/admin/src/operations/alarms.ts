@@ -1,0 +1,235 @@
+// Derives alarms from the state of the nodes. Each alarm has a cause, a consequence and a remedy.
+
+import { describeUnderReplicated, quorumOf, REPLICATION_ADVICE } from '@robustmq/roles';
+import { toTimestamp } from '../api-schemas/v2/common-fields.js';
+import type { Alarm, BackupStatus, NodeSummary } from '../api-schemas/v2/index.js';
+import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { DROP_ADVICE, DROPS, sentence } from '../peer-queries/status-descriptions.js';
+
+/** The fields of a node's report that alarms are derived from. */
+type NodeReport = Pick<QueryResult<'node'>, 'remarks' | 'problems' | 'losing' | 'pendingStreams'> & {
+  readonly node: number;
+};
+
+/** The disk usage above which an alarm is raised. */
+const FULL = 0.9;
+const DROPPING_CLIENTS_MAX = 5;
+
+/** Returns the alarms, most serious first. */
+export function alarmsOf(
+  nodes: readonly NodeSummary[],
+  reports: readonly NodeReport[],
+  underReplicatedSegments = 0,
+): Alarm[] {
+  const full = nodes.filter(({ diskUsageRatio = 0 }) => diskUsageRatio > FULL);
+  const dropping = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
+  return [
+    ...failingNodes(nodes, reports),
+    ...degradedNodes(nodes, reports),
+    ...(underReplicatedSegments === 0 ? [] : [underReplicated(underReplicatedSegments)]),
+    ...full.map(diskFull),
+    ...pendingStreamChange(reports),
+    ...reports.flatMap(({ node, remarks = [], problems = [] }) =>
+      remarks.filter((text) => !problems.includes(text)).map((text) => healthWarnings(node, text)),
+    ),
+    ...dropping.slice(0, DROPPING_CLIENTS_MAX).map(droppingClient),
+  ];
+}
+
+export function backupAlarms({ lastSuccess, lastFailure: failure, problem }: BackupStatus = {}): Alarm[] {
+  if (problem === undefined) return [];
+  const recommendations = [
+    { message: 'Check the schedule and the log of the backup job, then run it again. See docs/backup.md.' },
+    { message: 'If this is intended, raise backup.max_age_ms, or set it to 0.' },
+  ];
+  if (problem === 'failed' && failure) {
+    const details = failure.error.endsWith('.') ? failure.error : `${failure.error}.`;
+    const message = 'The last backup failed';
+    return [
+      {
+        id: 'backup-failed',
+        severity: 'warning',
+        message,
+        details: `Cause: ${details}`,
+        occurredAt: failure.failedAt,
+        recommendations: recommendations.slice(0, 1),
+      },
+    ];
+  }
+  const details = 'Newer messages and changes cannot be restored.';
+  return [
+    {
+      id: 'backup-overdue',
+      severity: 'warning',
+      message: 'No backup has succeeded',
+      details,
+      activeSince: lastSuccess?.createdAt,
+      recommendations,
+    },
+  ];
+}
+
+const underReplicated = (segments: number): Alarm => ({
+  id: 'under-replicated',
+  severity: 'critical',
+  message: describeUnderReplicated(segments),
+  details: 'Their messages survive fewer failures than planned.',
+  recommendations: [{ message: `${REPLICATION_ADVICE.replaceAll('`', '"')}.`, command: 'robust-server journal nodes' }],
+});
+
+/** Every broker reports the same change. A node that has the new streams describes it best, because it names them. */
+function pendingStreamChange(reports: readonly NodeReport[]): Alarm[] {
+  const pending = reports.filter(({ pendingStreams }) => pendingStreams !== undefined);
+  const report = pending.find(({ pendingStreams }) => pendingStreams?.startsWith(' (')) ?? pending[0];
+  if (report === undefined) return [];
+  return [
+    {
+      id: 'streams-pending',
+      severity: 'warning',
+      message: 'A stream change is pending',
+      details: `On node ${report.node}${report.pendingStreams}. The previous streams stay active.`,
+      recommendations: [
+        {
+          message: 'Give every broker the same mqtt.topics.streams, and reload each.',
+          command: 'robust-server reload',
+        },
+      ],
+    },
+  ];
+}
+
+const diskFull = ({ nodeId: node, diskUsageRatio = 0 }: NodeSummary): Alarm => ({
+  id: `node-${node}-disk`,
+  severity: 'warning',
+  message: `The disk of node ${node} is ${Math.floor(100 * diskUsageRatio)} % full`,
+  details: 'A node with a full disk rejects messages that must be stored.',
+  recommendations: [{ message: 'Free disk space, or shorten the retention period. See docs/disks.md.' }],
+});
+
+/** A health check detail may end with a suggested command. */
+function healthWarnings(node: number, text: string): Alarm {
+  const [, found = text, command] = /^(.*): ((?:robust-server|broker-only) .*)$/.exec(text) ?? [];
+  const { message, recommendations } = splitAdvice(found);
+  return {
+    id: `node-${node}-${message.replaceAll(/\d+/g, 'n')}`,
+    severity: 'warning',
+    message: `Node ${node}: ${message}`,
+    recommendations: command === undefined ? recommendations : [{ message: 'Show the details.', command }],
+  };
+}
+
+/** A health check message gives the cause in its first sentence and the remedy in the rest. */
+function splitAdvice(text: string): Pick<Alarm, 'message' | 'recommendations'> {
+  const [, message = text, advice] = /^(.*?)\. ([A-Z/].*)$/s.exec(text) ?? [];
+  return {
+    message,
+    recommendations: advice === undefined ? [] : [{ message: /[.?]$/.test(advice) ? advice : `${advice}.` }],
+  };
+}
+
+/** Nodes that share a failure, such as that of their database, appear as one alarm. */
+function degradedNodes(nodes: readonly NodeSummary[], reports: readonly NodeReport[]): Alarm[] {
+  const byCause = new Map<string, { readonly text: string; readonly affected: number[] }>();
+  for (const { node, problems = [] } of reports) {
+    if (nodes.some((row) => row.nodeId === node && isFailing(row))) continue;
+    for (const text of problems) {
+      const cause = splitAdvice(text).message.replaceAll(/\d+/g, 'n');
+      const known = byCause.get(cause);
+      byCause.set(cause, { text: known?.text ?? text, affected: [...(known?.affected ?? []), node] });
+    }
+  }
+  return Array.from(byCause, ([cause, { text, affected }]) => {
+    const { message, recommendations } = splitAdvice(text);
+    const who = `${affected.length === 1 ? 'Node' : 'Nodes'} ${affected.join(', ')}`;
+    return { id: `degraded-${cause}`, severity: 'critical', message: `${who}: ${message}`, recommendations };
+  });
+}
+
+function droppingClient({ client, reason, sinceMs }: NonNullable<NodeReport['losing']>[number]): Alarm {
+  return {
+    id: `client-${client}-dropping`,
+    severity: 'warning',
+    clientId: client,
+    activeSince: toTimestamp(sinceMs),
+    message: `Messages for ${client} are being dropped`,
+    details: sentence(DROPS[reason] ?? reason),
+    recommendations: DROP_ADVICE[reason] ?? [],
+  };
+}
+
+const isFailing = ({ ready, status }: NodeSummary): boolean => !ready && !status.startsWith('standing by');
+
+function failingNodes(nodes: readonly NodeSummary[], reports: readonly NodeReport[]): Alarm[] {
+  const failing = nodes.filter(isFailing);
+  const unreachable = failing.filter(({ version }) => version === undefined);
+  return [
+    ...(unreachable.length === 0 ? [] : [unreachableNodes(unreachable, nodes)]),
+    ...failing.filter((node) => !unreachable.includes(node)).map((row) => notReady(row, reports)),
+  ];
+}
+
+const NAMED_MAX = 4;
+
+/** Reports all unreachable nodes as one alarm, because the cause may be that this node is partitioned. */
+function unreachableNodes(unreachable: readonly NodeSummary[], all: readonly NodeSummary[]): Alarm {
+  const [activeSince] = unreachable.flatMap((node) => node.unreachableSince ?? []).sort();
+  const isOne = unreachable.length === 1;
+  const names = unreachable.map(({ nodeId }) => nodeId).join(', ');
+  const subject =
+    unreachable.length > NAMED_MAX
+      ? `${unreachable.length} of ${all.length} nodes`
+      : `Nodes ${names.replace(/, (\d+)$/, ' and $1')}`;
+  return {
+    id: isOne ? `node-${names}-unreachable` : 'nodes-unreachable',
+    severity: 'critical',
+    message: isOne ? `Node ${names} is unreachable` : `${subject} are unreachable`,
+    details: describeConsequence(unreachable, all),
+    activeSince,
+    recommendations: [
+      { message: 'Check that the machine and the server are running.', command: 'robust-server status' },
+      {
+        message:
+          'If the server is running, check its network. Otherwise, start it. The node rejoins and catches up automatically.',
+      },
+      { message: 'If its disk is lost, replace the node. See docs/recovery.md.' },
+    ],
+  };
+}
+
+function notReady({ nodeId: node, status }: NodeSummary, reports: readonly NodeReport[]): Alarm {
+  const cause = reports.find((one) => one.node === node)?.problems?.[0];
+  const { message, recommendations } = splitAdvice(cause ?? status.replace(/^not ready: /, ''));
+  return {
+    id: `node-${node}-not-ready`,
+    severity: 'critical',
+    message: `Node ${node} is not ready: ${message}`,
+    recommendations: [
+      ...recommendations,
+      { message: 'Check the end of its log and its health checks.', command: 'robust-server status' },
+    ],
+  };
+}
+
+/**
+ * Describes the effect on clients and on the metadata quorum. The roles of a node that has just become unreachable are
+ * unknown.
+ */
+function describeConsequence(unreachable: readonly NodeSummary[], all: readonly NodeSummary[]): string {
+  const mayHave = (role: string) => (row: NodeSummary) => row.roles.length === 0 || row.roles.includes(role);
+  const members = all.filter(({ metadataRole }) => metadataRole !== undefined);
+  const voters =
+    members.length > 0 ? members.filter(({ metadataRole }) => metadataRole !== 'learner') : all.filter(mayHave('meta'));
+  const left = voters.filter((node) => !unreachable.includes(node)).length;
+  const quorum = quorumOf(voters.length);
+  if (voters.length > 0 && left < quorum)
+    return `${left} of ${voters.length} metadata nodes are reachable: the cluster needs a quorum of ${quorum}.`;
+  const isServed = all.some((node) => node.ready && node.roles.includes('broker'));
+  const clients = isServed ? 'The other nodes serve its clients.' : 'No node is ready for clients.';
+  const isNext = left === quorum && left < voters.length;
+  return [
+    unreachable.some(mayHave('broker')) ? clients : isServed && 'The brokers are serving clients.',
+    isNext && 'If one more node fails, the cluster loses its quorum.',
+  ]
+    .filter(Boolean)
+    .join(' ');
+}

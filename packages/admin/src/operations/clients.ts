@@ -1,0 +1,197 @@
+import type { MissingNode } from '@robustmq/roles';
+import * as z from 'zod';
+import { clientId, nodeId, PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { Client, ClientList, ClientState, type ClientSummary, Result } from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { findEvents } from './events.js';
+import { type Context, defineOperation } from './operation.js';
+import { invalidField, OperationError } from './operation-error.js';
+import { decodeCursor, encodeCursor } from './paging.js';
+import { fromPeerPayload } from './payloads.js';
+import { addKickBan, KICK_MS } from './temporary-kick-ban.js';
+
+const RECENT_EVENTS_MAX = 20;
+/** The MQTT session expiry interval that means "never". */
+const NEVER = 0xffff_ffff;
+
+/** The state of a client, by the name that nodes exchange. */
+export const CLIENT_STATES = { now: 'healthy', slow: 'slow', losing: 'dropping', away: 'offline' } as const;
+export const PEER_STATES = { healthy: 'now', slow: 'slow', dropping: 'losing', offline: 'away' } as const;
+const PEER_ORDERS = { publishedPerSecond: 'in', deliveredPerSecond: 'out', queuedMessages: 'waiting' } as const;
+
+export const listClients = defineOperation({
+  name: 'listClients',
+  summary: 'Lists connected clients and offline sessions',
+  method: 'GET',
+  path: '/clients',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({
+    search: z.string().max(1024).default('').describe('A part of the client id, user name or address.'),
+    connected: z.boolean().optional(),
+    state: ClientState.optional(),
+    nodeId: nodeId.optional(),
+    sortBy: z
+      .enum(['publishedPerSecond', 'deliveredPerSecond', 'queuedMessages'])
+      .optional()
+      .describe('Returns one page with the highest values. By default, the list is sorted by client id.'),
+    ...PAGE,
+  }),
+  output: ClientList,
+  run: async ({ search, connected, state, nodeId: only, sortBy, limit, cursor }, { cluster }) => {
+    const query = { matching: search, top: sortBy && PEER_ORDERS[sortBy], after: decodeCursor(cursor), limit };
+    if (connected !== undefined && state !== undefined && connected === (state === 'offline'))
+      throw invalidField('state', `contradicts connected=${connected}`);
+    // Nodes of earlier versions filter by one state only.
+    const isAny = state !== undefined || connected === undefined;
+    const states = isAny ? [state] : ClientState.options.filter((one) => connected === (one !== 'offline'));
+    const results = await Promise.all(
+      states.map((one) => cluster.query('clients', { ...query, state: one && PEER_STATES[one] })),
+    );
+    const answers = results.flatMap((result) => result.answers).filter(({ node }) => node === (only ?? node));
+    const found = answers.flatMap(({ node, clients }) => clients.map((client) => toSummary(client, node)));
+    const byId = (a: ClientSummary, b: ClientSummary) => (a.clientId < b.clientId ? -1 : 1);
+    found.sort(sortBy === undefined ? byId : (a, b) => (b[sortBy] ?? 0) - (a[sortBy] ?? 0) || byId(a, b));
+    const last = sortBy === undefined ? found[limit - 1] : undefined;
+    return {
+      items: found.slice(0, limit),
+      nextCursor: last && encodeCursor(last.clientId),
+      total: answers.reduce((sum, { total }) => sum + total, 0),
+      unreachableNodes: toUnreachableNodes(results.flatMap(({ missing }) => missing)),
+    };
+  },
+});
+
+export const getClient = defineOperation({
+  name: 'getClient',
+  summary: 'Returns a client with its subscriptions and recent events',
+  method: 'GET',
+  path: '/clients/{clientId}',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({ clientId }),
+  output: Client,
+  run: async ({ clientId: id }, { cluster, caller }) => {
+    const [{ client, node, missing }, events] = await Promise.all([
+      requireClient(cluster, id),
+      findEvents(cluster, { client: id, limit: RECENT_EVENTS_MAX }),
+    ]);
+    const { expirySeconds, keepAliveS, oldestMs, subscriptions, will } = client;
+    return {
+      ...toSummary(client, node),
+      keepAliveSeconds: keepAliveS,
+      sessionExpirySeconds: expirySeconds === NEVER ? null : expirySeconds,
+      oldestQueuedAt: toTimestamp(oldestMs),
+      subscriptions: subscriptions.map(({ filter, qos, noLocal }) => ({ topicFilter: filter, qos, noLocal })),
+      willMessage: will && { ...will, payload: caller.role === 'view' ? undefined : fromPeerPayload(will.payload) },
+      recentEvents: events.items,
+      unreachableNodes: toUnreachableNodes(missing),
+    };
+  },
+});
+
+export const disconnectClient = defineOperation({
+  name: 'disconnectClient',
+  summary: 'Disconnects a client. A persistent session is kept',
+  method: 'DELETE',
+  path: '/clients/{clientId}',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ clientId }),
+  output: Result,
+  preview: async ({ clientId: id }, { cluster }) => {
+    const { state, expirySeconds, waiting } = (await requireClient(cluster, id)).client;
+    if (state === 'away') return { message: `${id} is offline, so nothing would change.`, wouldDelete: {} };
+    const queuedMessages = expirySeconds === 0 ? waiting : 0;
+    const loss = ` Its session ends with the connection, so it would lose ${plural(waiting, 'queued message')}.`;
+    return {
+      message: `${id} would be disconnected.${queuedMessages > 0 ? loss : ''}`,
+      wouldDelete: { queuedMessages },
+    };
+  },
+  run: ({ clientId: id }, context) => endClient(id, 'connection', context),
+  audit: ({ clientId: id }) => `disconnected the client ${id}`,
+});
+
+export const deleteSession = defineOperation({
+  name: 'deleteSession',
+  summary: 'Deletes the session of a client, with its subscriptions and queued messages',
+  method: 'DELETE',
+  path: '/sessions/{clientId}',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ clientId }),
+  output: Result,
+  preview: async ({ clientId: id }, { cluster }) => {
+    const { state, subscriptions, waiting } = (await requireClient(cluster, id)).client;
+    const contents = `${plural(subscriptions.length, 'subscription')} and ${plural(waiting, 'queued message')}`;
+    return {
+      message: `The session of ${id} would be deleted, with ${contents}.${state === 'away' ? '' : ' The client would be disconnected.'}`,
+      wouldDelete: { sessions: 1, subscriptions: subscriptions.length, queuedMessages: waiting },
+    };
+  },
+  run: ({ clientId: id }, context) => endClient(id, 'session', context),
+  audit: ({ clientId: id }) => `deleted the session of the client ${id}`,
+});
+
+export const clientOperations = [listClients, getClient, disconnectClient, deleteSession];
+
+/** Errors: CLIENT_NOT_FOUND, NODE_UNAVAILABLE. */
+async function endClient(id: string, what: 'connection' | 'session', context: Context<'cluster'>): Promise<Result> {
+  const { cluster, clock, meta } = context;
+  const { client, node: owner } = await requireClient(cluster, id);
+  const isOffline = client.state === 'away';
+  if (!isOffline) await addKickBan(id, await meta(), clock); // otherwise most clients reconnect at once
+  const { missing } = await cluster.query('end client', { id, session: what === 'session' });
+  const failed = missing.find(({ node }) => node === owner);
+  if (failed) {
+    await context.audit(`tried to end the ${what} of the client ${id}, which node ${owner} did not confirm`);
+    const detail = `Node ${owner}, which has ${id}, did not confirm the request: ${failed.reason}.`;
+    throw new OperationError('NODE_UNAVAILABLE', detail);
+  }
+  const deleted = what === 'session' ? ' Its session and queued messages are deleted.' : '';
+  if (isOffline) return { message: `${id} was offline.${deleted}` };
+  return { message: `${id} is disconnected.${deleted} It can reconnect after ${KICK_MS / 1000} seconds.` };
+}
+
+export type FoundClient = NonNullable<QueryResult<'client'>['client']>;
+
+/** Finds a client. A migrating session may be on several nodes; the node with the connection is preferred. */
+export async function findClient(
+  cluster: ClusterQueries,
+  id: string,
+): Promise<{ readonly client?: FoundClient; readonly node?: number; readonly missing: readonly MissingNode[] }> {
+  const { answers, missing } = await cluster.query('client', { id });
+  const found = answers.flatMap(({ node, client }) => (client === undefined ? [] : [{ node, client }]));
+  return { ...(found.find(({ client }) => client.state !== 'away') ?? found[0]), missing };
+}
+
+/** Errors: CLIENT_NOT_FOUND. */
+export async function requireClient(cluster: ClusterQueries, id: string) {
+  const { client, node, missing } = await findClient(cluster, id);
+  if (client !== undefined && node !== undefined) return { client, node, missing };
+  const nodes = missing.map((one) => `node ${one.node}`).join(', ');
+  const unless = nodes === '' ? '' : `, unless it is on ${nodes}, which did not respond`;
+  throw new OperationError('CLIENT_NOT_FOUND', `${JSON.stringify(id)} is not connected and has no session${unless}.`, {
+    hint: 'Check its events for earlier activity.',
+  });
+}
+
+function toSummary(client: QueryResult<'clients'>['clients'][number], node: number): ClientSummary {
+  const connected = client.state !== 'away';
+  return {
+    clientId: client.id,
+    username: client.user,
+    nodeId: node,
+    connected,
+    state: CLIENT_STATES[client.state],
+    remoteAddress: client.address,
+    protocolVersion: client.mqtt,
+    [connected ? 'connectedAt' : 'disconnectedAt']: toTimestamp(client.sinceMs),
+    queuedMessages: client.waiting,
+    publishedPerSecond: client.in,
+    deliveredPerSecond: client.out,
+  };
+}

@@ -1,0 +1,437 @@
+// Explains why a client does not receive a message, may not publish or subscribe, or cannot connect. The response has
+// the last hour's events, the decision that would be made now, and a remedy. The CLI and the dashboard show the same
+// text.
+
+import { allowRuleFor } from '@robustmq/mqtt-broker/access';
+import { pause } from '@robustmq/stdx/pause';
+import * as z from 'zod';
+import { toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { type BrokerEvent, Diagnosis, type DiagnosisCheck, type Recommendation } from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from '../peer-queries/status-descriptions.js';
+import { type FoundClient, findClient } from './clients.js';
+import { findEvents } from './events.js';
+import { type Context, defineOperation } from './operation.js';
+import { invalidField, unavailable } from './operation-error.js';
+
+const HOUR_MS = 3_600_000;
+const EVENTS_MAX = 10;
+/**
+ * Nodes start counting messages at the first query. A topic is reported as having no publisher only after they have
+ * counted for this long.
+ */
+const COUNT_MS = 3_000;
+
+interface DiagnosisRequest {
+  readonly client: string | undefined;
+  readonly user: string | undefined;
+  readonly topic: string;
+}
+
+/** The response without the events. */
+type Verdict = Pick<Diagnosis, 'message' | 'checks' | 'recommendations'>;
+
+const RESULTS = { delivered: 'passed', queued: 'pending', dropped: 'failed' } as const;
+
+const DiagnosisQuery = z.strictObject({
+  action: z.enum(['receive', 'publish', 'subscribe', 'connect']).describe('The action that fails.'),
+  clientId: z.string().optional().describe('If omitted, `receive` checks all subscribers.'),
+  username: z.string().optional().describe('Needed if the client has no session.'),
+  topic: z.string().optional().describe('The topic, or the filter for `subscribe`. Required except for `connect`.'),
+});
+type DiagnosisQuery = z.output<typeof DiagnosisQuery>;
+
+export const getDiagnosis = defineOperation({
+  name: 'getDiagnosis',
+  summary: 'Explains why a client receives no messages or is denied an action',
+  method: 'GET',
+  path: '/diagnosis',
+  role: 'view',
+  needs: 'cluster',
+  input: DiagnosisQuery,
+  output: Diagnosis,
+  run: diagnose,
+});
+
+async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Promise<Diagnosis> {
+  const { action, topic, clientId: client } = query;
+  const { program, cluster, clock } = context;
+  if (action !== 'connect' && !topic) throw invalidField('topic', 'the topic is required');
+  if (action !== 'receive' && !client) throw invalidField('clientId', 'the client is required');
+  const found = client === undefined ? { missing: [] } : await findClient(cluster, client);
+  const request = { client, user: query.username ?? found.client?.user, topic: topic ?? '' };
+  const verdict = await {
+    connect: () => explainNoConnection(request, found.client, cluster),
+    publish: () => explainRejection(request, 'publish', cluster),
+    subscribe: () => explainRejection(request, 'subscribe', cluster),
+    receive: () => explainNoMessages(request, found.client, context),
+  }[action]();
+  const offline = await cluster.offlineBrokers();
+  const recent = { limit: EVENTS_MAX, sinceMs: clock.wallTime() - HOUR_MS, client: client || undefined };
+  const [ofTopic, ofClient] = await Promise.all([
+    topic ? findEvents(cluster, { ...recent, topic }, offline) : undefined,
+    client ? findEvents(cluster, recent, offline) : undefined,
+  ]);
+  const others = ofClient?.items.filter((event) => (!topic || event.topic === undefined) && event.type !== 'connected');
+  const events = [...(ofTopic?.items ?? []), ...(others ?? [])];
+  const unreachable = [
+    toUnreachableNodes(found.missing),
+    ofTopic?.unreachableNodes ?? [],
+    ofClient?.unreachableNodes ?? [],
+  ];
+  const { message, checks, recommendations } = withPluginRefusal(verdict, query, ofTopic?.items ?? []);
+  return {
+    message,
+    checks,
+    recommendations: recommendations.map((one) => withProgramName(program, one)),
+    recentEvents: events.sort((a, b) => b.lastOccurredAt.localeCompare(a.lastOccurredAt)).slice(0, EVENTS_MAX),
+    eventsCompleteSince: ofClient?.completeSince ?? ofTopic?.completeSince,
+    unreachableNodes: [...new Map(unreachable.flat().map((one) => [one.nodeId, one])).values()],
+  };
+}
+
+const PLUGIN_ADVICE: Recommendation = {
+  message: 'Correct the client or the plug-in. The log of the node has the details.',
+};
+
+const isByPlugin = (reason = ''): boolean => /(^|: )plug-in /.test(reason);
+
+/**
+ * Corrects the verdict if a plug-in has refused the request in the last hour. A dry run does not call plug-ins, because
+ * they may have side effects, and may decide by the payload.
+ */
+function withPluginRefusal(
+  verdict: Verdict,
+  { action, clientId: client }: DiagnosisQuery,
+  events: readonly BrokerEvent[],
+): Verdict {
+  const failed = verdict.checks.filter(({ result }) => result === 'failed').map(({ name }) => name);
+  if (action === 'connect' || client === undefined || failed.some((name) => name !== 'Subscriptions')) return verdict;
+  const isSubscribe = action === 'subscribe' || (action === 'receive' && failed.length > 0);
+  const handler = isSubscribe ? 'authorizeSubscribe' : action === 'receive' ? 'authorizeForward' : 'authorizePublish';
+  const event = events.find(({ reason }) => isByPlugin(reason) && reason?.includes(`: ${handler} `));
+  if (event === undefined) return verdict;
+  const what = {
+    authorizePublish: `A message from ${client} to ${event.topic} was refused`,
+    authorizeSubscribe: `The subscription of ${client} to ${event.topic} was refused`,
+    authorizeForward: `A message to ${event.topic} was withheld from ${client}`,
+  }[handler];
+  const checks = verdict.checks.filter(({ name }) => name !== 'Plug-ins');
+  return {
+    message: `${what} by ${event.reason}.`,
+    checks: [...checks, { result: 'failed', name: 'Plug-ins', message: event.message }],
+    recommendations: [PLUGIN_ADVICE],
+  };
+}
+
+async function diagnoseClient(
+  { client = '', user, topic }: DiagnosisRequest,
+  action: 'publish' | 'subscribe' | undefined,
+  cluster: ClusterQueries,
+) {
+  const { answers } = await cluster.query('judge', {
+    client,
+    topic,
+    ...(user ? { user } : {}),
+    ...(action ? { action } : {}),
+  });
+  const [judged] = answers;
+  if (judged === undefined) throw unavailable('No node is serving clients.');
+  return judged;
+}
+
+async function explainNoConnection(
+  request: DiagnosisRequest,
+  found: FoundClient | undefined,
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { client = '' } = request;
+  const { ban } = await diagnoseClient(request, undefined, cluster);
+  if (ban !== undefined)
+    return {
+      message: `${client} is banned.`,
+      checks: [{ result: 'failed', name: 'Bans', message: `A ban applies (${ban}).` }],
+      recommendations: [{ message: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }],
+    };
+  const checks: DiagnosisCheck[] = [{ result: 'passed', name: 'Bans', message: 'No ban applies.' }];
+  if (found !== undefined && found.state !== 'away')
+    return { message: `${client} is connected.`, checks, recommendations: [] };
+  const { items } = await findEvents(cluster, { client, limit: EVENTS_MAX });
+  const refused = items.find(
+    ({ type, topic }) => (type === 'refused' && topic === undefined) || type.startsWith('disconnected'),
+  );
+  if (refused !== undefined && refused.type !== 'refused') {
+    const how = refused.type === 'disconnected' ? 'disconnected' : 'was disconnected by the broker';
+    return {
+      message: `${client} was connected, and ${how}: ${refused.reason}.`,
+      checks: [...checks, { result: 'passed', name: 'Login', message: 'Its last connection was accepted.' }],
+      recommendations: [{ message: 'Check that the client application is running: it has not tried to reconnect.' }],
+    };
+  }
+  if (refused === undefined)
+    return {
+      message: `The events show no rejection of ${client}: it has not tried to connect, or did not reach a node.`,
+      checks,
+      recommendations: [
+        { message: 'Check that it uses the address and port of a listener.', command: 'robust-server status' },
+      ],
+    };
+  return {
+    message: `The last connection attempt of ${client} was refused: ${refused.reason}.`,
+    checks: [...checks, { result: 'failed', name: 'Login', message: refused.message }],
+    recommendations: [
+      isByPlugin(refused.reason)
+        ? PLUGIN_ADVICE
+        : {
+            message: 'If its user name or password is wrong, reset the password.',
+            command: `robust-server users add ${request.user ?? 'NAME'}`,
+          },
+    ],
+  };
+}
+
+async function explainRejection(
+  request: DiagnosisRequest,
+  action: 'publish' | 'subscribe',
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { client = '', topic } = request;
+  const authorization = await diagnoseClient(request, action, cluster);
+  const checks = permissionChecks(authorization, request, action);
+  const verb = action === 'publish' ? `publish to ${topic}` : `subscribe to ${topic}`;
+  if (authorization.ban !== undefined || authorization.decision === 'deny' || authorization.decision === 'invalid')
+    return {
+      message: `${client} may not ${verb}.`,
+      checks,
+      recommendations: permissionAdvice(authorization, request, action),
+    };
+  if (authorization.decision === 'undecided')
+    return {
+      message: `It could not be determined whether ${client} may ${verb}.`,
+      checks,
+      recommendations: [{ message: 'Check that the service at mqtt.acl.http.url is running and responds.' }],
+    };
+  const { plugins } = authorization;
+  if (plugins === undefined) return { message: `${client} may ${verb}.`, checks, recommendations: [] };
+  return {
+    message: `${client} may ${verb}, unless plug-in ${plugins} refuses it.`,
+    checks: [
+      ...checks,
+      { result: 'passed', name: 'Plug-ins', message: 'The events of the last hour show no refusal.' },
+    ],
+    recommendations: [],
+  };
+}
+
+function permissionChecks(
+  authorization: QueryResult<'judge'>,
+  { topic }: DiagnosisRequest,
+  action: string,
+): DiagnosisCheck[] {
+  const checks: DiagnosisCheck[] = [];
+  if (authorization.ban !== undefined)
+    checks.push({ result: 'failed', name: 'Bans', message: `A ban applies (${authorization.ban}).` });
+  if (authorization.topic !== topic)
+    checks.push({
+      result: 'passed',
+      name: 'Rewrite rules',
+      message: `${topic} is rewritten to ${authorization.topic}.`,
+    });
+  const result =
+    authorization.decision === 'allow' ? 'passed' : authorization.decision === 'undecided' ? 'pending' : 'failed';
+  const message =
+    authorization.decision === 'allow'
+      ? `The client is allowed to ${action}.`
+      : `${authorization.why ?? 'No response'}.`;
+  return [...checks, { result, name: 'Access rules', message: message.charAt(0).toUpperCase() + message.slice(1) }];
+}
+
+/** Quotes text for a shell. */
+const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+
+function permissionAdvice(
+  { ban, decision }: QueryResult<'judge'>,
+  { client = '', topic }: DiagnosisRequest,
+  action: 'publish' | 'subscribe',
+): Recommendation[] {
+  if (ban !== undefined)
+    return [{ message: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }];
+  if (decision === 'invalid') return [{ message: 'Use a topic that is valid in MQTT, also after rewriting.' }];
+  return [
+    { message: 'Review the rules. The first matching rule applies.', command: 'robust-server acl list' },
+    {
+      message: 'Add an allow rule before the rule that denies it.',
+      command: `robust-server acl set ${quoted(`00-${client}`)} ${quoted(allowRuleFor(client, action, topic))}`,
+    },
+  ];
+}
+
+async function explainNoMessages(
+  request: DiagnosisRequest,
+  found: FoundClient | undefined,
+  { cluster, clock }: Pick<Context<'cluster'>, 'cluster' | 'clock'>,
+  poll: 'first' | 'second' = 'first',
+): Promise<Verdict> {
+  const { client, topic } = request;
+  const { bytes: published, countedMs } = await lastMessage(topic, cluster);
+  const receiving = await cluster.query('receivers', { topic, qos: 1, bytes: published ?? 0, publisher: '' });
+  const receivers = receiving.answers.flatMap((response) => response.receivers);
+  if (client === undefined) return explainSubscribers(topic, receivers, cluster);
+  if (found === undefined)
+    return {
+      message: `${client} is not connected and has no session, so no messages are queued for it.`,
+      checks: [{ result: 'failed', name: 'Session', message: 'No session exists.' }],
+      recommendations: [
+        { message: 'Find out why it does not connect.', command: `robust-server why ${quoted(client)} connect` },
+      ],
+    };
+  const shared = found.subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));
+  const own =
+    receivers.find((one) => one.client === client && one.group === undefined) ??
+    receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
+  if (own === undefined) return explainNoSubscription(request, found, cluster);
+  const { fate, waiting } = own;
+  const { outcome, reason } = OUTCOMES[fate];
+  const { group } = own;
+  const subscription =
+    group === undefined
+      ? `It has a subscription to ${topic}.`
+      : `It is a member of ${group.name}: each message is delivered to one of ${plural(group.members, 'client')}.`;
+  const checks: DiagnosisCheck[] = [{ result: 'passed', name: 'Subscription', message: subscription }];
+  const message = reason === undefined ? 'Messages are delivered immediately.' : sentence(reason);
+  checks.push({ result: RESULTS[outcome], name: 'Delivery', message });
+  if (fate === 'got' && published === undefined) {
+    if (countedMs >= COUNT_MS || poll === 'second') return explainNoPublisher(request, checks, cluster);
+    await pause(clock, COUNT_MS - countedMs);
+    return explainNoMessages(request, found, { cluster, clock }, 'second');
+  }
+  return {
+    message: {
+      delivered: `${client} receives the messages published to ${topic}.`,
+      queued: `Delivery to ${client} is delayed: ${reason}${waiting > 0 ? `, and ${plural(waiting, 'message is', 'messages are')} queued for it` : ''}.`,
+      dropped: `${client} does not receive ${topic}: ${reason}.`,
+    }[outcome],
+    checks,
+    recommendations: DELIVERY_ADVICE[fate] ?? [],
+  };
+}
+
+/**
+ * Returns the size of the topic's last message, if any, so that it can be compared with the client's maximum packet
+ * size. Also returns how long all nodes have been counting messages.
+ */
+async function lastMessage(topic: string, cluster: ClusterQueries) {
+  const { answers } = await cluster.query('topic', { name: topic });
+  const messages = answers.flatMap(({ last, retained }) => last ?? retained ?? []);
+  return {
+    bytes: messages.length === 0 ? undefined : Math.max(...messages.map(({ payload }) => payload.bytes)),
+    countedMs: Math.min(...answers.map((response) => response.countedMs)),
+  };
+}
+
+const DELIVERY_ADVICE: Readonly<Partial<Record<DeliveryOutcome, Recommendation[] | undefined>>> = {
+  away: [{ message: 'Reconnect the client with the same client id and without a clean start.' }],
+  'not kept': [{ message: 'Subscribe at QoS 1 with a persistent session, and publish at QoS 1.' }],
+  slow: DROP_ADVICE['congested'],
+  behind: [{ message: 'Make the client acknowledge faster, or subscribe to fewer topics.' }],
+  'queue full': DROP_ADVICE['queueFull'],
+  'too large': DROP_ADVICE['tooLarge'],
+  'no local': [{ message: 'Subscribe without the No Local option.' }],
+  revoked: [{ message: 'Review the access rules.', command: 'robust-server acl list' }],
+};
+
+async function explainSubscribers(
+  topic: string,
+  receivers: QueryResult<'receivers'>['receivers'],
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  if (receivers.length > 0) {
+    const checks = receivers.slice(0, EVENTS_MAX).map(({ client, fate, group }): DiagnosisCheck => {
+      const { outcome, reason = 'messages are delivered immediately' } = OUTCOMES[fate];
+      return {
+        result: RESULTS[outcome],
+        name: group?.name ?? client,
+        message: sentence(reason),
+      };
+    });
+    const immediate = receivers.filter(({ fate }) => OUTCOMES[fate].outcome === 'delivered').length;
+    return {
+      message: `${plural(receivers.length, 'client')} subscribed to ${topic}, and ${int(immediate)} of them ${immediate === 1 ? 'receives' : 'receive'} messages immediately.`,
+      checks,
+      recommendations: [],
+    };
+  }
+  const near = await nearest(topic, cluster);
+  const other = near.filter;
+  return {
+    message: `No client is subscribed to ${topic}${other ? `; ${plural(other.count, 'client has', 'clients have')} ${other.text}` : ''}.`,
+    checks: [{ result: 'failed', name: 'Subscriptions', message: 'No subscription matches.' }],
+    recommendations: other
+      ? [{ message: `Publish to ${other.text}, or subscribe to ${topic}: one of the two may be misspelled.` }]
+      : [],
+  };
+}
+
+async function explainNoSubscription(
+  request: DiagnosisRequest,
+  found: FoundClient,
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { client, topic } = request;
+  const filters = found.subscriptions.map(({ filter }) => filter);
+  const has =
+    filters.length === 0
+      ? 'It has no subscriptions'
+      : `It has ${filters.slice(0, 3).join(', ')}${filters.length > 3 ? ' …' : ''}`;
+  const authorization = await diagnoseClient(request, 'subscribe', cluster);
+  if (authorization.decision === 'deny')
+    return {
+      message: `${client} has no subscription to ${topic}, and is not allowed to subscribe.`,
+      checks: [
+        { result: 'failed', name: 'Subscriptions', message: `No subscription matches. ${has}.` },
+        ...permissionChecks(authorization, request, 'subscribe'),
+      ],
+      recommendations: [...permissionAdvice(authorization, request, 'subscribe'), { message: 'Then subscribe again.' }],
+    };
+  const near = await nearest(topic, cluster);
+  const isOwn = near.filter !== undefined && filters.includes(near.filter.text);
+  return {
+    message: `${client} has no subscription to ${topic}${isOwn ? `; it has ${near.filter?.text}` : ''}.`,
+    checks: [{ result: 'failed', name: 'Subscriptions', message: `No subscription matches. ${has}.` }],
+    recommendations: [
+      isOwn
+        ? { message: `One of the two names may be misspelled: ${topic} and ${near.filter?.text}.` }
+        : { message: `Subscribe the client to ${topic}.` },
+    ],
+  };
+}
+
+async function explainNoPublisher(
+  { client, topic }: DiagnosisRequest,
+  checks: DiagnosisCheck[],
+  cluster: ClusterQueries,
+): Promise<Verdict> {
+  const { topic: other } = await nearest(topic, cluster);
+  return {
+    message: `${client} would receive messages, but none were published to ${topic} in the last ${COUNT_MS / 1000} seconds${other ? `; ${other.text} has messages` : ''}.`,
+    checks: [...checks, { result: 'pending', name: 'Publishers', message: 'No message was published in this period.' }],
+    recommendations: [
+      other
+        ? { message: `One of the two names may be misspelled: ${topic} and ${other.text}.` }
+        : { message: 'Retry within a minute, while the nodes continue sampling, or publish a test message.' },
+    ],
+  };
+}
+
+async function nearest(topic: string, cluster: ClusterQueries): Promise<QueryResult<'nearest'>> {
+  const { answers } = await cluster.query('nearest', { topic });
+  const closer = <Near extends { readonly difference: number }>(all: readonly Near[]): Near | undefined =>
+    [...all].sort((one, other) => one.difference - other.difference)[0];
+  const filter = closer(answers.flatMap((response) => response.filter ?? []));
+  const count = answers.reduce(
+    (sum, one) => sum + (one.filter?.text === filter?.text ? (one.filter?.count ?? 0) : 0),
+    0,
+  );
+  return { filter: filter && { ...filter, count }, topic: closer(answers.flatMap((response) => response.topic ?? [])) };
+}

@@ -1,0 +1,106 @@
+import type { UnreachableNode } from '@robustmq/roles';
+import * as z from 'zod';
+import { EarlierEventKind, EventKind } from '../api-schemas/index.js';
+import { clientId, PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { type BrokerEvent, EventList, EventType } from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { Input, BrokerEvent as PeerEvent } from '../peer-queries/peer-query-schemas.js';
+import { describeEvent } from '../peer-queries/status-descriptions.js';
+import { defineOperation } from './operation.js';
+import { decodeCursor, encodeCursor, invalidCursor } from './paging.js';
+
+/** The type of an event, by the kind that nodes exchange. */
+export const EVENT_TYPES: Readonly<Record<EventKind, EventType>> = {
+  connected: 'connected',
+  left: 'disconnected',
+  closed: 'disconnectedByBroker',
+  'taken over': 'takenOver',
+  refused: 'refused',
+  dropped: 'dropped',
+  limit: 'limitReached',
+  silent: 'topicSilent',
+  rewound: 'rewound',
+};
+
+export const kindOf = (type: EventType | undefined): EventKind | undefined =>
+  EventKind.options.find((kind) => EVENT_TYPES[kind] === type);
+
+export const listEvents = defineOperation({
+  name: 'listEvents',
+  summary: 'Lists connections, refusals and dropped messages, newest first',
+  method: 'GET',
+  path: '/events',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({
+    clientId: clientId.optional(),
+    topicFilter: topicFilter.optional(),
+    type: EventType.optional(),
+    ...PAGE,
+  }),
+  output: EventList,
+  // A cursor has the time of the last event, and how many events of that millisecond were returned.
+  run: async ({ clientId: client, topicFilter: topic, type, limit, cursor }, { cluster }) => {
+    const key = decodeCursor(cursor);
+    const [lastMs = Number.MAX_SAFE_INTEGER - 1, seen = 0] = key?.split(':').map(Number) ?? [];
+    if (!Number.isFinite(lastMs) || !Number.isInteger(seen) || seen < 0 || seen > 1e6) throw invalidCursor();
+    const query = { client, topic, kind: kindOf(type), limit: limit + seen, beforeMs: seen > 0 ? lastMs + 1 : lastMs };
+    const found = await findEvents(cluster, query, await cluster.offlineBrokers());
+    const times = found.items.map(({ lastOccurredAt }) => Date.parse(lastOccurredAt));
+    const items = found.items.filter((_, index) => index >= seen || times[index] !== lastMs).slice(0, limit);
+    const endMs = Date.parse(items[limit - 1]?.lastOccurredAt ?? '');
+    const returned =
+      (endMs === lastMs ? seen : 0) + items.filter((one) => Date.parse(one.lastOccurredAt) === endMs).length;
+    return { ...found, items, nextCursor: items.length < limit ? undefined : encodeCursor(`${endMs}:${returned}`) };
+  },
+});
+
+/** Returns events, newest first. The `offline` nodes are reported as unreachable. */
+export async function findEvents(
+  cluster: ClusterQueries,
+  query: Input<'events'>,
+  offline: readonly UnreachableNode[] = [],
+): Promise<EventList> {
+  const { kind: only } = query;
+  const { answers, missing } = await cluster.query('events', {
+    ...query,
+    kind: EarlierEventKind.safeParse(only).data,
+    anyKind: only ?? 'all',
+  });
+  const newest = answers
+    .flatMap(({ node, events }) =>
+      events.filter(({ kind }) => kind === (only ?? kind)).map((event) => ({ node, event })),
+    )
+    .sort((one, other) => other.event.lastMs - one.event.lastMs)
+    .slice(0, query.limit);
+  const queried = new Set([...answers, ...missing].map(({ node }) => node));
+  const notQueried = offline.flatMap(({ node, since }) =>
+    queried.has(node) ? [] : [{ node, reason: `it has been offline since ${since}, so its events are not known` }],
+  );
+  const oldestMs = Math.min(...newest.map(({ event }) => event.atMs));
+  // Nodes of earlier versions do not report how far back their events go.
+  const completeSinceMs = Math.max(...answers.map((response) => response.completeSinceMs ?? Number.NaN));
+  return {
+    items: newest.map(({ node, event }) => toBrokerEvent(event, node)),
+    completeSince: Number.isFinite(completeSinceMs) ? toTimestamp(completeSinceMs) : undefined,
+    recentlyStartedNodes: answers.flatMap(({ node, sinceMs = 0 }) =>
+      sinceMs > oldestMs ? [{ nodeId: node, startedAt: toTimestamp(sinceMs) }] : [],
+    ),
+    unreachableNodes: toUnreachableNodes([...missing, ...notQueried]),
+  };
+}
+
+const toBrokerEvent = (event: PeerEvent, nodeId: number): BrokerEvent => ({
+  id: `${nodeId}-${event.number}`,
+  type: EVENT_TYPES[event.kind],
+  message: describeEvent(event),
+  reason: event.reason,
+  count: event.count,
+  firstOccurredAt: toTimestamp(event.atMs),
+  lastOccurredAt: toTimestamp(event.lastMs),
+  nodeId,
+  clientId: event.client,
+  username: event.user,
+  remoteAddress: event.address,
+  topic: event.topic,
+});

@@ -1,0 +1,257 @@
+// The state of the whole cluster, available from any node.
+
+import { addressesOf, describeClients, listenersOf, localAddress, offlineVoters } from '@robustmq/roles';
+import * as z from 'zod';
+import type { BackupReport } from '../api-schemas/index.js';
+import { PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import {
+  type Alarm,
+  AlarmList,
+  type BackupStatus,
+  CurrentMetrics,
+  type Metrics,
+  MetricsHistory,
+  type NodeSummary,
+  Overview,
+} from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
+import { leadingReport, silenceAlarms } from '../peer-queries/silent-topics.js';
+import { withProgramName } from '../peer-queries/status-descriptions.js';
+import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
+import { alarmsOf, backupAlarms } from './alarms.js';
+import { MassDisconnects } from './mass-disconnect-detector.js';
+import { defineOperation, type Services } from './operation.js';
+import { pageOf } from './paging.js';
+
+export const getOverview = defineOperation({
+  name: 'getOverview',
+  summary: 'Returns the alarms, metrics and nodes of the cluster',
+  method: 'GET',
+  path: '/overview',
+  role: 'view',
+  needs: 'node',
+  input: z.strictObject({}),
+  output: Overview,
+  run: (_, context) => currentOverview(context),
+});
+
+const listAlarms = defineOperation({
+  name: 'listAlarms',
+  summary: 'Lists the active alarms, critical ones first',
+  method: 'GET',
+  path: '/alarms',
+  role: 'view',
+  needs: 'node',
+  input: z.strictObject(PAGE),
+  output: AlarmList,
+  run: async (page, context) => {
+    const { alarms, unreachableNodes } = await currentOverview(context);
+    return { ...pageOf(alarms, page, ({ severity, id }) => `${severity} ${id}`), unreachableNodes };
+  },
+});
+
+const getMetrics = defineOperation({
+  name: 'getMetrics',
+  summary: 'Returns the number of clients and the message rates of the cluster',
+  method: 'GET',
+  path: '/metrics',
+  role: 'view',
+  needs: 'node',
+  input: z.strictObject({}),
+  output: CurrentMetrics,
+  run: async (_, context) => {
+    const { metrics, offlineSessions, unreachableNodes } = await currentOverview(context);
+    return { ...metrics, offlineSessions, unreachableNodes };
+  },
+});
+
+const UNKNOWN: Metrics = {
+  connectedClients: null,
+  publishedPerSecond: null,
+  deliveredPerSecond: null,
+  ackLatencyMs: null,
+};
+
+export const getMetricsHistory = defineOperation({
+  name: 'getMetricsHistory',
+  summary: 'Returns past metrics of the cluster',
+  method: 'GET',
+  path: '/metrics/history',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({
+    range: z
+      .enum(['15m', '24h'])
+      .default('15m')
+      .describe('`15m` in steps of 5 seconds, or `24h` in steps of 5 minutes.'),
+  }),
+  output: MetricsHistory,
+  run: async ({ range }, services) => {
+    const span = range === '15m' ? '15min' : 'day';
+    const { everyMs, steps } = SPANS[span];
+    const { answers, missing } = await queryHistory(span, services);
+    const samples = sumSamples(answers);
+    const points: MetricsHistory['points'] = [];
+    let nextMs = samples[0]?.atMs ?? 0;
+    for (const { atMs, ...metrics } of samples) {
+      for (; nextMs < atMs; nextMs += everyMs) points.push({ time: toTimestamp(nextMs), ...UNKNOWN }); // no node ran
+      points.push({ time: toTimestamp(atMs), ...metrics });
+      nextMs = atMs + everyMs;
+    }
+    const startMs = services.clock.wallTime() - everyMs * steps;
+    return {
+      intervalSeconds: everyMs / 1000,
+      points,
+      recentlyStartedNodes: answers.flatMap(({ node, sinceMs }) =>
+        sinceMs > startMs ? [{ nodeId: node, startedAt: toTimestamp(sinceMs) }] : [],
+      ),
+      unreachableNodes: toUnreachableNodes(missing),
+    };
+  },
+});
+
+export const overviewOperations = [getOverview, listAlarms, getMetrics, getMetricsHistory];
+
+type NodeResponse = QueryResult<'node'> & { readonly node: number };
+
+async function currentOverview(services: Services<'node'>): Promise<Overview> {
+  const { node, program, clock } = services;
+  const { config, facts } = node;
+  const [{ nodes, unreachableNodes, answers }, report] = await Promise.all([
+    listNodeSummaries(services),
+    facts.backups?.report(),
+  ]);
+  const backup = report && toBackupStatus(report);
+  const sum = (amountOf: (answer: NodeResponse) => number) => answers.reduce((all, one) => all + amountOf(one), 0);
+  const latencies = answers.flatMap(({ now }) => now.ackMs ?? []);
+  const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
+  const alarms = [
+    ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments),
+    ...(await massDisconnects(answers, services)),
+    ...backupAlarms(backup),
+    ...silenceAlarms(silence),
+  ];
+  alarms.sort((one, other) => Number(other.severity === 'critical') - Number(one.severity === 'critical'));
+  return {
+    clusterName: config.cluster_name,
+    respondingNodeId: config.node_id,
+    measuredAt: toTimestamp(clock.wallTime()),
+    listeners: listenersOf({ config, addresses: addressesOf(node) }).map(
+      ({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`,
+    ),
+    authenticationPolicy: describeClients(config),
+    alarms: alarms.map((alarm) => ({
+      ...alarm,
+      recommendations: alarm.recommendations.map((one) => withProgramName(program, one)),
+    })),
+    metrics: {
+      connectedClients: sum(({ clients }) => clients),
+      publishedPerSecond: sum(({ now }) => now.in),
+      deliveredPerSecond: sum(({ now }) => now.out),
+      ackLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
+    },
+    offlineSessions: sum(({ away }) => away),
+    silentTopics: silence?.silent,
+    nodes,
+    backup,
+    unreachableNodes,
+  };
+}
+
+const toBackupStatus = ({ last, failure, problem }: BackupReport): BackupStatus => ({
+  lastSuccess: last && {
+    name: last.name,
+    location: last.location,
+    createdAt: toTimestamp(last.createdMs),
+    sizeBytes: last.bytes,
+    restoredAt: toTimestamp(last.restoredMs),
+  },
+  lastFailure: failure && { failedAt: toTimestamp(failure.atMs), error: failure.error },
+  problem,
+});
+
+/** Returns all nodes, including unreachable ones, and the responses of the others. */
+export async function listNodeSummaries({ cluster, node: { facts } }: Services<'node'>) {
+  const [{ answers, missing }, lost = []] = await Promise.all([
+    cluster.query('node', {}, 'everybody'),
+    facts.silentNodes?.list(),
+  ]);
+  const { metadata, lostRedundancy } = facts.clusterHealth ?? {};
+  // A later entry replaces an earlier one. A lost node that responds has only lost the metadata.
+  const byId = new Map<number, Omit<NodeSummary, 'nodeId'>>();
+  for (const { node, reason } of missing) byId.set(node, { ready: false, status: `unreachable: ${reason}`, roles: [] });
+  for (const node of offlineVoters(lostRedundancy?.metadata))
+    byId.set(node, { ready: false, status: 'offline', roles: ['meta'] });
+  for (const { node, since, roles } of lost)
+    byId.set(node, { ready: false, status: 'unreachable', unreachableSince: since, roles: [...roles] });
+  for (const { node, isReady, state, roles, version, clients, diskUsed, isDrained = false } of answers)
+    byId.set(node, {
+      ready: isReady,
+      status: state,
+      roles,
+      version,
+      connectedClients: clients,
+      diskUsageRatio: diskUsed,
+      drained: isDrained,
+    });
+  const { voters = [], learners = [] } = metadata ?? {};
+  const metadataRoleOf = (id: number): NodeSummary['metadataRole'] => {
+    if (learners.includes(id)) return 'learner';
+    if (!voters.includes(id) || voters.length + learners.length === 1) return undefined;
+    return answers.some(({ node, isLeader }) => node === id && isLeader) ? 'leader' : 'voter';
+  };
+  const nodes = Array.from(
+    byId,
+    ([nodeId, node]): NodeSummary => ({ nodeId, ...node, metadataRole: metadataRoleOf(nodeId) }),
+  );
+  nodes.sort((one, other) => one.nodeId - other.nodeId);
+  return { nodes, unreachableNodes: toUnreachableNodes(missing), answers };
+}
+
+const detectors = new WeakMap<ClusterQueries, MassDisconnects>();
+
+/** Detects mass disconnects. Only nodes that report both their current and their past client counts are included. */
+async function massDisconnects(now: readonly NodeResponse[], services: Services<'cluster'>): Promise<Alarm[]> {
+  const { cluster, clock } = services;
+  const atMs = clock.wallTime();
+  const clientsOf = new Map(now.map(({ node, clients }) => [node, clients]));
+  const known = (await queryHistory('15min', services)).answers.filter(({ node }) => clientsOf.has(node));
+  const clients = known.reduce((sum, { node }) => sum + (clientsOf.get(node) ?? 0), 0);
+  const before = sumSamples(known).map((sample) => ({ atMs: sample.atMs, clients: sample.connectedClients ?? 0 }));
+  const detector = detectors.get(cluster) ?? new MassDisconnects(cluster);
+  detectors.set(cluster, detector);
+  return await detector.alarms([...before.filter((count) => count.atMs < atMs), { atMs, clients }]);
+}
+
+/** Shifts each node's history to the local clock, because that node's clock may be wrong. */
+async function queryHistory(span: Input<'history'>['span'], { cluster, clock }: Services<'cluster'>) {
+  const { answers, missing } = await cluster.query('history', { span }, 'everybody');
+  const shifted = answers.map((answer) => {
+    const aheadMs = wholeSteps(clock.wallTime() - answer.nowMs, span);
+    const points = answer.points.map((point) => ({ ...point, atMs: point.atMs + aheadMs }));
+    return { ...answer, sinceMs: answer.sinceMs + aheadMs, points };
+  });
+  return { answers: shifted, missing };
+}
+
+type Sample = Metrics & { readonly atMs: number };
+
+/** Sums the samples of all nodes, up to the latest time that every node has recorded. */
+function sumSamples(responses: readonly QueryResult<'history'>[]): Sample[] {
+  const sums = new Map<number, Sample>();
+  const newest = Math.min(...responses.map(({ points }) => points.at(-1)?.atMs ?? Number.POSITIVE_INFINITY));
+  for (const { points } of responses)
+    for (const { atMs, ...point } of points) {
+      if (atMs > newest) continue; // not yet recorded by all nodes
+      const sum = sums.get(atMs);
+      sums.set(atMs, {
+        atMs,
+        connectedClients: (sum?.connectedClients ?? 0) + point.clients,
+        publishedPerSecond: (sum?.publishedPerSecond ?? 0) + point.in,
+        deliveredPerSecond: (sum?.deliveredPerSecond ?? 0) + point.out,
+        ackLatencyMs: sum?.ackLatencyMs == null ? point.ackMs : Math.max(sum.ackLatencyMs, point.ackMs ?? 0),
+      });
+    }
+  return [...sums.values()].sort((one, other) => one.atMs - other.atMs);
+}

@@ -1,0 +1,89 @@
+import { MqttError } from '@robustmq/mqtt-broker';
+import * as z from 'zod';
+import { isBase64 } from '../api-schemas/publish.js';
+import { HALF_CHARACTER, isWellFormed, qos, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { PublishResult } from '../api-schemas/v2/index.js';
+import { describePublish, OUTCOMES, plural } from '../peer-queries/status-descriptions.js';
+import { type Context, defineOperation } from './operation.js';
+import { OperationError } from './operation-error.js';
+import { getTopicDetails } from './topics.js';
+
+/** The number of subscribers listed in the response. All of them are counted. */
+const SUBSCRIBERS_MAX = 100;
+const ORDER = { dropped: 0, queued: 1, delivered: 2 } as const;
+
+const PublishRequest = z
+  .strictObject({
+    topic: topicName,
+    payload: z.string().refine(isWellFormed, HALF_CHARACTER).default(''),
+    payloadEncoding: z.enum(['utf8', 'base64']).default('utf8'),
+    qos: qos.default(1),
+    retain: z.boolean().default(false).describe('With an empty payload, deletes the retained message.'),
+  })
+  .refine(({ payload, payloadEncoding }) => payloadEncoding === 'utf8' || isBase64(payload), {
+    path: ['payload'],
+    error: 'is not Base64',
+  });
+type PublishRequest = z.output<typeof PublishRequest>;
+
+const bytesOf = ({ payload, payloadEncoding }: PublishRequest): Buffer => Buffer.from(payload, payloadEncoding);
+
+export const publish = defineOperation({
+  name: 'publish',
+  summary: 'Publishes a message and reports its deliveries',
+  method: 'POST',
+  path: '/publish',
+  role: 'operate',
+  needs: 'node',
+  input: PublishRequest,
+  output: PublishResult,
+  preview: async (input, context) => {
+    if ((await deletionOf(input, context)) !== 'deleted')
+      return { message: `A message would be published to ${input.topic}.`, wouldDelete: {} };
+    return {
+      message: `The retained message of ${input.topic} would be deleted.`,
+      wouldDelete: { retainedMessages: 1 },
+    };
+  },
+  run: async (input, context) => {
+    const { topic, retain } = input;
+    const payload = bytesOf(input);
+    const broker = context.broker();
+    const query = { topic, qos: input.qos, bytes: payload.length, publisher: '' };
+    const { answers, missing } = await context.cluster.query('receivers', query);
+    const deletion = await deletionOf(input, context);
+    await broker.publish({ topicName: topic, payload, qos: input.qos, retain }).catch((error: unknown) => {
+      if (!(error instanceof MqttError) || error.next !== 'never') throw error;
+      const { message } = error;
+      throw new OperationError('INVALID_REQUEST', message, { fields: [{ field: 'topic', message }] });
+    });
+    const subscribers = answers.flatMap(({ node, receivers }) =>
+      receivers.map(({ client, group, fate }) => ({
+        ...(group === undefined ? { clientId: client } : { sharedSubscription: group.name }),
+        nodeId: node,
+        outcome: OUTCOMES[fate].outcome,
+        reason: OUTCOMES[fate].reason ?? (group && `delivered to one of ${plural(group.members, 'client')}`),
+      })),
+    );
+    const count = (outcome: string) => subscribers.filter((one) => one.outcome === outcome).length;
+    const unlisted = answers.reduce((sum, { more }) => sum + more, 0);
+    const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
+    return {
+      message: describePublish(counts, { topic, isRetained: retain && payload.length > 0, deletion }),
+      ...counts,
+      subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
+      unreachableNodes: toUnreachableNodes(missing),
+    };
+  },
+  // Other messages are traffic: a script that publishes would soon evict every change from the audit log.
+  audit: (input) =>
+    input.retain
+      ? `${bytesOf(input).length === 0 ? 'removed' : 'set'} the retained message of ${input.topic}`
+      : undefined,
+});
+
+/** Returns the effect of an empty retained message, or undefined for any other message. */
+async function deletionOf(input: PublishRequest, { cluster }: Context<'cluster'>) {
+  if (!input.retain || bytesOf(input).length > 0) return undefined;
+  return (await getTopicDetails(cluster, input.topic)).retainedMessage === undefined ? 'none' : 'deleted';
+}

@@ -1,0 +1,146 @@
+// A trace runs on all nodes, because a client may connect to any of them.
+
+import { randomBytes } from 'node:crypto';
+import * as z from 'zod';
+import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/v2/index.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { defineOperation } from './operation.js';
+import { OperationError, unavailable } from './operation-error.js';
+import { decodePositions, encodePositions, pageOf } from './paging.js';
+import { fromPeerPayload } from './payloads.js';
+
+const DIRECTIONS = { in: 'inbound', out: 'outbound', broker: 'internal' } as const;
+
+const traceId = z.string().describe('The `id` of the trace.');
+
+export const listTraces = defineOperation({
+  name: 'listTraces',
+  summary: 'Lists the running packet traces',
+  method: 'GET',
+  path: '/traces',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject(PAGE),
+  output: TraceList,
+  run: async (page, { cluster }) => {
+    const { traces, missing } = await runningTraces(cluster);
+    return {
+      ...pageOf(traces, page, ({ expiresAt, id }) => expiresAt + id),
+      unreachableNodes: toUnreachableNodes(missing),
+    };
+  },
+});
+
+export const startTrace = defineOperation({
+  name: 'startTrace',
+  summary: 'Starts a packet trace, possibly before its client connects',
+  method: 'POST',
+  path: '/traces',
+  status: 201,
+  role: 'operate',
+  needs: 'cluster',
+  input: z
+    .strictObject({
+      type: Trace.shape.type,
+      value: z.string().min(1).max(65_535).describe('A client id, a user name, an address, or a topic filter.'),
+      durationSeconds: z.number().min(1).max(3600).default(3600),
+      includePayloads: z.boolean().default(false).describe('Also records the first 1 KiB of each payload.'),
+    })
+    .refine(({ type, value }) => type !== 'topic' || topicFilter.safeParse(value).success, {
+      path: ['value'],
+      error: 'invalid topic filter: + must occupy an entire level, and # must be the last level',
+    }),
+  output: Trace,
+  run: async ({ type, value, durationSeconds, includePayloads }, { cluster, clock }) => {
+    const id = randomBytes(6).toString('hex');
+    const forMs = durationSeconds * 1000;
+    const { answers } = await cluster.query('begin trace', { id, of: type, value, payloads: includePayloads, forMs });
+    if (answers.length === 0) throw unavailable('No node is serving clients.');
+    if (answers.some(({ state }) => state === 'full')) {
+      await cluster.query('end trace', { id });
+      throw new OperationError('TOO_MANY_REQUESTS', 'The maximum number of traces is running.', {
+        hint: 'Stop a trace first.',
+      });
+    }
+    return { id, type, value, includePayloads, expiresAt: toTimestamp(clock.wallTime() + forMs) };
+  },
+  audit: ({ type, value }) => `started a trace of the ${type} ${value}`,
+});
+
+export const stopTrace = defineOperation({
+  name: 'stopTrace',
+  summary: 'Stops a packet trace. Its entries remain readable',
+  method: 'DELETE',
+  path: '/traces/{traceId}',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ traceId }),
+  output: Result.extend({ trace: Trace }),
+  run: async ({ traceId: id }, { cluster }) => {
+    const trace = (await runningTraces(cluster)).traces.find((one) => one.id === id);
+    if (trace === undefined) throw new OperationError('NOT_FOUND', `The trace ${JSON.stringify(id)} is not running.`);
+    await cluster.query('end trace', { id });
+    return { message: 'The trace is stopped.', trace };
+  },
+  audit: (_, { trace }) => `stopped the trace of the ${trace.type} ${trace.value}`,
+});
+
+export const listTraceEntries = defineOperation({
+  name: 'listTraceEntries',
+  summary: 'Lists the packets of a trace',
+  method: 'GET',
+  path: '/traces/{traceId}/entries',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ traceId, ...PAGE }),
+  output: TraceEntryList,
+  run: async ({ traceId: id, limit, cursor }, { cluster }) => {
+    const positions = decodePositions(cursor);
+    const { answers, missing } = await cluster.query('trace', (node) => ({
+      id,
+      limit,
+      behind: positions.get(node) ?? 0,
+    }));
+    const items: TraceEntry[] = [];
+    for (const { node } of answers) positions.set(node, positions.get(node) ?? 0);
+    // Merge by time, but in order for each node, so that its position skips no entry.
+    const queues = answers.map(({ node, entries }) => ({ node, entries: entries.toReversed() }));
+    const nextMs = ({ entries }: (typeof queues)[number]) => entries.at(-1)?.atMs ?? Number.MAX_SAFE_INTEGER;
+    while (items.length < limit) {
+      const [first] = queues.toSorted((one, other) => nextMs(one) - nextMs(other));
+      const entry = first?.entries.pop();
+      if (first === undefined || entry === undefined) break;
+      positions.set(first.node, entry.number);
+      items.push({
+        id: `${first.node}-${entry.number}`,
+        time: toTimestamp(entry.atMs),
+        nodeId: first.node,
+        direction: DIRECTIONS[entry.way],
+        clientId: entry.client,
+        message: entry.say,
+        topic: entry.topic,
+        payload: entry.payload && fromPeerPayload(entry.payload),
+      });
+    }
+    return { items, nextCursor: encodePositions(positions), unreachableNodes: toUnreachableNodes(missing) };
+  },
+});
+
+export const traceOperations = [listTraces, startTrace, stopTrace, listTraceEntries];
+
+async function runningTraces(cluster: ClusterQueries) {
+  const { answers, missing } = await cluster.query('traces', {});
+  const byId = new Map(answers.flatMap(({ traces }) => traces).map((trace) => [trace.id, trace]));
+  const traces = Array.from(
+    byId.values(),
+    ({ id, of, value, payloads, untilMs }): Trace => ({
+      id,
+      type: of,
+      value,
+      includePayloads: payloads,
+      expiresAt: toTimestamp(untilMs),
+    }),
+  );
+  return { traces, missing };
+}
