@@ -17,6 +17,8 @@ export interface ClusterResponses<Answer> {
   readonly missing: readonly MissingNode[];
 }
 
+type LocalAnswers = Required<Omit<NodeAnswers, 'coordinateGroup'>>;
+
 interface QueryingNode {
   readonly config: Config;
   readonly tls: RpcTls | undefined;
@@ -40,7 +42,7 @@ const UNKNOWN_ADDRESS =
 export class ClusterNodes {
   /** The id of this node. Undefined in a command, which reaches all nodes over gRPC. */
   readonly local: number | undefined;
-  readonly #local: Required<NodeAnswers> | undefined;
+  readonly #local: LocalAnswers | undefined;
   readonly #deps: { readonly meta: MetaClient | undefined; readonly clock: Clock; readonly calls: NodeCalls };
   /**
    * The last node list read from the metadata. Initially it has the nodes of meta.peers. It is cached because operators
@@ -53,7 +55,7 @@ export class ClusterNodes {
   /** When listing the nodes last failed. Reset by the next success. */
   #unavailableMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ config, tls, clock }: QueryingNode, own: Required<NodeAnswers> | undefined, meta?: MetaClient) {
+  constructor({ config, tls, clock }: QueryingNode, own: LocalAnswers | undefined, meta?: MetaClient) {
     this.local = own && config.node_id;
     this.#local = own;
     this.#deps = { meta, clock, calls: new NodeCalls({ secret: config.grpc.secret, credentials: tls?.client }) };
