@@ -210,6 +210,9 @@ importers:
       '@preact/signals':
         specifier: 'catalog:'
         version: 2.11.4(preact@11.3.0)
+      '@robustmq/admin':
+        specifier: workspace:*
+        version: link:../../packages/admin
       esbuild:
         specifier: 'catalog:'
         version: 0.28.2
@@ -220,9 +223,6 @@ importers:
       '@jest/globals':
         specifier: 'catalog:'
         version: 30.5.2
-      '@robustmq/admin':
-        specifier: workspace:*
-        version: link:../../packages/admin
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

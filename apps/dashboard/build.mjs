@@ -18,6 +18,7 @@ export async function buildPages(dist = join(here, 'dist')) {
     bundle: true,
     minify: true,
     format: 'esm',
+    conditions: ['@robustmq/source'],
     // Browsers from 2024 onward, which support the CSS light-dark() function.
     target: ['chrome123', 'firefox121', 'safari17.5'],
     jsx: 'automatic',

@@ -1,4 +1,8 @@
 // Formats numbers, times and names for display.
+import type { ClientSummary, UnreachableNode } from './data/api-types.js';
+
+/** Unix milliseconds, or a time of the API. */
+type Time = number | string;
 
 /** 24857 → "24,857". */
 export const formatInteger = (value: number): string => Math.round(value).toLocaleString('en');
@@ -27,17 +31,23 @@ export function truncateMiddle(name: string, lengthMax: number): string {
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-/** Formats the time of day, such as "02:14". Adds the date if it differs from that of `nowMs`. */
-export function clockTime(timeMs: number, nowMs: number = timeMs): string {
-  const time = new Date(timeMs);
+/** Formats the time of day, such as "02:14". Adds the date if it differs from that of `now`. */
+export function clockTime(when: Time, now: Time = when): string {
+  const time = new Date(when);
   const clock = `${two(time.getHours())}:${two(time.getMinutes())}`;
-  if (time.toDateString() === new Date(nowMs).toDateString()) return clock;
+  if (time.toDateString() === new Date(now).toDateString()) return clock;
   return `${time.toLocaleDateString('en', { day: 'numeric', month: 'short' })}, ${clock}`;
 }
 
-export function clockSeconds(timeMs: number): string {
-  return `${clockTime(timeMs)}:${two(new Date(timeMs).getSeconds())}`;
-}
+export const clockSeconds = (time: Time, now: Time = time): string =>
+  `${clockTime(time, now)}:${two(new Date(time).getSeconds())}`;
+
+export const preciseTime = (time: Time, now: Time = time): string =>
+  `${clockSeconds(time, now)}.${String(new Date(time).getMilliseconds()).padStart(3, '0')}`;
+
+export const calendarDate = (time: Time): string => new Date(time).toLocaleDateString('en', { dateStyle: 'medium' });
+
+export const fullTime = (time: Time): string => `${calendarDate(time)}, ${preciseTime(time)}`;
 
 /** Formats a duration: "32 s", "14 min", "3 h", "6 days". */
 export function duration(lengthMs: number): string {
@@ -48,8 +58,39 @@ export function duration(lengthMs: number): string {
   return `${Math.round(seconds / 86_400)} days`;
 }
 
-export const ago = (timeMs: number, nowMs: number): string =>
-  nowMs - timeMs < 1500 ? 'now' : `${duration(nowMs - timeMs)} ago`;
+const TIME_UNITS = [
+  [86_400, 'day'],
+  [3600, 'h'],
+  [60, 'min'],
+  [1, 's'],
+] as const;
+
+/** Formats a limit or a setting in its two largest units: "10 min", "1 h 30 min", "30 days". */
+export function exactDuration(totalSeconds: number): string {
+  let rest = Math.round(totalSeconds);
+  const parts = TIME_UNITS.flatMap(([seconds, unit]) => {
+    const count = Math.floor(rest / seconds);
+    rest %= seconds;
+    return count === 0 ? [] : unit === 'day' ? plural(count, unit) : `${count} ${unit}`;
+  });
+  return parts.slice(0, 2).join(' ') || `${totalSeconds} s`;
+}
+
+export function ago(time: Time, nowMs: number): string {
+  const ageMs = nowMs - new Date(time).getTime();
+  return ageMs < 1500 ? 'just now' : `${duration(ageMs)} ago`;
+}
+
+export function describeClientState({
+  state,
+  queuedMessages,
+}: Pick<ClientSummary, 'state' | 'queuedMessages'>): string {
+  if (state === 'dropping') return 'dropping messages';
+  return queuedMessages > 0 ? `${state}, ${formatInteger(queuedMessages)} queued` : state;
+}
+
+export const describeUnreachable = (nodes: readonly UnreachableNode[]): string =>
+  nodes.length === 0 ? '' : `No response from ${nodes.map(({ nodeId }) => `node ${nodeId}`).join(', ')}.`;
 
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'];
 

@@ -1,12 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Payload, TopicRow } from '@robustmq/admin/api';
+import type { Payload, TopicSummary } from '@robustmq/admin/api/v2';
 import { clientOptions } from '../src/data/example-command-options.js';
+import { displayText } from '../src/data/payload-encoding.js';
 import { summaryOf } from '../src/data/payload-field-ranking.js';
 import { diffParts, fieldsOf, indented } from '../src/data/payload-fields.js';
 import { chartsIn } from '../src/data/pinned-charts.js';
 import { foundLines, linesOf, parentOf, TopicTree } from '../src/data/topic-tree.js';
 
-const payload = (text: string): Payload => ({ bytes: text.length, text, isCut: false });
+const payload = (text: string): Payload => ({ data: text, encoding: 'utf8', sizeBytes: text.length, truncated: false });
 
 describe('payload fields', () => {
   test.each([
@@ -41,8 +42,10 @@ describe('payload fields', () => {
   });
 
   test('a long text and bytes are shown as they are', () => {
+    const binary: Payload = { data: '/wAQ/g==', encoding: 'base64', sizeBytes: 4, truncated: false };
     expect(fieldsOf(payload('x'.repeat(100)))).toEqual([]);
-    expect(fieldsOf({ bytes: 2, hex: 'ff00', isCut: false })).toEqual([]);
+    expect(fieldsOf(binary)).toEqual([]);
+    expect([displayText(binary), displayText(binary, 3)]).toEqual(['ff0010fe', 'ff0']);
   });
 
   test('only the differences from the previous message are marked', () => {
@@ -66,26 +69,30 @@ test('pinned charts are parsed from arbitrary stored text', () => {
   expect([chartsIn(''), chartsIn('{"a":1}'), chartsIn('[1,')]).toEqual([[], [], []]);
 });
 
-const row = (path: string, more: Partial<TopicRow> = {}): TopicRow => ({
-  path,
-  rate: 1,
-  topics: 1,
-  isBranch: false,
-  isRetained: false,
+const row = (path: string, more: Partial<TopicSummary> = {}): TopicSummary => ({
+  topic: path,
+  messagesPerSecond: 1,
+  topicCount: 1,
+  hasSubtopics: false,
+  hasRetainedMessage: false,
   ...more,
 });
-const SEEN = { rate: 1, oneOf: 1, uncounted: 0 };
-const take = (tree: TopicTree, items: TopicRow[], more = {}, gone: string[] = []): void =>
-  tree.apply({ items, gone, more, seen: SEEN }, 1_000_000);
+const SAMPLING = { publishedPerSecond: 1, sampleRatio: 1, untrackedTopics: 0 };
+const take = (tree: TopicTree, items: TopicSummary[], omittedCounts = {}, removedTopics: string[] = []): void =>
+  tree.apply({ items, removedTopics, omittedCounts, sampling: SAMPLING }, 1_000_000);
 
 describe('the topic tree', () => {
   test('shows the rows of expanded branches, with numbers in numeric order', () => {
     const tree = new TopicTree();
-    take(tree, [row('b'), row('a', { isBranch: true }), row('a/s10'), row('a/s9'), row('/x', { isBranch: false })], {
-      a: 7,
-    });
+    take(
+      tree,
+      [row('b'), row('a', { hasSubtopics: true }), row('a/s10'), row('a/s9'), row('/x', { hasSubtopics: false })],
+      {
+        a: 7,
+      },
+    );
     const names = (open: string[]) =>
-      linesOf(tree, new Set(open), 'name').map((line) =>
+      linesOf(tree, new Set(open), 'topic').map((line) =>
         'row' in line ? `${line.level} ${line.name}` : `+${line.more}`,
       );
     expect(names([])).toEqual(['1 a', '1 b']);
@@ -94,8 +101,8 @@ describe('the topic tree', () => {
 
   test('a topic with an empty first level is under an unnamed branch', () => {
     const tree = new TopicTree();
-    take(tree, [row('', { isBranch: true }), row('/x')]);
-    expect(linesOf(tree, new Set(['']), 'name').map((line) => 'row' in line && [line.name, line.level])).toEqual([
+    take(tree, [row('', { hasSubtopics: true }), row('/x')]);
+    expect(linesOf(tree, new Set(['']), 'topic').map((line) => 'row' in line && [line.name, line.level])).toEqual([
       ['', 1],
       ['x', 2],
     ]);
@@ -104,9 +111,10 @@ describe('the topic tree', () => {
 
   test('keeps the readings of three minutes', () => {
     const tree = new TopicTree();
-    for (const atMs of [700_000, 900_000, 950_000]) take(tree, [row('t', { atMs, value: payload(String(atMs)) })]);
+    for (const atMs of [700_000, 900_000, 950_000])
+      take(tree, [row('t', { lastPublishedAt: new Date(atMs).toISOString(), lastPayload: payload(String(atMs)) })]);
     tree.clear();
-    take(tree, [row('t', { atMs: 950_000, value: payload('950000') })]); // a reopened stream resends it
+    take(tree, [row('t', { lastPublishedAt: new Date(950_000).toISOString(), lastPayload: payload('950000') })]); // a reopened stream resends it
     expect(tree.readings('t').map((reading) => reading.timeMs)).toEqual([900_000, 950_000]);
   });
 
@@ -120,21 +128,25 @@ describe('the topic tree', () => {
     ],
     ['oven', '{"temperature":350}', 'temperature 350'],
   ])('shows the values in the JSON of %p, with units only where the sender is known', (path, json, summary) =>
-    expect(summaryOf(path, new TopicTree().fields(row(path, { value: payload(json) })))).toBe(summary),
+    expect(summaryOf(path, new TopicTree().fields(row(path, { lastPayload: payload(json) })))).toBe(summary),
   );
 
   test('puts the field that changes first', () => {
     const tree = new TopicTree();
-    const at = (atMs: number) => row('t', { atMs, value: payload(`{"limit":5,"rssi":${atMs},"level":${atMs}}`) });
+    const at = (atMs: number) =>
+      row('t', {
+        lastPublishedAt: new Date(atMs).toISOString(),
+        lastPayload: payload(`{"limit":5,"rssi":${atMs},"level":${atMs}}`),
+      });
     for (const atMs of [900_000, 950_000]) take(tree, [at(atMs)]);
     expect(tree.fields(at(950_000)).map(({ path }) => path)).toEqual(['level', 'limit', 'rssi']);
   });
 
   test('removes deleted rows, and sorts search results by rate', () => {
     const tree = new TopicTree();
-    take(tree, [row('a/1', { rate: 1 }), row('a/2', { rate: 9 }), row('a/3')]);
+    take(tree, [row('a/1', { messagesPerSecond: 1 }), row('a/2', { messagesPerSecond: 9 }), row('a/3')]);
     take(tree, [], {}, ['a/3']);
-    expect(foundLines(tree, 'rate').map((line) => 'row' in line && line.name)).toEqual(['a/2', 'a/1']);
+    expect(foundLines(tree, 'messagesPerSecond').map((line) => 'row' in line && line.name)).toEqual(['a/2', 'a/1']);
   });
 });
 

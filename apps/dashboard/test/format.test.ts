@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { ago, bytes, duration, formatCompact, formatInteger, plural } from '../src/format.js';
+import { ago, bytes, duration, exactDuration, formatCompact, formatInteger, plural } from '../src/format.js';
 
 describe('formatting numbers and times', () => {
   test.each([
@@ -23,7 +23,15 @@ describe('formatting numbers and times', () => {
     [6 * 86_400_000, '6 days'],
   ])('%p ms is formatted as %p', (length, text) => expect(duration(length)).toBe(text));
 
-  test('a very recent time is "now"', () => expect([ago(9000, 10_000), ago(0, 10_000)]).toEqual(['now', '10 s ago']));
+  test.each([
+    [0.25, '0.25 s'],
+    [90, '1 min 30 s'],
+    [86_400, '1 day'],
+    [30 * 86_400 + 3660, '30 days 1 h'],
+  ])('a limit of %p seconds is %p', (seconds, text) => expect(exactDuration(seconds)).toBe(text));
+
+  test('a very recent time is "just now"', () =>
+    expect([ago(9000, 10_000), ago(0, 10_000)]).toEqual(['just now', '10 s ago']));
 
   test.each([
     [1, '1 byte'],

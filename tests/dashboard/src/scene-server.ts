@@ -5,21 +5,21 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import * as api from '@robustmq/admin/api';
-import type { ZodType } from 'zod';
+import * as api from '@robustmq/admin/api/v2';
+import { checked, FIXED_RESPONSES } from './fixed-responses.js';
 import {
-  ACCESS,
   clientOf,
+  expandedRows,
   historyBetween,
-  openRows,
+  metricsHistoryOf,
   type Scene,
   type SceneName,
-  SETTINGS,
   sceneOf,
-  TRACE,
+  storedMessagesOf,
+  timeOf,
   topicOf,
   traceOf,
-  WHY,
+  watchedTopicsOf,
 } from './scenes.js';
 
 export interface SceneServer {
@@ -39,12 +39,15 @@ const TYPES: Readonly<Record<string, string>> = {
 
 export const buildPages = (): void => void execFileSync(process.execPath, ['build.mjs'], { cwd: DASHBOARD });
 
+export const builtScript = (): string => readFileSync(join(PAGES, 'main.js'), 'utf8');
+
 export async function startSceneServer(port = 0): Promise<SceneServer> {
   let scene = sceneOf('garden', Date.now());
   const server = createServer((request, response) => {
     const url = new URL(request.url ?? '/', 'http://scene');
-    if (url.pathname === '/api/v1/live') live(scene, url.searchParams, request, response);
-    else if (url.pathname.startsWith('/api/v1/')) answer(scene, url, response);
+    if (url.pathname === '/api/v2/events/stream') live(scene, url.searchParams, request, response);
+    else if (url.pathname.startsWith('/api/v2/'))
+      respond(scene, `${request.method} ${url.pathname.slice(api.API_V2.length)}`, url.searchParams, response);
     else sendPage(url.pathname, response);
   });
   await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
@@ -69,121 +72,103 @@ function sendPage(path: string, response: ServerResponse): void {
   response.end(readFileSync(join(PAGES, name)));
 }
 
-/** Each response is validated against the schema of its route, so that the scenes stay realistic. */
-function answer(scene: Scene, { pathname, searchParams }: URL, response: ServerResponse): void {
-  const send = <Body>(schema: ZodType<Body>, body: Body | undefined): void => {
-    const code = body === undefined ? 404 : 200;
-    response.writeHead(code, { 'content-type': code === 200 ? 'application/json' : 'application/problem+json' });
-    response.end(JSON.stringify(body === undefined ? NO_CLIENT : schema.parse(body)));
-  };
-  const said = { say: 'Done.' };
-  const routes: Readonly<Record<string, () => void>> = {
-    '/login': () => send(api.Login, { name: 'ann', role: 'admin', version: '1.4.0' }),
-    '/overview': () => send(api.Overview, scene.overview),
-    '/clients': () => send(api.Clients, clientsFor(scene, searchParams)),
-    '/client': () => send(api.Client, clientOf(scene, searchParams.get('id') ?? '')),
-    '/client/rewind': () => send(api.Rewind, REWIND),
-    '/topics': () =>
-      send(api.Topics, {
-        items: scene.topics.filter((topic) => topic.path.includes(searchParams.get('matching') ?? '')).slice(0, 5),
-        seen: SEEN,
-        missing: [],
-      }),
-    '/events': () => send(api.Events, { items: [...scene.events], missing: [] }),
-    '/why': () => send(api.Why, WHY),
-    '/publish': () =>
-      send(api.Published, {
-        say: 'Delivered to 1 client, queued for 1.',
-        got: 1,
-        will: 1,
-        not: 0,
-        receivers: [
-          { client: 'logger', node: 2, outcome: 'will', reason: 'it is offline' },
-          { client: 'hub', node: 1, outcome: 'got' },
-        ],
-        missing: [],
-      }),
-    '/logout': () => send(api.EndedClient, said),
-    '/users': () => send(api.Users, ACCESS.users),
-    '/rules': () => send(api.Rules, ACCESS.rules),
-    '/rules/try': () => send(api.TriedRules, ACCESS.tried),
-    '/bans': () => send(api.Bans, ACCESS.bans),
-    '/changes': () => send(api.Changes, ACCESS.changes),
-    '/bridges': () => send(api.Bridges, BRIDGES),
-    '/silent': () => send(api.SilentTopics, scene.silent),
-    '/silent/forget': () => send(api.Done, said),
-    '/settings': () => send(api.Settings, SETTINGS),
-    '/retained': () => send(api.RetainedList, { items: [], total: 812, missing: [] }),
-    '/history': () => send(api.TopicHistory, historyBetween(Number(searchParams.get('since')), Date.now())),
-    '/traces': () => send(api.Traces, { items: [TRACE], missing: [] }),
-    '/trace': () => send(api.TraceEntries, { items: traceOf(Date.now()), missing: [] }),
-  };
-  const route = routes[pathname.slice('/api/v1'.length)];
-  if (route) route();
-  else response.writeHead(404).end();
+type Handler = (scene: Scene, input: URLSearchParams) => object | undefined;
+
+const SAMPLING = { publishedPerSecond: 18_214, sampleRatio: 1, untrackedTopics: 0 };
+const NOT_FOUND = { status: 404, code: 'CLIENT_NOT_FOUND', detail: 'It is not connected.' };
+
+/** The cursor is an index. */
+function pageOf<Item>(all: readonly Item[], input: URLSearchParams) {
+  const from = Number(input.get('cursor') ?? 0);
+  const to = from + Number(input.get('limit') ?? 100);
+  return { items: all.slice(from, to), nextCursor: to < all.length ? String(to) : undefined, total: all.length };
 }
 
-const BRIDGES: api.Bridges = {
-  items: [
-    { name: 'head-office', node: 1, state: 'connected', behindMs: 0, refused: 0 },
-    {
-      name: 'weather',
-      node: 2,
-      state: 'waiting',
-      nextMs: 12_000,
-      behindMs: 184_000,
-      refused: 3,
-      why: 'connect ECONNREFUSED 192.0.2.7:8883',
-    },
-  ],
-  missing: [],
-};
-const REWIND: api.Rewind = {
-  say: '"hub" would receive 5,030 messages of invoice\u202efdp/<b>/#.',
-  outcome: 'dry-run',
-  node: 1,
-  from: '2026-11-24T14:00:00+01:00',
-  messages: 5030,
-  isCountComplete: true,
-  warnings: [`"<img src=x onerror=alert(1)>/${'x'.repeat(150)}" is not rewound: no stream stores its topics.`],
-};
-const SEEN = { rate: 18_214, oneOf: 1, uncounted: 0 };
-const NO_CLIENT = { status: 404, title: 'No such client', code: 'NO_CLIENT', detail: 'It is not connected.' };
+const search = <Item>(all: readonly Item[], input: URLSearchParams, nameOf: (item: Item) => string): Item[] =>
+  all.filter((item) => nameOf(item).includes(input.get('search') ?? ''));
 
-function clientsFor({ clients }: Scene, params: URLSearchParams): api.Clients {
-  const text = params.get('matching') ?? '';
-  const state = params.get('state');
-  const all = clients.filter((client) => client.id.includes(text) && (!state || client.state === state));
-  const items = all.slice(0, Number(params.get('limit') ?? 100));
-  const next = items.length < all.length ? items.at(-1)?.id : undefined;
-  return { items, total: all.length, missing: [], ...(next !== undefined && { next }) };
+/** Each response is validated against the schema of its route, so that the scenes stay realistic. */
+const HANDLERS: Readonly<Record<string, Handler>> = {
+  'GET /overview': (scene) => checked(api.Overview, scene.overview),
+  'GET /metrics/history': (scene) => checked(api.MetricsHistory, metricsHistoryOf(scene)),
+  'GET /clients': ({ clients }, input) => {
+    const found = search(clients, input, ({ clientId }) => clientId);
+    const inState = found.filter(({ state }) => state === (input.get('state') ?? state));
+    return checked(api.ClientList, { ...pageOf(inState, input), unreachableNodes: [] });
+  },
+  'GET /clients/{clientId}': (scene, input) => {
+    const client = clientOf(scene, input.get('clientId') ?? '');
+    return client && checked(api.Client, client);
+  },
+  'GET /clients/{clientId}/messages': (scene, input) => {
+    const all = storedMessagesOf(scene).map(
+      (one, index) => ({ ...one, state: index < 2 ? 'inflight' : 'queued' }) as const,
+    );
+    return checked(api.QueuedMessageList, { ...pageOf(all, input), nodeId: 1, warnings: [] });
+  },
+  'GET /streams/{name}/messages': (scene, input) => {
+    const all = storedMessagesOf(scene).map((message, offset) => ({ ...message, offset }));
+    const ordered = input.get('order') === 'desc' ? all.reverse() : all.slice(Number(input.get('offset')));
+    return checked(api.StreamMessageList, { ...pageOf(ordered, input), warnings: [] });
+  },
+  'GET /topics': ({ topics }, input) => {
+    const page = pageOf(
+      search(topics, input, ({ topic }) => topic),
+      input,
+    );
+    return checked(api.TopicList, { ...page, sampling: SAMPLING, unreachableNodes: [] });
+  },
+  'GET /topics/{topic}/history': (_, input) =>
+    checked(api.TopicHistory, historyBetween(Date.parse(input.get('since') ?? ''), Date.now())),
+  'GET /events': ({ events }) =>
+    checked(api.EventList, { items: [...events], recentlyStartedNodes: [], unreachableNodes: [] }),
+  'GET /silent-topics': (scene) => checked(api.SilentTopicList, scene.silent),
+  'GET /watched-topics': (scene, input) => {
+    const page = pageOf(
+      search(watchedTopicsOf(scene), input, ({ topic }) => topic),
+      input,
+    );
+    return checked(api.WatchedTopicList, { ...page, rules: [{ topicFilter: '#', excluded: false }] });
+  },
+};
+
+/** `request` is the method and the path. The ids in the path are added to `input`. */
+function respond(scene: Scene, request: string, input: URLSearchParams, response: ServerResponse): void {
+  const wanted = input.has('dryRun') ? `${request} dryRun` : request;
+  let body: object | undefined;
+  for (const route of [...Object.keys(HANDLERS), ...Object.keys(FIXED_RESPONSES)]) {
+    const match = new RegExp(`^${route.replace(/\{(\w+)\}/g, '(?<$1>[^/ ]+)')}$`).exec(wanted);
+    if (match === null) continue;
+    for (const [name, id] of Object.entries(match.groups ?? {}))
+      if (id !== api.ID_IN_QUERY) input.set(name, decodeURIComponent(id));
+    body = FIXED_RESPONSES[route] ?? HANDLERS[route]?.(scene, input);
+  }
+  response.writeHead(body ? 200 : 404, { 'content-type': body ? 'application/json' : 'application/problem+json' });
+  response.end(JSON.stringify(body ?? NOT_FOUND));
 }
 
 /** Sends each requested part once. The tests check rendering, not changing values. */
-function live(scene: Scene, params: URLSearchParams, request: IncomingMessage, response: ServerResponse): void {
+function live(scene: Scene, input: URLSearchParams, request: IncomingMessage, response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'text/event-stream' });
-  const name = params.get('name') ?? '';
-  const topic = topicOf(scene, name);
-  const matching = params.get('matching');
-  const rows = matching
-    ? scene.topics.filter((row) => row.path.includes(matching))
-    : openRows(scene, params.getAll('open'));
-  const parts: { readonly [Name in keyof api.LiveEvents]?: api.LiveEvents[Name] } = {
+  const topic = topicOf(scene, input.get('topic') ?? '');
+  const rows = input.has('search')
+    ? search(scene.topics, input, (row) => row.topic)
+    : expandedRows(scene, input.getAll('expand'));
+  const { lastMessage: last } = topic;
+  const parts: Partial<api.StreamEvents> = {
     overview: scene.overview,
     events: { items: [...scene.events] },
-    topics: { items: rows, gone: [], more: {}, seen: SEEN },
-    flow: flowFor(scene, params.get('filter') ?? '#'),
+    topics: { items: rows, removedTopics: [], omittedCounts: {}, sampling: SAMPLING },
+    flow: flowFor(scene, input.get('topicFilter') ?? '#'),
     topic,
     trace: { items: traceOf(Date.now()) },
     messages: {
-      items: topic.last
-        ? [40, 30, 20, 10, 0].map((s) => messageBefore(topic.last, s)).filter((one) => one !== undefined)
-        : [],
-      more: 0,
+      items: last ? [40, 30, 20, 10, 0].map((seconds) => messageBefore(last, seconds)) : [],
+      skippedMessages: 0,
     },
   };
-  for (const part of (params.get('of') ?? '').split(',') as (keyof api.LiveEvents)[]) {
-    const data = api.LiveEvents[part].parse(parts[part]);
+  for (const part of input.getAll('include').map((name) => api.StreamPart.parse(name))) {
+    const data = api.StreamEvents.shape[part].parse(parts[part]);
     response.write(`event: ${part}\ndata: ${JSON.stringify(data)}\n\n`);
   }
   // Without updates, the page would report that its data is stale.
@@ -195,21 +180,22 @@ function live(scene: Scene, params: URLSearchParams, request: IncomingMessage, r
 }
 
 /** Returns the flow for a filter, with the selected branch or topic alone in the middle. */
-function flowFor({ flow }: Scene, filter: string): api.Flow {
-  if (filter === '#') return flow;
-  const path = filter.replace(/\/#$/, '');
+function flowFor({ flow }: Scene, topicFilter: string): api.MessageFlow {
+  if (topicFilter === '#') return flow;
+  const topic = topicFilter.replace(/\/#$/, '');
   return {
     ...flow,
-    filter,
-    topics: [{ path, rate: 600 }],
-    published: flow.published.map((line) => ({ ...line, path })),
-    received: flow.received.map((line) => ({ ...line, path })),
+    topicFilter,
+    topics: [{ topic, messagesPerSecond: 600 }],
+    publishEdges: flow.publishEdges.map((edge) => ({ ...edge, topic })),
+    deliveryEdges: flow.deliveryEdges.map((edge) => ({ ...edge, topic })),
   };
 }
 
-function messageBefore(last: api.TopicMessage | undefined, seconds: number): api.TopicMessage | undefined {
-  const value = Number(last?.payload.text);
-  if (!last || Number.isNaN(value)) return last;
-  const text = String(Math.round((value + Math.sin(seconds)) * 10) / 10);
-  return { ...last, atMs: last.atMs - seconds * 1000, payload: { ...last.payload, text } };
+function messageBefore(last: api.Message, seconds: number): api.Message {
+  const value = Number(last.payload.data);
+  if (Number.isNaN(value)) return last;
+  const data = String(Math.round((value + Math.sin(seconds)) * 10) / 10);
+  const publishedAt = timeOf(Date.parse(last.publishedAt) - seconds * 1000);
+  return { ...last, publishedAt, payload: { ...last.payload, data } };
 }

@@ -1,40 +1,37 @@
 // Mock API data for situations that are slow to set up with real servers, such as 100,000 clients, an unreachable node,
 // or unusual names.
 import type {
-  ApiEvent,
-  Bans,
-  Changes,
+  Alarm,
+  BrokerEvent,
   Client,
-  ClientRow,
-  Flow,
-  NodeRow,
+  ClientSummary,
+  Diagnosis,
+  MessageFlow,
+  MetricsHistory,
+  NodeSummary,
   Overview,
-  Problem,
-  Rules,
-  Settings,
-  SilentTopics,
+  Payload,
+  SilentTopicList,
+  StoredMessage,
   Topic,
   TopicHistory,
-  TopicRow,
+  TopicSummary,
   Trace,
   TraceEntry,
-  TriedRules,
-  Users,
-  Why,
-} from '@robustmq/admin/api';
+  WatchedTopic,
+} from '@robustmq/admin/api/v2';
 
 export interface Scene {
   readonly overview: Overview;
-  readonly clients: readonly ClientRow[];
+  readonly clients: readonly ClientSummary[];
   /** Leaf topics only. */
-  readonly topics: readonly TopicRow[];
-  readonly events: readonly ApiEvent[];
-  readonly flow: Flow;
-  readonly silent: SilentTopics;
+  readonly topics: readonly TopicSummary[];
+  readonly events: readonly BrokerEvent[];
+  readonly flow: MessageFlow;
+  readonly silent: SilentTopicList;
 }
 
-export const SCENES = ['garden', 'crowd', 'silent-node', 'odd-names', 'nobody'] as const;
-export type SceneName = (typeof SCENES)[number];
+export type SceneName = 'garden' | 'crowd' | 'silent-node' | 'odd-names' | 'nobody';
 
 export function sceneOf(name: SceneName, nowMs: number): Scene {
   const clients = CLIENTS[name];
@@ -44,43 +41,52 @@ export function sceneOf(name: SceneName, nowMs: number): Scene {
   return { overview: overviewOf(name, clients, nowMs), clients, topics, events, flow, silent };
 }
 
-const nobodyIsMissing = { missing: [] };
-const SILENT = [{ node: 3, reason: 'It does not answer.' }];
-const missingIn = (name: SceneName): Overview['missing'] => (name === 'silent-node' ? SILENT : []);
+export const timeOf = (ms: number): string => new Date(ms).toISOString();
+
+const textPayload = (data: string): Payload => ({
+  data,
+  encoding: 'utf8',
+  sizeBytes: Buffer.byteLength(data),
+  truncated: false,
+});
+
+const unreachableIn = (name: SceneName): Overview['unreachableNodes'] =>
+  name === 'silent-node' ? [{ nodeId: 3, reason: 'no response within 2000 ms' }] : [];
 
 // Clients
 
-const client = (id: string, more: Partial<ClientRow> = {}): ClientRow => ({
-  id,
-  node: 1 + (id.length % 3),
-  user: 'garden',
-  address: '10.1.0.17:51312',
-  mqtt: '5.0',
-  state: 'now',
-  in: 0.8,
-  out: 0,
-  waiting: 0,
-  sinceMs: 1_760_000_000_000,
+const client = (clientId: string, more: Partial<ClientSummary> = {}): ClientSummary => ({
+  clientId,
+  nodeId: 1 + (clientId.length % 3),
+  username: 'garden',
+  remoteAddress: '10.1.0.17:51312',
+  protocolVersion: '5.0',
+  connected: more.state !== 'offline',
+  state: 'healthy',
+  publishedPerSecond: 0.8,
+  deliveredPerSecond: 0,
+  queuedMessages: 0,
+  connectedAt: '2025-10-09T08:53:20.000Z',
   ...more,
 });
 
 const FEW = [
-  client('app-9', { state: 'losing', say: 'loses 3/s', waiting: 10_000, out: 309 }),
-  client('historian', { in: 0, out: 18_214 }),
-  client('hub', { in: 1, out: 2102 }),
-  client('logger', { state: 'away', say: 'offline, 812 queued', waiting: 812 }),
+  client('app-9', { state: 'dropping', queuedMessages: 10_000, deliveredPerSecond: 309 }),
+  client('historian', { publishedPerSecond: 0, deliveredPerSecond: 18_214 }),
+  client('hub', { publishedPerSecond: 1, deliveredPerSecond: 2102 }),
+  client('logger', { state: 'offline', queuedMessages: 812 }),
   ...Array.from({ length: 8 }, (_, index) => client(`sensor-${index + 1}`)),
 ];
 
 const ODD = [
   client('urn:uuid:7d1c0a52-94b7-4f0e-8f5e-1f0a7c2b9e11:living-room-tablet:with:a:very:long:name'.repeat(6)),
-  client('مضخة-الحديقة', { state: 'away', say: 'offline, 4 queued', waiting: 4 }),
+  client('مضخة-الحديقة', { state: 'offline', queuedMessages: 4 }),
   client('thermostat <b>7</b><script>alert(1)</script>'),
   client('..'),
   client('line\nend %2F & "quotes"'),
 ];
 
-const CLIENTS: Readonly<Record<SceneName, readonly ClientRow[]>> = {
+const CLIENTS: Readonly<Record<SceneName, readonly ClientSummary[]>> = {
   garden: FEW,
   'silent-node': FEW,
   'odd-names': ODD,
@@ -89,19 +95,19 @@ const CLIENTS: Readonly<Record<SceneName, readonly ClientRow[]>> = {
 };
 
 export function clientOf(scene: Scene, id: string): Client | undefined {
-  const row = scene.clients.find((one) => one.id === id);
+  const row = scene.clients.find(({ clientId }) => clientId === id);
   if (!row) return undefined;
   return {
     ...row,
-    keepAliveS: 60,
-    sessionEndsS: 604_800,
+    keepAliveSeconds: 60,
+    sessionExpirySeconds: 604_800,
     subscriptions: [
-      { filter: 'garden/#', qos: 1 },
-      { filter: '$share/workers/plant/+/state', qos: 0 },
+      { topicFilter: 'garden/#', qos: 1, noLocal: false },
+      { topicFilter: '$share/workers/plant/+/state', qos: 0, noLocal: false },
     ],
-    will: { topic: `status/${id.slice(0, 20)}`, qos: 1, retain: true },
-    events: scene.events.filter((event) => event.client === id),
-    ...nobodyIsMissing,
+    willMessage: { topic: `status/${id.slice(0, 20)}`, qos: 1, retain: true },
+    recentEvents: scene.events.filter(({ clientId }) => clientId === id),
+    unreachableNodes: [],
   };
 }
 
@@ -126,70 +132,98 @@ const ODD_TOPICS: readonly (readonly [string, string])[] = [
   [Array.from({ length: 40 }, (_, level) => level).join('/'), 'deep'],
 ];
 
-const topicsOf = (topics: readonly (readonly [string, string])[], nowMs: number): TopicRow[] =>
-  topics.map(([path, text], index) => ({
-    path,
-    rate: 0.5 + index / 4,
-    topics: 1,
-    isBranch: false,
-    value: { bytes: Buffer.byteLength(text), text, isCut: false },
-    atMs: nowMs - 700 * (index + 1),
-    isRetained: index % 2 === 0,
+const topicsOf = (topics: readonly (readonly [string, string])[], nowMs: number): TopicSummary[] =>
+  topics.map(([topic, text], index) => ({
+    topic,
+    messagesPerSecond: 0.5 + index / 4,
+    topicCount: 1,
+    hasSubtopics: false,
+    lastPayload: textPayload(text),
+    lastPublishedAt: timeOf(nowMs - 700 * (index + 1)),
+    hasRetainedMessage: index % 2 === 0,
   }));
 
 /** Returns the first level and the children of expanded branches, as the server would. */
-export function openRows({ topics }: Scene, open: readonly string[]): TopicRow[] {
-  const rows = new Map<string, TopicRow>();
-  for (const topic of topics) {
-    const levels = topic.path.split('/');
+export function expandedRows({ topics }: Scene, expanded: readonly string[]): TopicSummary[] {
+  const rows = new Map<string, TopicSummary>();
+  for (const leaf of topics) {
+    const levels = leaf.topic.split('/');
     for (let depth = 1; depth <= levels.length; depth++) {
-      const above = levels.slice(0, depth - 1).join('/');
-      if (depth > 1 && !open.includes(above)) break;
-      const path = levels.slice(0, depth).join('/');
-      const before = rows.get(path);
-      if (depth === levels.length) rows.set(path, { ...topic, isBranch: before?.isBranch ?? false });
+      if (depth > 1 && !expanded.includes(levels.slice(0, depth - 1).join('/'))) break;
+      const topic = levels.slice(0, depth).join('/');
+      const before = rows.get(topic);
+      if (depth === levels.length) rows.set(topic, { ...leaf, hasSubtopics: before?.hasSubtopics ?? false });
       else {
-        const counted = { rate: (before?.rate ?? 0) + topic.rate, topics: (before?.topics ?? 0) + 1 };
-        rows.set(path, { isRetained: false, ...before, path, ...counted, isBranch: true });
+        const messagesPerSecond = (before?.messagesPerSecond ?? 0) + leaf.messagesPerSecond;
+        const topicCount = (before?.topicCount ?? 0) + 1;
+        rows.set(topic, {
+          hasRetainedMessage: false,
+          ...before,
+          topic,
+          messagesPerSecond,
+          topicCount,
+          hasSubtopics: true,
+        });
       }
     }
   }
   return [...rows.values()];
 }
 
-export function topicOf(scene: Scene, name: string): Topic {
-  const row = scene.topics.find((topic) => topic.path === name);
-  if (!row?.value || row.atMs === undefined) return { name, rate: 0, ...nobodyIsMissing };
-  const last = { atMs: row.atMs, publisher: 'sensor-1', qos: 1 as const, isRetained: true, payload: row.value };
-  return { name, rate: row.rate, last, retained: last, ...nobodyIsMissing };
+const lastMessages = ({ topics }: Scene): StoredMessage[] =>
+  topics.flatMap(({ topic, lastPayload: payload, lastPublishedAt: publishedAt }) =>
+    payload && publishedAt ? { topic, payload, publishedAt, clientId: 'sensor-1', qos: 1, retain: true } : [],
+  );
+
+export function topicOf(scene: Scene, topic: string): Topic {
+  const last = lastMessages(scene).find((message) => message.topic === topic);
+  return { topic, messagesPerSecond: last ? 1 : 0, lastMessage: last, retainedMessage: last, unreachableNodes: [] };
 }
 
-function silentOf(name: SceneName, nowMs: number): SilentTopics {
+/** The contents of every queue and stream: 60 messages, of which the first is binary and the second is truncated. */
+export function storedMessagesOf(scene: Scene): StoredMessage[] {
+  const special: Payload[] = [
+    { data: '/wAQ/g==', encoding: 'base64', sizeBytes: 4, truncated: false },
+    { data: 'x'.repeat(16_384), encoding: 'utf8', sizeBytes: 20_000, truncated: true },
+  ];
+  return Array.from({ length: 10 }, () => lastMessages(scene).slice(0, 6))
+    .flat()
+    .map((message, index) => ({ ...message, payload: special[index] ?? message.payload }));
+}
+
+export const watchedTopicsOf = ({ topics }: Scene): WatchedTopic[] =>
+  topics.map(({ topic, lastPublishedAt }, index) =>
+    index % 2 === 0
+      ? { topic, state: 'watched', limitSeconds: 5400, limitSource: 'configured', lastPublishedAt }
+      : { topic, state: 'learning', usualIntervalSeconds: 30, lastPublishedAt },
+  );
+
+function silentOf(name: SceneName, nowMs: number): SilentTopicList {
   const [clients, topics] = name === 'odd-names' ? [ODD, ODD_TOPICS] : [FEW.slice(2, 4), GARDEN_TOPICS.slice(0, 3)];
   const rows = topics.map(([topic], index) => ({
     topic,
-    lastPublishedAtMs: nowMs - 18_720_000,
-    silentMs: 18_720_000,
-    limitMs: 240_000,
-    say: `silent for 5 h 12 min; usual interval 30 s, ${index === 1 ? 'configured limit 4' : 'longest gap 2'} min`,
+    lastPublishedAt: timeOf(nowMs - 18_720_000),
+    silentSeconds: 18_720,
+    limitSeconds: 240,
+    message: `silent for 5 h 12 min; usual interval 30 s, ${index === 1 ? 'configured limit 4' : 'longest gap 2'} min`,
   }));
-  const items = clients.map(({ id }, index) => {
+  const items = clients.map(({ clientId }, index) => {
     const own = rows.filter((_, at) => at % clients.length === index);
-    return { clientId: id, topicCount: own.length, topics: own };
+    return { clientId, topicCount: own.length, topics: own };
   });
   return {
-    say: `${rows.length} of 212 watched topics are silent`,
+    message: `${rows.length} of 212 watched topics are silent`,
     notes: ['31 topics are not watched yet.'],
     items,
-    silent: rows.length,
+    silentTopicCount: rows.length,
     state: 'watching',
-    missing: missingIn(name),
+    unreachableNodes: unreachableIn(name),
   };
 }
 
 // Events
 
-const eventsOf = (nowMs: number): ApiEvent[] =>
+const eventsOf = (nowMs: number): BrokerEvent[] =>
   (
     [
       ['dropped', 'app-9', 'garden/north/temperature', '3 messages were dropped for app-9: its queue is full.'],
@@ -200,25 +234,46 @@ const eventsOf = (nowMs: number): ApiEvent[] =>
         'sensor-8 may not publish to plant/secret/recipe: rule 2 of 10-devices denies it.',
       ],
       ['connected', 'app-9', undefined, 'app-9 connected from 10.2.7.31 to node 1.'],
-      ['closed', 'greenhouse-controller-building-7-floor-2-row-14-soil-sensor-0042', undefined, 'It was closed.'],
-      ['silent', 'hub', 'garden/north/valve', 'garden/north/valve of hub is silent: no message for 4 min.'],
-      ['left', 'logger', undefined, 'logger left. It has a session, so messages wait for it.'],
+      [
+        'disconnectedByBroker',
+        'greenhouse-controller-building-7-floor-2-row-14-soil-sensor-0042',
+        undefined,
+        'It was closed.',
+      ],
+      ['topicSilent', 'hub', 'garden/north/valve', 'garden/north/valve of hub is silent: no message for 4 min.'],
+      ['disconnected', 'logger', undefined, 'logger disconnected. It has a session, so its messages are queued.'],
     ] as const
-  ).map(([kind, who, topic, say], index) => {
-    const atMs = nowMs - 60_000 * index;
-    return { id: `1-${index}`, atMs, lastMs: atMs, count: 1, kind, node: 1, client: who, ...(topic && { topic }), say };
+  ).map(([type, clientId, topic, message], index) => {
+    const at = timeOf(nowMs - 60_000 * index);
+    return {
+      id: `1-${index}`,
+      firstOccurredAt: at,
+      lastOccurredAt: at,
+      count: 1,
+      type,
+      nodeId: 1,
+      clientId,
+      topic,
+      message,
+    };
   });
 
-export const WHY: Why = {
-  say: 'Its queue is full. app-9 reads more slowly than its topics are published.',
-  happened: eventsOf(Date.UTC(2026, 11, 22, 2, 16)).slice(0, 1),
-  steps: [
-    { outcome: 'yes', what: 'app-9 is connected', say: 'To node 1, as user app, from 10.2.7.31.' },
-    { outcome: 'yes', what: 'Rule 5 allows it', say: 'allow subscribe user=app garden/# in 20-apps' },
-    { outcome: 'no', what: 'Its queue is full', say: '10,000 of 10,000 messages wait. The next one is dropped.' },
+export const DIAGNOSIS: Diagnosis = {
+  message: 'Its queue is full. app-9 reads more slowly than its topics are published.',
+  recentEvents: eventsOf(Date.UTC(2026, 11, 22, 2, 16)).slice(0, 1),
+  checks: [
+    { result: 'passed', name: 'app-9 is connected', message: 'To node 1, as user app, from 10.2.7.31.' },
+    { result: 'passed', name: 'Rule 5 allows it', message: 'allow subscribe user=app garden/# in 20-apps' },
+    {
+      result: 'failed',
+      name: 'Its queue is full',
+      message: '10,000 of 10,000 messages wait. The next one is dropped.',
+    },
   ],
-  todo: [{ say: 'For short bursts a longer queue is enough:', command: 'mqtt.limits.max_queued_messages = 50000' }],
-  missing: [],
+  recommendations: [
+    { message: 'For short bursts a longer queue is enough:', command: 'mqtt.limits.max_queued_messages = 50000' },
+  ],
+  unreachableNodes: [],
 };
 
 // History and traces
@@ -226,196 +281,133 @@ export const WHY: Why = {
 /** Returns a history with a daily cycle. */
 export function historyBetween(sinceMs: number, nowMs: number): TopicHistory {
   const points = Array.from({ length: 200 }, (_, index) => {
-    const value = 20 + 4 * Math.sin(index / 32);
-    return { atMs: nowMs - ((199 - index) * (nowMs - sinceMs)) / 200, value, least: value - 0.4, most: value + 0.4 };
+    const mean = 20 + 4 * Math.sin(index / 32);
+    return { time: timeOf(nowMs - ((199 - index) * (nowMs - sinceMs)) / 200), mean, min: mean - 0.4, max: mean + 0.4 };
   });
-  return { points, messages: 86_400 };
+  return { points, messageCount: 86_400, sampled: false };
 }
 
 export const TRACE: Trace = {
   id: 'trace-1',
-  of: 'client',
+  type: 'client',
   value: 'sensor-1',
-  payloads: true,
-  untilMs: Date.now() + 3_000_000,
+  includePayloads: true,
+  expiresAt: timeOf(Date.now() + 3_000_000),
 };
 
 export const traceOf = (nowMs: number): TraceEntry[] =>
   (
     [
-      ['in', 'CONNECT, MQTT 5.0, clean start, keep alive 60 s'],
-      ['broker', 'user garden is allowed by 10-devices'],
-      ['out', 'CONNACK, success'],
-      ['in', 'PUBLISH garden/north/temperature, QoS 1, 4 bytes'],
+      ['inbound', 'CONNECT, MQTT 5.0, clean start, keep alive 60 s'],
+      ['internal', 'user garden is allowed by 10-devices'],
+      ['outbound', 'CONNACK, success'],
+      ['inbound', 'PUBLISH garden/north/temperature, QoS 1, 4 bytes'],
     ] as const
-  ).map(([way, say], index) => {
-    const payload = { bytes: 4, text: '21.4', isCut: false };
-    return {
-      id: `1-${index}`,
-      atMs: nowMs - 100 * (4 - index),
-      node: 1,
-      way,
-      client: 'sensor-1',
-      say,
-      ...(index === 3 && { payload }),
-    };
-  });
-
-// Users, rules, bans and settings
-
-const ADDED_MS = Date.UTC(2026, 11, 22, 2, 9);
-
-export const ACCESS: { users: Users; rules: Rules; tried: TriedRules; bans: Bans; changes: Changes } = {
-  users: {
-    items: [{ name: 'ann', role: 'admin' }, { name: 'مضخة' }, { name: 'meters' }, { name: 'tom', role: 'view' }],
-  },
-  tried: {
-    say: 'Clients would lose 1 right.',
-    items: [
-      {
-        client: 'hub',
-        node: 1,
-        change: 'lost',
-        does: 'subscribe',
-        topic: 'garden/#',
-        say: 'hub would no longer be allowed to read garden/#.',
-      },
-    ],
-    more: 0,
-    missing: [],
-  },
-  rules: {
-    configured: ['allow all public/#'],
-    items: [
-      { name: '10-devices', rules: ['deny all plant/secret/#', 'allow publish user=garden garden/#'] },
-      { name: '20-apps', rules: ['allow subscribe user=billing meter/#'] },
-    ],
-    otherwise: 'deny',
-  },
-  bans: {
-    items: [
-      { kind: 'client', value: 'sensor-99', untilMs: ADDED_MS + 43_200_000, reason: 'sends nonsense' },
-      { kind: 'address', value: '10.4.0.0/16', reason: '60 wrong passwords' },
-    ],
-  },
-  changes: {
-    items: [
-      { atMs: ADDED_MS, who: 'ann', from: '10.1.0.4', what: 'banned the address 10.4.0.0/16' },
-      { atMs: ADDED_MS - 90_000_000, who: 'root', from: 'plant-2', what: 'drained node 2' },
-    ],
-  },
-};
-
-export const SETTINGS: Settings = {
-  node: 1,
-  items: [
-    { key: 'data_path', value: '"/var/lib/robustmq"', from: 'robust-server.toml, line 1' },
-    { key: 'mqtt.acl.default', value: '"deny"', from: 'ROBUSTMQ_MQTT_ACL_DEFAULT' },
-  ],
-};
+  ).map(([direction, message], index) => ({
+    id: `1-${index}`,
+    time: timeOf(nowMs - 100 * (4 - index)),
+    nodeId: 1,
+    direction,
+    clientId: 'sensor-1',
+    message,
+    payload: index === 3 ? textPayload('21.4') : undefined,
+  }));
 
 // The overview
 
-const HISTORY = { everyMs: 5000, length: 180 };
-
-function overviewOf(name: SceneName, clients: readonly ClientRow[], nowMs: number): Overview {
-  const connected = clients.filter((one) => one.state !== 'away').length;
-  const now = {
-    clients: connected,
-    in: clients.length && 18_214,
-    out: clients.length && 41_030,
-    ackMs: clients.length ? 2.9 : null,
-  };
-  const ready = (node: number): NodeRow => ({
-    node,
-    isReady: true,
-    state: 'ready',
-    roles: ['meta', 'journal', 'broker'],
+function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: number): Overview {
+  const connected = clients.filter((one) => one.connected).length;
+  const roles = ['meta', 'journal', 'broker'];
+  const ready = (nodeId: number): NodeSummary => ({
+    nodeId,
+    ready: true,
+    status: 'ready',
+    roles,
     version: '1.4.0',
-    clients: Math.ceil(connected / 3),
-    diskUsed: 0.4 + node / 100,
+    connectedClients: Math.ceil(connected / 3),
+    diskUsageRatio: 0.4 + nodeId / 100,
   });
-  const silent: NodeRow = {
-    node: 3,
-    isReady: false,
-    state: 'silent since 02:14',
-    roles: ['meta', 'journal', 'broker'],
-  };
+  const unreachable: NodeSummary = { nodeId: 3, ready: false, status: 'unreachable', roles };
   return {
-    atMs: nowMs,
-    problems: name === 'silent-node' ? PROBLEMS : [],
-    now,
-    away: clients.length - connected,
-    ...(name === 'silent-node' && { silentTopics: 3 }),
-    nodes: name === 'nobody' ? [ready(1)] : [ready(1), ready(2), name === 'silent-node' ? silent : ready(3)],
-    missing: missingIn(name),
-    answeredBy: 1,
-    cluster: 'robustmq',
-    mqtt: ['mqtt://127.0.0.1:1883'],
-    anonymous: 'anonymous from this machine; remote clients need a user',
-    history: {
-      everyMs: HISTORY.everyMs,
-      endMs: nowMs,
-      begins: [],
-      points: Array.from({ length: HISTORY.length }, (_, index) => ({
-        ...now,
-        in: now.in * (1 + Math.sin(index / 9) / 20),
-        out: now.out * (1 + Math.sin(index / 7) / 20),
-      })),
+    measuredAt: timeOf(nowMs),
+    alarms: name === 'silent-node' ? ALARMS : [],
+    metrics: {
+      connectedClients: connected,
+      publishedPerSecond: clients.length && 18_214,
+      deliveredPerSecond: clients.length && 41_030,
+      ackLatencyMs: clients.length ? 2.9 : null,
     },
+    offlineSessions: clients.length - connected,
+    silentTopics: name === 'silent-node' ? 3 : undefined,
+    nodes: name === 'nobody' ? [ready(1)] : [ready(1), ready(2), name === 'silent-node' ? unreachable : ready(3)],
+    unreachableNodes: unreachableIn(name),
+    respondingNodeId: 1,
+    clusterName: 'robustmq',
+    listeners: ['mqtt://127.0.0.1:1883'],
+    authenticationPolicy: 'anonymous from this machine; remote clients need a user',
   };
 }
 
-const PROBLEMS: Problem[] = [
+export const metricsHistoryOf = ({ overview: { metrics, measuredAt } }: Scene): MetricsHistory => ({
+  intervalSeconds: 5,
+  points: Array.from({ length: 180 }, (_, index) => ({
+    ...metrics,
+    time: timeOf(Date.parse(measuredAt) - 5000 * (179 - index)),
+    publishedPerSecond: (metrics.publishedPerSecond ?? 0) * (1 + Math.sin(index / 9) / 20),
+    deliveredPerSecond: (metrics.deliveredPerSecond ?? 0) * (1 + Math.sin(index / 7) / 20),
+  })),
+  recentlyStartedNodes: [],
+  unreachableNodes: [],
+});
+
+const ALARMS: Alarm[] = [
   {
-    id: 'node-3-silent',
-    grave: true,
-    say: 'Node 3 is unreachable since 02:14',
-    more: 'Its clients moved to nodes 1 and 2, and no data is lost. If one more node fails, the cluster loses its quorum.',
-    todo: [
-      { say: 'Check that its machine is running.', command: 'ssh 10.1.0.13 systemctl status robustmq' },
-      { say: 'If it is not running, start it. It catches up automatically.' },
+    id: 'node-3-unreachable',
+    severity: 'critical',
+    message: 'Node 3 is unreachable since 02:14',
+    details:
+      'Its clients moved to nodes 1 and 2, and no data is lost. If one more node fails, the cluster loses its quorum.',
+    recommendations: [
+      { message: 'Check that its machine is running.', command: 'ssh 10.1.0.13 systemctl status robustmq' },
+      { message: 'If it is not running, start it. It catches up automatically.' },
     ],
   },
   {
-    id: 'client-app-9-loses',
-    grave: false,
-    say: 'app-9 loses 3 messages a second',
-    more: 'It reads more slowly than its topics are published.',
-    todo: [],
-    client: 'app-9',
-    topic: 'garden/north/temperature',
+    id: 'client-app-9-dropping',
+    severity: 'warning',
+    message: 'app-9 loses 3 messages a second',
+    details: 'It reads more slowly than its topics are published.',
+    recommendations: [],
+    clientId: 'app-9',
   },
-  { id: 'silent-topics', grave: false, say: '3 topics are silent', todo: [] },
+  { id: 'silent-topics', severity: 'warning', message: '3 topics are silent', recommendations: [] },
 ];
 
-function flowOf(name: SceneName, clients: readonly ClientRow[], topics: readonly TopicRow[]): Flow {
-  const firstLevels = [...new Set(topics.map((topic) => topic.path.split('/')[0] ?? ''))].slice(0, 4);
-  const publishers = clients.filter((one) => one.in && one.state === 'now').slice(0, 6);
-  const receivers = clients.filter((one) => one.out || one.state !== 'now').slice(0, 5);
+function flowOf(name: SceneName, clients: readonly ClientSummary[], topics: readonly TopicSummary[]): MessageFlow {
+  const firstLevels = [...new Set(topics.map(({ topic }) => topic.split('/')[0] ?? ''))].slice(0, 4);
+  const publishers = clients.filter((one) => one.publishedPerSecond && one.state === 'healthy').slice(0, 6);
+  const subscribers = clients.filter((one) => one.deliveredPerSecond || one.state !== 'healthy').slice(0, 5);
+  const edges = (ends: readonly ClientSummary[], messagesPerSecond: number) =>
+    ends.map(({ clientId }, index) => ({
+      clientId,
+      topic: firstLevels[index % firstLevels.length] ?? '',
+      messagesPerSecond,
+    }));
   return {
-    filter: '#',
-    publishers: publishers.map((one) => ({ client: one.id, rate: 400 })),
-    morePublishers: { count: Math.max(0, clients.length - publishers.length), rate: 100 },
-    topics: firstLevels.map((path) => ({ path, rate: 600 })),
-    receivers: receivers.map(({ id, state, say, waiting = 0 }) => ({
-      client: id,
-      rate: 300,
+    topicFilter: '#',
+    publishers: publishers.map(({ clientId }) => ({ clientId, messagesPerSecond: 400 })),
+    otherPublishers: { count: Math.max(0, clients.length - publishers.length), messagesPerSecond: 100 },
+    topics: firstLevels.map((topic) => ({ topic, messagesPerSecond: 600 })),
+    subscribers: subscribers.map(({ clientId, state, queuedMessages }) => ({
+      clientId,
+      messagesPerSecond: 300,
       state,
-      ...(say && { say }),
-      waiting,
+      queuedMessages,
+      droppedWhileOffline: false,
     })),
-    moreReceivers: { count: 0, rate: 0 },
-    published: publishers.map((one, index) => ({
-      client: one.id,
-      path: firstLevels[index % firstLevels.length] ?? '',
-      rate: 400,
-    })),
-    received: receivers.map((one, index) => ({
-      path: firstLevels[index % firstLevels.length] ?? '',
-      client: one.id,
-      rate: 300,
-    })),
-    missing: missingIn(name),
+    otherSubscribers: { count: 0, messagesPerSecond: 0 },
+    publishEdges: edges(publishers, 400),
+    deliveryEdges: edges(subscribers, 300),
+    unreachableNodes: unreachableIn(name),
   };
 }

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
 import { barriers, browserPath, launch, open } from '../src/browser.js';
-import { buildPages, type SceneServer, startSceneServer } from '../src/scene-server.js';
+import { RUNNING_BACKUP } from '../src/fixed-responses.js';
+import { buildPages, builtScript, type SceneServer, startSceneServer } from '../src/scene-server.js';
 
 const path = browserPath();
 if (!path) process.stderr.write('no Chromium on the PATH: the tests of the dashboard in a browser are skipped\n');
@@ -25,14 +26,16 @@ const VIEWS = [
   ['#/topics?name=garden/north/temperature', 'Pin this chart'],
   ['#/topics?name=plant/line-1/press-1/state', 'changes are underlined'],
   ['#/clients', 'sensor-3'],
-  ['#/clients?id=app-9', 'Subscriptions'],
+  ['#/clients?id=app-9', 'in flight'],
+  ['#/streams', 'More messages'],
   ['#/events', 'its queue is full'],
-  ['#/watch', 'usual interval 30 s'],
+  ['#/watch', '1 h 30 min, configured'],
   ['#/why?client=app-9&does=get&topic=garden', 'What to do'],
   ['#/traces?id=trace-1', 'CONNACK'],
   ['#/access', 'meters'],
   ['#/access?of=rules', 'deny all plant/secret/#'],
   ['#/access?of=bans', 'sensor-99'],
+  ['#/access?of=tokens', 'grafana'],
   ['#/access?of=changes', 'drained node 2'],
   ['#/nodes', 'data_path'],
 ] as const;
@@ -61,6 +64,10 @@ inBrowser('each page', () => {
 
 inBrowser('the dashboard', () => {
   const desk = { width: 1280, theme: 'light' } as const;
+
+  test('contains no route of /api/v1', () => {
+    expect(new Set(builtScript().match(/\/api\/v\d+/g))).toEqual(new Set(['/api/v2']));
+  });
 
   test('renders names as text, whatever they contain', async () => {
     server.show('odd-names');
@@ -111,9 +118,10 @@ inBrowser('the dashboard', () => {
     const row = page.locator('.row', { has: page.getByRole('link', { name: 'garden/north/valve' }) });
     await row.getByText('silent for 5 h 12 min; usual interval 30 s, longest gap 2 min').waitFor();
     await row.getByRole('button', { name: 'Forget…' }).click();
-    const sent = page.waitForRequest('**/silent/forget');
+    await row.getByText('The alarms and learned limits of 1 topic would be deleted.').waitFor();
+    const sent = page.waitForRequest((request) => request.method() === 'DELETE');
     await row.getByRole('button', { name: 'Forget', exact: true }).click();
-    expect((await sent).postDataJSON()).toEqual({ filter: 'garden/north/valve' });
+    expect((await sent).url()).toMatch(/watched-topics\?topicFilter=garden%2Fnorth%2Fvalve$/);
     expect(faults).toEqual([]);
     await page.context().close();
   });
@@ -145,12 +153,12 @@ inBrowser('the dashboard', () => {
   test('puts each description below its silent topic on a phone, also a short one', async () => {
     server.show('garden');
     const { page } = await open(browser, server.url, { width: 360, theme: 'light' });
-    await page.route('**/api/v1/silent', async (route) => {
+    await page.route('**/api/v2/silent-topics?*', async (route) => {
       const text = await (await route.fetch()).text();
       await route.fulfill({ json: JSON.parse(text.replaceAll('usual interval 30 s, ', '')) });
     });
     await page.goto(`${server.url}/#/watch`);
-    const cells = page.locator('.silence section > .row > :nth-child(-n+2)');
+    const cells = page.locator('.silence section:not(.watched) > .row > :nth-child(-n+2)');
     await cells.first().waitFor();
     expect(new Set(await cells.evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left))).size).toBe(1);
     await page.context().close();
@@ -219,8 +227,115 @@ inBrowser('the dashboard', () => {
   });
 });
 
+inBrowser('the everyday jobs', () => {
+  const desk = { width: 1280, theme: 'light', timezoneId: 'Europe/Berlin' } as const;
+  const asRole = (page: Page, role: string) =>
+    page.route('**/api/v2/whoami', (route) => route.fulfill({ json: { username: 'tom', role } }));
+
+  test('a queue is paged on a phone, its payloads stay text, and its deletion is previewed', async () => {
+    server.show('odd-names');
+    const { page, faults } = await open(browser, server.url, { width: 360, theme: 'dark' });
+    await page.goto(`${server.url}/#/clients?id=..`);
+    const queue = page.getByRole('region', { name: 'Queue' });
+    await queue.getByText('binary, 4 bytes').click();
+    await queue.getByText('ff0010fe').waitFor();
+    await queue.getByText('<script>alert(1)</script>').click();
+    expect(await queue.locator('pre').last().textContent()).toBe('<script>alert(1)</script>');
+    await queue.getByRole('button', { name: 'More messages' }).click();
+    await queue.locator('summary').nth(19).waitFor();
+    expect(await queue.evaluate((one) => one.scrollWidth)).toBeLessThanOrEqual(360);
+    await page.getByRole('button', { name: 'Delete session…' }).click();
+    await page.getByText('812 queued messages would be deleted.').waitFor();
+    expect([await barriers(page), faults]).toEqual([[], []]);
+    await page.context().close();
+  });
+
+  test('a change whose preview fails cannot be confirmed', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.route('**/sessions/*', (route) => route.fulfill({ status: 503, json: { detail: 'Node 2 is down.' } }));
+    await page.goto(`${server.url}/#/clients?id=logger`);
+    await page.getByRole('button', { name: 'Delete session…' }).click();
+    await page.getByText('Node 2 is down.').waitFor();
+    expect(await page.getByRole('button', { name: 'Delete session' }).isDisabled()).toBe(true);
+    await page.context().close();
+  });
+
+  test('a stream is browsed from an offset or a local time, with the read role only', async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/streams`);
+    await page.getByText('A change is pending on node 1 (add logs)').waitFor();
+    expect(await page.getByRole('row', { name: /^plant/ }).textContent()).toMatch(/about 23.4 KiB.*30 days or 1.0 GiB/);
+    await page.getByRole('link', { name: 'plant' }).click();
+    await page.getByLabel('Start at').selectOption('offset');
+    await page.getByRole('spinbutton', { name: 'Offset' }).fill('57');
+    await page.keyboard.press('Enter');
+    await page.reload();
+    await page.locator('.messages summary').first().waitFor();
+    expect(await page.locator('.message-label').allTextContents()).toEqual(['57', '58', '59']);
+    await page.getByLabel('Start at').selectOption('time');
+    await page.getByLabel('Time (Europe/Berlin)').fill('2026-11-24T14:00');
+    const [request] = await Promise.all([
+      page.waitForRequest(/time=/),
+      page.getByRole('button', { name: 'Show' }).click(),
+    ]);
+    expect(decodeURIComponent(request.url())).toMatch(
+      /streams\/plant\/messages\?order=asc&time=2026-11-24T13:00:00.000Z&limit/,
+    );
+    await asRole(page, 'view');
+    await page.reload();
+    await page.getByText('Viewing messages requires the read role.').waitFor();
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test('a watched topic is found with its limit', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/watch`);
+    await page.getByLabel('Find a watched topic').fill('valve');
+    await page.getByText('1 topic', { exact: true }).waitFor();
+    expect(await page.locator('.watched tbody tr').textContent()).toMatch(/valvewatched1 h 30 min, configured/);
+    await page.context().close();
+  });
+
+  test('the Nodes page shows the leader and replication, starts a backup, and explains a missing location', async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/nodes`);
+    await page.getByRole('region', { name: 'Metadata' }).getByRole('row', { name: 'node 2 healthy leader' }).waitFor();
+    await page.getByText('only 2 of their 3 replicas available. 4 segments are under-replicated.').waitFor();
+    await page.getByRole('button', { name: 'Back up now…' }).click();
+    await page.getByText('A backup would be created in /var/backups/robustmq.').waitFor();
+    await page.route('**/backups/status', (route) => route.fulfill({ json: { latestRun: RUNNING_BACKUP } }));
+    const [request] = await Promise.all([
+      page.waitForRequest('**/api/v2/backups'),
+      page.getByRole('button', { name: 'Start the backup' }).click(),
+    ]);
+    expect([request.method(), request.postDataJSON()]).toEqual(['POST', {}]);
+    await page.getByText('A backup is running on plant-1: 2.0 KiB copied so far.').waitFor();
+    await page.route('**/backups?*', (route) => route.fulfill({ json: { items: [], nodeId: 1, warnings: [] } }));
+    await page.reload();
+    await page.getByText('location = "/var/backups/robustmq"').waitFor();
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test('a new API token is shown once', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/access?of=tokens`);
+    await page.getByLabel('Name').fill('ci');
+    const [request] = await Promise.all([page.waitForRequest('**/api/v2/tokens'), page.keyboard.press('Enter')]);
+    expect(request.postDataJSON()).toEqual({ name: 'ci', role: 'view', expiresAt: expect.stringMatching(/Z$/) });
+    await page.getByText('the-secret').waitFor();
+    await page.context().close();
+  });
+});
+
 inBrowser('a rewind', () => {
-  const REWIND = '**/api/v1/client/rewind';
+  const REWIND = /\/rewind(\?|$)/;
 
   test.each([
     { width: 360, theme: 'dark' },
@@ -230,11 +345,9 @@ inBrowser('a rewind', () => {
     const id = 'thermostat <b>7</b><script>alert(1)</script>';
     const { page, faults } = await open(browser, server.url, { ...look, timezoneId: 'Europe/Berlin' });
     const sent: unknown[] = [];
-    await page.route(REWIND, async (route) => {
-      const body = route.request().postDataJSON();
-      sent.push(body);
-      const json = await (await route.fetch()).json();
-      await route.fulfill({ json: body.dryRun ? json : { ...json, outcome: 'rewound', say: 'It is rewound.' } });
+    page.on('request', (request) => {
+      const { clientId, dryRun } = Object.fromEntries(new URL(request.url()).searchParams);
+      if (REWIND.test(request.url())) sent.push({ id: clientId, ...request.postDataJSON(), dryRun: dryRun === 'true' });
     });
     await page.goto(`${server.url}/#/clients?${new URLSearchParams({ id })}`);
     const confirm = page.getByRole('button', { name: 'Rewind…' });
@@ -274,7 +387,7 @@ inBrowser('a rewind', () => {
     await page.getByLabel('Stream (optional)').fill('<i>');
     await page.getByRole('button', { name: 'Preview' }).click();
     await page.getByText('No stream <i>.').waitFor();
-    await page.route('**/api/v1/login', (route) => route.fulfill({ json: { name: 'tom', role: 'read' } }));
+    await page.route('**/api/v2/whoami', (route) => route.fulfill({ json: { username: 'tom', role: 'read' } }));
     await page.reload();
     await page.getByRole('heading', { name: 'Subscriptions' }).waitFor();
     expect(await page.getByRole('heading', { name: 'Rewind' }).count()).toBe(0);
@@ -283,7 +396,7 @@ inBrowser('a rewind', () => {
 });
 
 inBrowser('a page that is not live', () => {
-  const LIVE = '**/api/v1/live?*';
+  const LIVE = '**/api/v2/events/stream?*';
   const opened = async (view = ''): Promise<Page> => {
     server.show('garden');
     const { page } = await open(browser, server.url, { width: 1280, theme: 'light' });
@@ -295,8 +408,8 @@ inBrowser('a page that is not live', () => {
   const refusal = (status: number, code: string, detail: string) => ({ status, json: { status, code, detail } });
 
   test.each([
-    ['its stream ends', { contentType: 'text/event-stream', body: 'event: end\ndata: {"say":""}\n\n' }],
-    ['a request is refused', refusal(401, 'LOGIN_NEEDED', 'You are not logged in.')],
+    ['its stream ends', { contentType: 'text/event-stream', body: 'event: end\ndata: {"message":""}\n\n' }],
+    ['a request is refused', refusal(401, 'UNAUTHENTICATED', 'You are not logged in.')],
   ])('shows the login form when %s, and then the same view again', async (_when, response) => {
     const page = await opened();
     await page.route(LIVE, (route) => route.fulfill(response), { times: 1 });
@@ -312,8 +425,10 @@ inBrowser('a page that is not live', () => {
 
   test('shows why the server rejects its stream, and clears an old error after reconnecting', async () => {
     const page = await opened('#/topics?name=garden/north/valve');
-    await page.route(LIVE, (route) => route.fulfill(refusal(429, 'TOO_MANY', '32 pages are live on this node.')));
-    await page.route('**/api/v1/publish', (route) => route.abort());
+    await page.route(LIVE, (route) =>
+      route.fulfill(refusal(429, 'TOO_MANY_REQUESTS', '32 pages are live on this node.')),
+    );
+    await page.route('**/api/v2/publish', (route) => route.abort());
     await page.getByRole('button', { name: 'Busiest first' }).click();
     await page.getByText('32 pages are live on this node.').waitFor();
     expect(await page.getByRole('navigation').textContent()).not.toContain('Live');
@@ -344,10 +459,11 @@ inBrowser('the pages', () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);
     const sent: unknown[] = [];
-    await page.route('**/api/v1/users', (route) => {
-      if (route.request().method() === 'GET') return route.continue();
-      sent.push(route.request().postDataJSON());
-      return route.fulfill({ json: { say: 'It is set.' } });
+    await page.route(/api\/v2\/users/, (route, request) => {
+      if (request.method() === 'GET') return route.continue();
+      if (request.method() === 'POST') return route.fulfill({ status: 409, json: { detail: 'ann already exists.' } });
+      sent.push([request.method(), new URL(request.url()).pathname, request.postDataJSON()]);
+      return route.fulfill({ json: { message: 'It is set.' } });
     });
     await page.goto(`${server.url}/#/access`);
     await page.getByLabel('Name').fill('ann');
@@ -359,7 +475,7 @@ inBrowser('the pages', () => {
     await row.getByLabel('Password').fill('second');
     await page.keyboard.press('Enter');
     await page.getByText('It is set.').waitFor();
-    expect(sent).toEqual([{ name: 'ann', password: 'second' }]);
+    expect(sent).toEqual([['PUT', '/api/v2/users/ann', { password: 'second' }]]);
     await page.context().close();
   });
 
@@ -382,13 +498,13 @@ inBrowser('the pages', () => {
     const { page } = await open(browser, server.url, desk);
     await page.goto(server.url);
     const [published] = await Promise.all([
-      page.waitForRequest('**/api/v1/publish'),
+      page.waitForRequest('**/api/v2/publish'),
       page.getByRole('button', { name: 'Start the demo' }).click(),
     ]);
     expect(published.postDataJSON()).toMatchObject({ qos: 1 });
     server.show('garden');
-    const point = { atMs: Date.now() - 600_000, value: 21, least: 20, most: 100 };
-    await page.route('**/api/v1/history?*', (route) => route.fulfill({ json: { points: [point], messages: 9 } }));
+    const point = { time: new Date(Date.now() - 600_000).toISOString(), mean: 21, min: 20, max: 100 };
+    await page.route('**/history?*since=*', (route) => route.fulfill({ json: { points: [point], messageCount: 9 } }));
     await page.goto(`${server.url}/#/topics?name=garden/north/temperature`);
     await page.getByRole('button', { name: '1 hour' }).click();
     await page.getByRole('img', { name: /^Value: between 20 and 100,/ }).waitFor();

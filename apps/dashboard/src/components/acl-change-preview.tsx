@@ -1,34 +1,35 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { post } from '../data/api-client.js';
-import type { TriedRules as Answer, SetRules } from '../data/api-types.js';
+import { dryRun } from '../data/api-client.js';
+import type { Method, RuleSet, RuleSetPreview } from '../data/api-types.js';
+import { describeUnreachable } from '../format.js';
 
 /** The number of changes that are listed. The rest are only counted. */
 const SHOWN_MAX = 8;
 
+/** Returns the request that stores a rule set, or deletes it if it has no rules. */
+export const ruleSetRequest = ({ name, rules }: RuleSet): [Method, string, object] =>
+  rules.length > 0 ? ['PUT', '/acl-rules/{name}', { name, rules }] : ['DELETE', '/acl-rules/{name}', { name }];
+
 /** Previews which clients a rule change would allow or deny, before it is applied. */
-export function RulePreview({ name, rules }: SetRules): JSX.Element {
-  const [preview, setPreview] = useState<Answer>();
+export function RulePreview(set: RuleSet): JSX.Element {
+  const [preview, setPreview] = useState<RuleSetPreview>();
   const [error, setError] = useState<string>();
-  const body = JSON.stringify({ name, rules });
   useEffect(() => {
-    post<Answer>('/rules/try', JSON.parse(body)).then(setPreview, (failed: Error) => setError(failed.message));
-  }, [body]);
+    dryRun<RuleSetPreview>(...ruleSetRequest(set)).then(setPreview, (failed: Error) => setError(failed.message));
+  }, [JSON.stringify(set)]);
   if (error) return <p class="lost-t">{error}</p>;
   if (!preview) return <p class="dim">Checking the affected clients …</p>;
-  const { items, more, missing } = preview;
-  const beyond = more + items.length - Math.min(items.length, SHOWN_MAX);
-  const unreachable = missing.map(({ node }) => `node ${node}`).join(', ');
+  const { permissionChanges: items, omittedCount, warnings = [], unreachableNodes } = preview;
+  const beyond = omittedCount + items.length - Math.min(items.length, SHOWN_MAX);
   return (
     <div role="status">
-      <p>
-        {preview.say} {unreachable && `No response from ${unreachable}.`}
-      </p>
+      <p>{[preview.message, ...warnings, describeUnreachable(unreachableNodes)].join(' ')}</p>
       {items.length > 0 && (
         <ul class="tried">
-          {items.slice(0, SHOWN_MAX).map(({ change, say }) => (
-            <li key={say} class={change === 'lost' ? 'lost-t' : ''}>
-              <bdi>{say}</bdi>
+          {items.slice(0, SHOWN_MAX).map(({ change, message }) => (
+            <li key={message} class={change === 'lost' ? 'lost-t' : ''}>
+              <bdi>{message}</bdi>
             </li>
           ))}
           {beyond > 0 && <li>and {beyond.toLocaleString('en')} more</li>}

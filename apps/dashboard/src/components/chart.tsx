@@ -8,8 +8,8 @@ export interface Point {
   readonly timeMs: number;
   /** The mean, if the point aggregates several messages. */
   readonly value: number;
-  readonly least?: number;
-  readonly most?: number;
+  readonly min?: number;
+  readonly max?: number;
 }
 
 interface ChartProps {
@@ -52,7 +52,7 @@ interface DrawingProps extends ChartProps {
 }
 
 function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }: DrawingProps): JSX.Element {
-  const values = points.flatMap(({ value, least = value, most = value }) => [least, most]);
+  const values = points.flatMap(({ value, min = value, max = value }) => [min, max]);
   const { ticks, decimals } = ticksOf(values);
   const width =
     whole - Math.max(RIGHT.min, ...ticks.map((tick) => 10 + tick.toFixed(decimals).length * RIGHT.character));
@@ -63,8 +63,8 @@ function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }
   const x = (timeMs: number): number => (width * (timeMs - fromMs)) / (toMs - fromMs);
   const line = (of: readonly Point[], pick: (point: Point) => number): string =>
     of.map((point) => `${x(point.timeMs).toFixed(1)} ${y(pick(point)).toFixed(1)}`).join('L');
-  const upper = (run: readonly Point[]): string => line(run, ({ value, most = value }) => most);
-  const lower = (run: readonly Point[]): string => line(run.toReversed(), ({ value, least = value }) => least);
+  const upper = (run: readonly Point[]): string => line(run, ({ value, max = value }) => max);
+  const lower = (run: readonly Point[]): string => line(run.toReversed(), ({ value, min = value }) => min);
   const runs = runsOf(points);
   const band = runs.map((run) => `M${upper(run)}L${lower(run)}Z`).join('');
   const means = runs.map((run) => `M${line(run, ({ value }) => value)}h0`).join(''); // h0 draws a single point as a dot
@@ -93,7 +93,7 @@ function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }
           {time(fromMs + ((toMs - fromMs) * part) / parts)}
         </text>
       ))}
-      {points.some(({ least, most }) => least !== most) && <path class="range" d={band} />}
+      {points.some(({ min, max }) => min !== max) && <path class="range" d={band} />}
       <path class="spark" d={means} />
       {shown && <circle cx={x(shown.timeMs)} cy={y(shown.value)} r="3.5" />}
       {read && (
@@ -103,8 +103,8 @@ function Drawing({ label, points, fromMs, toMs, pointerX, width: whole, height }
   );
 }
 
-function readingOf({ value, least = value, most = value }: Point): string {
-  return least === most ? String(least) : `${least} to ${most}, mean ${Number(value.toPrecision(6))}`;
+function readingOf({ value, min = value, max = value }: Point): string {
+  return min === max ? String(min) : `${min} to ${max}, mean ${Number(value.toPrecision(6))}`;
 }
 
 function Reading({ x, width, height, text }: { x: number; width: number; height: number; text: string }): JSX.Element {

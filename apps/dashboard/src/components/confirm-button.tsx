@@ -1,16 +1,20 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Preview } from '../data/api-types.js';
+import { ErrorText } from './error-text.js';
 import { useResult } from './use-action-result.js';
 
 interface ConfirmProps {
   /** The label of the button that opens the confirmation. It ends in "…". */
   readonly label: string;
   /** A description of the consequences. */
-  readonly question: string;
+  readonly question?: string;
+  /** Asks the server for the consequences. The change cannot be confirmed until they are shown. */
+  readonly preview?: () => Promise<Preview>;
   /** The label of the confirm button, such as "Disconnect client". */
   readonly verb: string;
   /** Resolves to a result message, or throws an error for display. */
-  readonly act: (form: FormData) => Promise<string>;
+  readonly act: (form: FormData, preview: Preview | undefined) => Promise<string>;
   /** Content below the description. Its form fields are passed to `act`. */
   readonly more?: JSX.Element;
   readonly isDestructive?: boolean;
@@ -18,65 +22,74 @@ interface ConfirmProps {
   readonly isPlain?: boolean;
 }
 
-/**
- * A button with an inline confirmation. The first field receives the focus. If there is no field, "Cancel" receives it.
- */
-export function Confirm({
-  label,
-  question,
-  more,
-  verb,
-  act,
-  isDestructive = false,
-  isPlain = false,
-}: ConfirmProps): JSX.Element {
-  const [state, setState] = useState<'closed' | 'open' | 'busy'>('closed');
+/** A button with an inline confirmation. */
+export function Confirm(props: ConfirmProps): JSX.Element {
+  const [isOpen, setOpen] = useState(false);
   const [result, setResult] = useResult<{ text: string; isError: boolean }>();
+  const act = async (form: FormData, preview: Preview | undefined): Promise<void> => {
+    const failed = (error: Error) => ({ text: error.message, isError: true });
+    setResult(await props.act(form, preview).then((text) => ({ text, isError: false }), failed));
+    setOpen(false);
+  };
+  if (isOpen) return <Confirmation of={props} onConfirm={act} onCancel={() => setOpen(false)} />;
+  return (
+    <>
+      <button type="button" class={props.isPlain ? 'plain' : ''} onClick={() => setOpen(true)}>
+        {props.label}
+      </button>
+      {result?.text && (
+        <p class={`action-result${result.isError ? ' lost-t' : ''}`} role="status">
+          {result.text}
+        </p>
+      )}
+    </>
+  );
+}
+
+interface ConfirmationProps {
+  readonly of: ConfirmProps;
+  readonly onConfirm: (form: FormData, preview: Preview | undefined) => Promise<void>;
+  readonly onCancel: () => void;
+}
+
+/** The first field receives the focus. If there is no field, "Cancel" receives it. */
+function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Element {
+  const { question, more, verb, isDestructive } = of;
+  const [isBusy, setBusy] = useState(false);
+  const [preview, setPreview] = useState<Preview>();
+  const [error, setError] = useState<Error>();
   const cancel = useRef<HTMLButtonElement>(null);
   useEffect(() => {
-    if (state === 'open')
-      (cancel.current?.form?.querySelector<HTMLElement>('input, select') ?? cancel.current)?.focus();
-  }, [state]);
-  const run = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
+    (cancel.current?.form?.querySelector<HTMLElement>('input, select') ?? cancel.current)?.focus();
+    of.preview?.().then(setPreview, setError);
+  }, []);
+  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
-    const form = new FormData(event.currentTarget);
-    setState('busy');
-    setResult(await act(form).then(sentence, (error: Error) => ({ text: error.message, isError: true })));
-    setState('closed');
+    setBusy(true);
+    void onConfirm(new FormData(event.currentTarget), preview);
   };
-  if (state === 'closed') {
-    return (
-      <>
-        <button type="button" class={isPlain ? 'plain' : ''} onClick={() => setState('open')}>
-          {label}
-        </button>
-        {result && (
-          <p class={`said${result.isError ? ' lost-t' : ''}`} role="status">
-            {result.text}
-          </p>
-        )}
-      </>
-    );
-  }
   const leave = (event: KeyboardEvent): void => {
     if (event.key !== 'Escape') return;
     event.stopPropagation();
-    setState('closed');
+    onCancel();
   };
+  const isPending = of.preview !== undefined && preview === undefined;
   return (
-    <form class="sure" aria-label="Confirm" onKeyDown={leave} onSubmit={run}>
-      <p>{question}</p>
+    <form class="sure" aria-label="Confirm" onKeyDown={leave} onSubmit={submit}>
+      <div aria-live="polite">
+        {isPending && !error && <p class="dim">Checking the consequences …</p>}
+        <ErrorText error={error} />
+        {[preview?.message, ...(preview?.warnings ?? []), question].map((text) => text && <p key={text}>{text}</p>)}
+      </div>
       {more}
       <div class="row">
-        <button type="submit" class={isDestructive ? 'grave' : 'main'} disabled={state === 'busy'}>
+        <button type="submit" class={isDestructive ? 'danger' : 'main'} disabled={isBusy || isPending}>
           {verb}
         </button>
-        <button type="button" ref={cancel} onClick={() => setState('closed')}>
+        <button type="button" ref={cancel} onClick={onCancel}>
           Cancel
         </button>
       </div>
     </form>
   );
 }
-
-const sentence = (text: string): { text: string; isError: boolean } => ({ text, isError: false });

@@ -1,6 +1,5 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { queryString } from '../data/api-client.js';
 import type { TopicHistory } from '../data/api-types.js';
 import { isPinned, PINNED_MAX, type PinnedChart, pin, pinnedCharts, unpin } from '../data/pinned-charts.js';
 import { usePolling } from '../data/use-polling.js';
@@ -80,24 +79,26 @@ export function TimeChart({ chart, span, live = [], earlier = [] }: TimeChartPro
   const lengthMs = LENGTH_MS[span];
   const sinceMs = Math.floor(nowMs.value / MINUTE_MS) * MINUTE_MS - lengthMs; // changes once per minute
   const everyMs = span === 'live' && live.length === 0 ? 5000 : MINUTE_MS;
-  const { data, error } = usePolling<TopicHistory>(`/history${queryString({ ...chart, since: sinceMs })}`, everyMs);
+  const input = { topic: chart.topic, field: chart.field, since: new Date(sinceMs).toISOString() };
+  const { data, error } = usePolling<TopicHistory>('/topics/{topic}/history', input, everyMs);
   const toMs = Math.max(nowMs.value, live.at(-1)?.timeMs ?? 0);
-  const stored = data?.points.map(({ atMs, ...point }) => ({ ...point, timeMs: atMs })) ?? [];
+  const stored =
+    data?.points.map(({ time, mean, min, max }) => ({ timeMs: Date.parse(time), value: mean, min, max })) ?? [];
   const points = joined(earlier, joined(stored, live)).filter(({ timeMs }) => timeMs > toMs - lengthMs);
-  const rememberedMs = span === 'live' ? 0 : (data?.sinceMs ?? 0);
+  const recordedSinceMs = span === 'live' || data?.recordedSince === undefined ? 0 : Date.parse(data.recordedSince);
   return (
     <>
       <Chart label={chart.field.at(-1) ?? 'Value'} points={points} fromMs={points[0]?.timeMs ?? sinceMs} toMs={toMs}>
-        {error ?? (data && 'The chart appears after two values have arrived.')}
+        {error?.message ?? (data && 'The chart appears after two values have arrived.')}
       </Chart>
-      {rememberedMs > sinceMs + MINUTE_MS && (
+      {recordedSinceMs > sinceMs + MINUTE_MS && (
         <p class="dim">
-          Data since {clockTime(rememberedMs, nowMs.value)}, when this chart was first opened. Configure a stream for a
-          longer history.
+          Data since {clockTime(recordedSinceMs, nowMs.value)}, when this chart was first opened. Configure a stream for
+          a longer history.
         </p>
       )}
-      {data?.isSampled && <p class="dim">These messages are sampled, so peaks may be missing.</p>}
-      {data?.untilMs !== undefined && <p class="dim">Only the first part is shown: there are too many messages.</p>}
+      {data?.sampled && <p class="dim">These messages are sampled, so peaks may be missing.</p>}
+      {data?.truncatedAt !== undefined && <p class="dim">Only the first part is shown: there are too many messages.</p>}
     </>
   );
 }

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type { Payload } from '../data/api-types.js';
+import { decodeBase64, displayText, textOf } from '../data/payload-encoding.js';
 import { indented, isJson } from '../data/payload-fields.js';
 import { bytes } from '../format.js';
 import { CopyButton } from './copyable-command.js';
@@ -14,18 +15,18 @@ const IMAGES: readonly (readonly [RegExp, string])[] = [
 ];
 const HEX_SHOWN = 1024;
 
-const imageType = ({ hex = '' }: Payload): string | undefined => IMAGES.find(([start]) => start.test(hex))?.[1];
+const imageType = (payload: Payload): string | undefined =>
+  payload.encoding === 'utf8' ? undefined : IMAGES.find(([start]) => start.test(displayText(payload, 24)))?.[1];
 
-function blobOf({ text, hex = '' }: Payload): Blob {
-  const byteAt = (_: unknown, index: number): number => Number.parseInt(hex.slice(2 * index, 2 * index + 2), 16);
-  return new Blob([text ?? Uint8Array.from({ length: hex.length / 2 }, byteAt)], { type: 'application/octet-stream' });
-}
+const blobOf = (payload: Payload): Blob =>
+  new Blob([textOf(payload) ?? decodeBase64(payload.data)], { type: 'application/octet-stream' });
 
 /** Displays a payload as an image, indented JSON, text or hexadecimal bytes. */
 export function PayloadView({ payload }: { payload: Payload }): JSX.Element {
-  const { text, hex = '', isCut } = payload;
-  if (imageType(payload) && !isCut) return <Picture payload={payload} />;
-  const shown = text === undefined ? hex.slice(0, HEX_SHOWN) : isJson(payload) ? indented(text) : text;
+  const { truncated, sizeBytes } = payload;
+  const text = textOf(payload);
+  if (imageType(payload) && !truncated) return <Picture payload={payload} />;
+  const shown = text === undefined ? displayText(payload, HEX_SHOWN) : isJson(payload) ? indented(text) : text;
   return (
     <>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, which has to work with keys */}
@@ -34,15 +35,10 @@ export function PayloadView({ payload }: { payload: Payload }): JSX.Element {
       </pre>
       {text === undefined && (
         <p class="dim">
-          Binary payload: {bytes(shown.length / 2)} of {bytes(payload.bytes)} are shown in hexadecimal.
+          Binary payload: {bytes(shown.length / 2)} of {bytes(sizeBytes)} are shown in hexadecimal.
         </p>
       )}
-      {isCut && (
-        <p class="dim">
-          This payload of {bytes(payload.bytes)} is truncated. While the topic is open, new messages are captured up to
-          1 MiB.
-        </p>
-      )}
+      {text !== undefined && truncated && <p class="dim">This payload of {bytes(sizeBytes)} is truncated.</p>}
     </>
   );
 }
@@ -61,7 +57,7 @@ function Picture({ payload }: { payload: Payload }): JSX.Element {
       image?.close();
     };
     createImageBitmap(blobOf(payload)).then(draw, () => draw(undefined));
-  }, [payload.hex]);
+  }, [payload.data]);
   return <canvas class="payload" ref={canvas} role="img" aria-label="The payload, as an image" />;
 }
 
@@ -70,9 +66,10 @@ function Picture({ payload }: { payload: Payload }): JSX.Element {
  * complete payload.
  */
 export function PayloadActions({ payload, topic }: { payload: Payload; topic: string }): JSX.Element | null {
-  if (payload.isCut) return null;
+  if (payload.truncated) return null;
+  const isBinary = payload.encoding === 'base64';
   const save = (): void => {
-    const type = imageType(payload) ?? (payload.text === undefined ? 'bin' : isJson(payload) ? 'json' : 'txt');
+    const type = imageType(payload) ?? (isBinary ? 'bin' : isJson(payload) ? 'json' : 'txt');
     const href = URL.createObjectURL(blobOf(payload));
     const download = `${topic.replace(/[^\p{L}\p{N}]+/gu, '-').slice(-100)}.${type}`;
     Object.assign(document.createElement('a'), { href, download }).click();
@@ -80,7 +77,7 @@ export function PayloadActions({ payload, topic }: { payload: Payload; topic: st
   };
   return (
     <span class="row push">
-      <CopyButton text={() => payload.text ?? payload.hex ?? ''} label={payload.hex ? 'Copy as hex' : 'Copy'} />
+      <CopyButton text={() => displayText(payload)} label={isBinary ? 'Copy as hex' : 'Copy'} />
       <button type="button" class="plain" onClick={save}>
         Save
       </button>

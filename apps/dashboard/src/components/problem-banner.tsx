@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Problem } from '../data/api-types.js';
+import type { Alarm } from '../data/api-types.js';
 import { outage, reconnect, updateError } from '../data/live-stream.js';
 import { overview } from '../data/overview.js';
 import { link } from '../data/router.js';
@@ -9,14 +9,14 @@ import { Command } from './copyable-command.js';
 import { nowMs } from './current-time.js';
 
 /** While an update error persists, the server repeats it at least this often. */
-const TROUBLE_MS = 6000;
+const FAILURE_MS = 6000;
 
 /** The banner of current problems and their remedies, most severe first. Minor problems appear only on the overview. */
 export function Problems({ all = false }: { all?: boolean }): JSX.Element | null {
   const broken = outage.value;
   const failed =
-    !broken && updateError.value && nowMs.value - updateError.value.atMs < TROUBLE_MS ? updateError.value : undefined;
-  const problems = (overview.value?.problems ?? []).filter((problem) => all || problem.grave);
+    !broken && updateError.value && nowMs.value - updateError.value.atMs < FAILURE_MS ? updateError.value : undefined;
+  const problems = (overview.value?.alarms ?? []).filter(({ severity }) => all || severity === 'critical');
   if (!broken && !failed && problems.length === 0) return null;
   return (
     <section class="problems" aria-label="Problems">
@@ -25,7 +25,7 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
           <span class="st wait" />
           <p>
             <b>This data is {duration(nowMs.value - broken.sinceMs)} old.</b>{' '}
-            <span class="more">{broken.why} Reconnecting automatically.</span>
+            <span class="more">{broken.reason} Reconnecting automatically.</span>
           </p>
           <button type="button" class="plain" onClick={reconnect}>
             Retry now
@@ -36,7 +36,7 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
         <div class="problem soft">
           <span class="st wait" />
           <p>
-            <b>Part of this page is out of date.</b> <span class="more">{failed.why}</span>
+            <b>Part of this page is out of date.</b> <span class="more">{failed.reason}</span>
           </p>
         </div>
       )}
@@ -47,25 +47,25 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
   );
 }
 
-function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
-  const { grave, say, sinceMs, atMs, more, todo, client, topic } = problem;
-  const since = sinceMs === undefined ? '' : ` since ${clockTime(sinceMs, nowMs.value)}`;
-  const at = atMs === undefined ? '' : `, at ${clockTime(atMs, nowMs.value)}`;
+function ProblemLine({ problem }: { problem: Alarm }): JSX.Element {
+  const { severity, message, activeSince, occurredAt, details, recommendations, clientId } = problem;
+  const since = activeSince === undefined ? '' : ` since ${clockTime(activeSince, nowMs.value)}`;
+  const at = occurredAt === undefined ? '' : `, at ${clockTime(occurredAt, nowMs.value)}`;
   const [isOpen, setOpen] = useState(false);
   return (
-    <div class={`problem${grave ? '' : ' minor'}`}>
+    <div class={`problem${severity === 'critical' ? '' : ' minor'}`}>
       <span class="st lost" />
       <p>
         <b>
-          {say}
+          {message}
           {since || at}.
         </b>{' '}
-        <span class="more">{more}</span>
+        <span class="more">{details}</span>
       </p>
       <span class="row">
-        {client !== undefined && <a href={link('why', { client, does: 'get', topic })}>Troubleshoot</a>}
+        {clientId !== undefined && <a href={link('why', { client: clientId })}>Troubleshoot</a>}
         {problem.id === 'silent-topics' && <a href={link('watch')}>Show topics</a>}
-        {todo.length > 0 && (
+        {recommendations.length > 0 && (
           <button type="button" class="plain" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
             What to do
           </button>
@@ -73,10 +73,10 @@ function ProblemLine({ problem }: { problem: Problem }): JSX.Element {
       </span>
       {isOpen && (
         <ol>
-          {todo.map((step) => (
-            <li key={step.say}>
+          {recommendations.map((step) => (
+            <li key={step.message}>
               <div>
-                {step.say}
+                {step.message}
                 {step.command && <Command text={step.command} />}
               </div>
             </li>

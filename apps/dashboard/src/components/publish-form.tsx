@@ -1,6 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { post } from '../data/api-client.js';
-import type { Outcome, Published } from '../data/api-types.js';
+import type { PublishResult } from '../data/api-types.js';
 import { link } from '../data/router.js';
 import { useResult } from './use-action-result.js';
 
@@ -11,22 +11,22 @@ interface PublishFormProps {
   readonly onPublished?: () => void;
 }
 
-type PublishResult = { readonly published: Published } | { readonly error: string };
+type Outcome = { readonly published: PublishResult } | { readonly error: string };
 
 /** Publishes a message and lists the clients that received it. */
 export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX.Element {
-  const [result, setResult] = useResult<PublishResult>();
+  const [result, setResult] = useResult<Outcome>();
   const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     const message = {
       topic: String(form.get('topic')),
-      text: String(form.get('text')),
+      payload: String(form.get('text')),
       qos: Number(form.get('qos')),
       retain: form.has('retain'),
     };
     setResult(
-      await post<Published>('/publish', message).then(
+      await post<PublishResult>('/publish', message).then(
         (published) => ({ published }),
         (error: Error) => ({ error: error.message }),
       ),
@@ -64,27 +64,27 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
   );
 }
 
-const OUTCOMES: Readonly<Record<Outcome, readonly [string, string]>> = {
-  got: ['', 'delivered'],
-  will: ['wait', 'queued'],
-  not: ['lost', 'dropped'],
-};
+const CLASSES = { delivered: '', queued: 'wait', dropped: 'lost' } as const;
 
-function ResultView({ result }: { result: PublishResult }): JSX.Element {
+function ResultView({ result }: { result: Outcome }): JSX.Element {
   if ('error' in result) return <p class="answer lost-t">{result.error}</p>;
-  const { say, receivers } = result.published;
+  const { message, subscribers } = result.published;
   return (
     <div class="answer">
       <p>
-        <b>{say}</b>
+        <b>{message}</b>
       </p>
       <ul>
-        {receivers.map(({ client, outcome, reason }) => (
-          <li key={client}>
-            <span class={`st ${OUTCOMES[outcome][0]}`}>{OUTCOMES[outcome][1]}</span>
-            <a href={link('clients', { id: client })}>
-              <bdi>{client}</bdi>
-            </a>
+        {subscribers.map(({ clientId, sharedSubscription, outcome, reason }) => (
+          <li key={clientId ?? sharedSubscription}>
+            <span class={`st ${CLASSES[outcome]}`}>{outcome}</span>
+            {clientId === undefined ? (
+              <bdi>{sharedSubscription}</bdi>
+            ) : (
+              <a href={link('clients', { id: clientId })}>
+                <bdi>{clientId}</bdi>
+              </a>
+            )}
             <span class="dim">{reason}</span>
           </li>
         ))}

@@ -1,21 +1,22 @@
 import type { JSX } from 'preact';
-import { queryString, remove } from '../data/api-client.js';
-import type { Done, RetainedList } from '../data/api-types.js';
+import { change, dryRun } from '../data/api-client.js';
+import type { Preview, RetainedMessageList } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { usePolling } from '../data/use-polling.js';
 import { plural } from '../format.js';
 import { Confirm } from './confirm-button.js';
 
+const PATH = '/retained-messages';
+
 /** The number of retained messages for a filter, with a delete button. Renders nothing if there are none. */
 export function Retained({ filter }: { filter: string }): JSX.Element | null {
-  const { data, refetch } = usePolling<RetainedList>(`/retained${queryString({ filter, limit: 1 })}`);
+  const { data, refetch } = usePolling<RetainedMessageList>(PATH, { topicFilter: filter, limit: 1 });
   if (!data?.total) return null;
   const { total } = data;
   const messages = plural(total, 'retained message');
-  const act = async (): Promise<string> => {
-    const { say } = await remove<Done>('/retained', { filter, confirm: total });
-    refetch();
-    return say;
+  const act = (_form: FormData, preview: Preview | undefined): Promise<string> => {
+    const expectedCount = preview?.wouldDelete['retainedMessages'] ?? 0;
+    return change('DELETE', PATH, { topicFilter: filter, expectedCount }).finally(refetch);
   };
   return (
     <section>
@@ -26,8 +27,9 @@ export function Retained({ filter }: { filter: string }): JSX.Element | null {
           <Confirm
             label="Delete…"
             isPlain
-            question={`${messages} matching ${filter} will be deleted on all nodes. New subscribers receive nothing until the next message is published.`}
-            verb={`Delete ${messages}`}
+            preview={() => dryRun('DELETE', PATH, { topicFilter: filter })}
+            question="New subscribers receive nothing until the next message is published."
+            verb="Delete"
             act={act}
             isDestructive
           />

@@ -1,24 +1,27 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { post } from '../data/api-client.js';
-import type { Rewind, RewindRequest } from '../data/api-types.js';
+import { dryRun, post } from '../data/api-client.js';
+import type { Rewind } from '../data/api-types.js';
 import { Confirm } from './confirm-button.js';
 import { ChangeForm, fieldValue } from './submit-form.js';
+
+const PATH = '/sessions/{clientId}/rewind';
 
 const reveal = (element: HTMLElement | null): void => void element?.scrollIntoView({ block: 'nearest' });
 
 /** Previews a rewind, and runs it after a confirmation. Editing the form discards the preview. */
 export function RewindForm({ id }: { id: string }): JSX.Element {
-  const [shown, setShown] = useState<Rewind & Pick<RewindRequest, 'stream'>>();
+  const [shown, setShown] = useState<Rewind & { readonly stream: string | undefined; readonly dryRun?: true }>();
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
-  const send = async (request: Pick<RewindRequest, 'from' | 'stream' | 'dryRun'>): Promise<string> => {
-    const result = await post<Rewind>('/client/rewind', { id, timeZone, ...request });
-    setShown({ ...result, stream: request.stream });
-    return result.say;
-  };
   const preview = async (form: FormData): Promise<undefined> => {
     setShown(undefined);
-    await send({ from: fieldValue(form, 'from') ?? '', stream: fieldValue(form, 'stream'), dryRun: true });
+    const [from, stream] = [fieldValue(form, 'from') ?? '', fieldValue(form, 'stream')];
+    setShown({ ...(await dryRun<Rewind>('POST', PATH, { clientId: id, timeZone, from, stream })), stream });
+  };
+  const rewind = async (from: string, stream: string | undefined): Promise<string> => {
+    const result = await post<Rewind>(PATH, { clientId: id, timeZone, from, stream });
+    setShown({ ...result, stream });
+    return result.message;
   };
   return (
     <div class="after" onInput={() => setShown(undefined)}>
@@ -35,20 +38,20 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
       <div role="status">
         {shown && (
           <div class="result" ref={reveal}>
-            <b>{shown.say}</b>
+            <b>{shown.message}</b>
             <p>From {shown.from.replace(/T([\d:]+)[.\d]*Z?/, ' $1 UTC')}</p>
             {shown.warnings.map((warning) => (
               <p key={warning} class="dim">
                 {warning}
               </p>
             ))}
-            {shown.outcome === 'dry-run' && (
+            {shown.dryRun && (shown.messageCount > 0 || !shown.messageCountIsExact) && (
               <Confirm
                 label="Rewind…"
                 question="A connected client is disconnected, and receives the messages when it reconnects."
                 verb="Rewind client"
                 // The absolute start of the preview, so that "2h" does not drift.
-                act={() => send({ from: shown.from, stream: shown.stream, dryRun: false })}
+                act={() => rewind(shown.from, shown.stream)}
               />
             )}
           </div>

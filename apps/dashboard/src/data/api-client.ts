@@ -1,73 +1,87 @@
-// The client for the server's HTTP API.
-import type { ApiError } from './api-types.js';
+// The client for the server's HTTP API. A path segment such as `{clientId}` is filled from the input.
+import { httpRequest } from '@robustmq/admin/api/v2/http-request';
+import type { ErrorCode, Method, Preview, ProblemDetails, Result } from './api-types.js';
 
-/** A failed request. `message` is suitable for display. */
+/** A failed request. `message` is suitable for display. `status` is 0 if the server did not respond. */
 export class RequestError extends Error {
   readonly status: number;
-  readonly code: string;
-  readonly fields: readonly { field: string; say: string }[];
+  readonly code: ErrorCode | undefined;
 
-  constructor(error: ApiError) {
-    super(error.todo ? `${error.detail} ${error.todo}` : error.detail);
-    this.status = error.status;
-    this.code = error.code;
-    this.fields = error.fields ?? [];
+  constructor({ status, code, detail, hint }: Partial<ProblemDetails> & Pick<ProblemDetails, 'status' | 'detail'>) {
+    super(hint ? `${detail} ${hint}` : detail);
+    this.status = status;
+    this.code = code;
   }
 }
 
-type Query = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
-
-/** `{ a: 1, b: ['x', 'y'], c: undefined }` → "?a=1&b=x&b=y". */
-export function queryString(query: Query): string {
-  const params = new URLSearchParams();
-  for (const [name, value] of Object.entries(query)) {
-    if (value === undefined) continue;
-    for (const part of Array.isArray(value) ? value : [value]) params.append(name, String(part));
-  }
-  return params.size > 0 ? `?${params}` : '';
+interface RequestOptions {
+  readonly dryRun?: boolean;
+  readonly signal?: AbortSignal | undefined;
 }
 
-export const get = <Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> =>
-  requestJson<Answer>(`${path}${queryString(query)}`, signal ? { signal } : {});
+export const get = <Body>(path: string, input: object = {}, signal?: AbortSignal): Promise<Body> =>
+  requestJson('GET', path, input, { signal });
 
-export const post = <Answer>(path: string, body: object): Promise<Answer> =>
-  requestJson<Answer>(path, withBody('POST', body));
+export const post = <Body = Result>(path: string, input: object = {}): Promise<Body> =>
+  requestJson('POST', path, input);
 
-export const put = <Answer>(path: string, body: object): Promise<Answer> =>
-  requestJson<Answer>(path, withBody('PUT', body));
+/** Makes a change. Resolves to its result and warnings, for display. */
+export async function change(method: Method, path: string, input: object = {}): Promise<string> {
+  const { message, warnings = [] } = await requestJson<Result>(method, path, input);
+  return [message, ...warnings].join(' ');
+}
 
-export const remove = <Answer>(path: string, query: Query): Promise<Answer> =>
-  requestJson<Answer>(`${path}${queryString(query)}`, withBody('DELETE', {}));
+/** Asks what a change would do. */
+export const dryRun = <Body = Preview>(method: Method, path: string, input: object = {}): Promise<Body> =>
+  requestJson(method, path, input, { dryRun: true });
 
-const withBody = (method: string, body: object): RequestInit => ({
-  method,
-  headers: { 'content-type': 'application/json' },
-  body: JSON.stringify(body),
-});
+export interface ListPage {
+  readonly items: readonly unknown[];
+  readonly nextCursor?: string | undefined;
+}
 
-async function requestJson<Answer>(path: string, init: RequestInit): Promise<Answer> {
-  return (await request(path, init)).json(); // the API contract defines the response type
+/** Returns all pages of a list as one. */
+export async function getAll<List extends ListPage>(path: string, input: object, signal?: AbortSignal): Promise<List> {
+  let list = await get<List>(path, { ...input, limit: 1000 }, signal);
+  while (list.nextCursor !== undefined) {
+    const next = await get<List>(path, { ...input, limit: 1000, cursor: list.nextCursor }, signal);
+    list = { ...next, items: [...list.items, ...next.items] };
+  }
+  return list;
+}
+
+async function requestJson<Body>(method: Method, path: string, input: object, options?: RequestOptions): Promise<Body> {
+  return (await request(method, path, input, options)).json(); // the API contract defines the response type
 }
 
 /** Signals to the login state that a request was rejected because the login has ended. */
 export const loginEnded = new EventTarget();
 
 /** Resolves to a successful response. Throws RequestError or AbortError. */
-export async function request(path: string, init: RequestInit): Promise<Response> {
-  // Without this header, a 401 requests Basic authentication and the browser opens its own login dialog.
-  const headers = { ...init.headers, 'x-requested-with': 'fetch' };
-  const response = await fetch(`/api/v1${path}`, { ...init, headers }).catch((error: Error) => {
+export async function request(
+  method: Method,
+  path: string,
+  input: object,
+  { dryRun: isDryRun = false, signal }: RequestOptions = {},
+): Promise<Response> {
+  const { url, body } = httpRequest({ method, path }, input, { dryRun: isDryRun });
+  const response = await fetch(url, {
+    method,
+    // Without x-requested-with, a 401 requests Basic authentication and the browser opens its own login dialog.
+    headers: { 'x-requested-with': 'fetch', ...(method !== 'GET' && { 'content-type': 'application/json' }) },
+    body: body === undefined ? null : JSON.stringify(body),
+    signal: signal ?? null,
+  }).catch((error: Error) => {
     if (error.name === 'AbortError') throw error;
-    throw new RequestError({ ...NO_RESPONSE, detail: 'The server is not responding. Check that it is running.' });
+    throw new RequestError({ status: 0, detail: 'The server is not responding. Check that it is running.' });
   });
   if (response.ok) return response;
   const { status } = response;
-  const problem: ApiError | undefined = isJson(response) ? await response.json().catch(() => undefined) : undefined;
-  if (problem?.code === 'LOGIN_NEEDED') loginEnded.dispatchEvent(new Event('ended'));
-  throw new RequestError(
-    problem?.detail ? problem : { ...NO_RESPONSE, status, detail: `The server returned status ${status}.` },
-  );
+  const problem: ProblemDetails | undefined = isJson(response)
+    ? await response.json().catch(() => undefined)
+    : undefined;
+  if (problem?.code === 'UNAUTHENTICATED') loginEnded.dispatchEvent(new Event('ended'));
+  throw new RequestError(problem?.detail ? problem : { status, detail: `The server returned status ${status}.` });
 }
 
-const NO_RESPONSE = { status: 0, title: 'No response', code: 'NO_ANSWER' };
 const isJson = (response: Response): boolean => /[/+]json/.test(response.headers.get('content-type') ?? '');

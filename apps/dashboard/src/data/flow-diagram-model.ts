@@ -1,13 +1,13 @@
 // Converts the server's flow data to the model of the flow diagram.
 import { signal } from '@preact/signals';
 import type { FlowBand, FlowItem, FlowOutcome, Flow as Picture } from '../charts/flow-layout.js';
-import { formatCompact, formatInteger, plural } from '../format.js';
-import type { ClientState, Flow } from './api-types.js';
+import { describeClientState, formatCompact, formatInteger, plural } from '../format.js';
+import type { ClientState, MessageFlow } from './api-types.js';
 import { listen } from './live-stream.js';
 import { link } from './router.js';
 
 /** The latest flow from the live stream, for the filter that the current page requested. */
-export const flow = signal<Flow | undefined>();
+export const flow = signal<MessageFlow | undefined>();
 listen({
   flow: (now) => {
     flow.value = now;
@@ -15,58 +15,58 @@ listen({
 });
 
 const OUTCOMES: Readonly<Record<ClientState, FlowOutcome>> = {
-  now: 'arrives',
+  healthy: 'arrives',
   slow: 'waits',
-  away: 'waits',
-  losing: 'lost',
+  offline: 'waits',
+  dropping: 'lost',
 };
 const NO_SUBSCRIBERS = 'no subscribers yet';
 
 /** The label for messages with an empty client id, which the dashboard and hooks publish. */
 const SERVER: FlowItem['id'] = 'dashboard or API';
 
-export function diagramOf(flow: Flow): Picture {
-  const isOne = flow.filter !== '#';
+export function diagramOf(flow: MessageFlow): Picture {
+  const isOne = flow.topicFilter !== '#';
   const middleOf = (path: string): string => {
     const branch = path.replace(/\/#$/, '');
     return (isOne ? branch.slice(branch.lastIndexOf('/') + 1) : branch) || '(no name)';
   };
   const publishers = flow.publishers.map(publisherItem);
-  const publisherIds = new Map(flow.publishers.map((one) => [one.client, publisherItem(one).id]));
+  const publisherIds = new Map(flow.publishers.map((one) => [one.clientId, publisherItem(one).id]));
   const topics = flow.topics.map(
-    ({ path, rate }): FlowItem => ({
+    ({ topic: path, messagesPerSecond: rate }): FlowItem => ({
       id: middleOf(path),
       note: `${formatCompact(rate)}/s`,
       href: link('topics', { name: path.replace(/\/#$/, '') }),
     }),
   );
-  const receivers = flow.receivers.map(
+  const receivers = flow.subscribers.map(
     (one): FlowItem => ({
-      ...clientItem(one.client, one.say ?? `${formatCompact(one.rate)}/s`),
+      ...clientItem(one.clientId, subscriberNote(one)),
       outcome: outcomeOf(one),
     }),
   );
-  const morePublishers = moreItem(flow.morePublishers);
-  const moreReceivers = moreItem(flow.moreReceivers);
-  const fates = new Map<string | null, FlowOutcome>(flow.receivers.map((one) => [one.client, outcomeOf(one)]));
-  const left = flow.published.map(
-    ({ client, path, rate }): FlowBand => ({
+  const morePublishers = moreItem(flow.otherPublishers);
+  const moreReceivers = moreItem(flow.otherSubscribers);
+  const outcomes = new Map<string | null, FlowOutcome>(flow.subscribers.map((one) => [one.clientId, outcomeOf(one)]));
+  const left = flow.publishEdges.map(
+    ({ clientId: client, topic: path, messagesPerSecond: rate }): FlowBand => ({
       from: client === null ? morePublishers.id : (publisherIds.get(client) ?? client),
       to: middleOf(path),
       rate,
       outcome: 'arrives',
     }),
   );
-  const right = flow.received.map(({ path, client, rate }): FlowBand => {
-    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, outcome: fates.get(client) ?? 'arrives' };
+  const right = flow.deliveryEdges.map(({ topic: path, clientId: client, messagesPerSecond: rate }): FlowBand => {
+    return { from: middleOf(path), to: client ?? moreReceivers.id, rate, outcome: outcomes.get(client) ?? 'arrives' };
   });
   return {
     columns: [
-      [...publishers, ...(flow.morePublishers.count > 0 ? [morePublishers] : [])],
+      [...publishers, ...(flow.otherPublishers.count > 0 ? [morePublishers] : [])],
       topics,
       [
         ...receivers,
-        ...(flow.moreReceivers.count > 0 ? [moreReceivers] : []),
+        ...(flow.otherSubscribers.count > 0 ? [moreReceivers] : []),
         ...(right.length === 0 ? [noSubscribers] : []),
       ],
     ],
@@ -74,18 +74,33 @@ export function diagramOf(flow: Flow): Picture {
       left,
       right.length > 0
         ? right
-        : flow.topics.map(({ path, rate }) => ({ from: middleOf(path), to: NO_SUBSCRIBERS, rate, outcome: 'nobody' })),
+        : flow.topics.map(({ topic: path, messagesPerSecond: rate }) => ({
+            from: middleOf(path),
+            to: NO_SUBSCRIBERS,
+            rate,
+            outcome: 'nobody',
+          })),
     ],
   };
 }
 
 const noSubscribers: FlowItem = { id: NO_SUBSCRIBERS, note: '' };
 
-const outcomeOf = ({ state, isDiscarded }: Flow['receivers'][number]): FlowOutcome =>
-  isDiscarded ? 'lost' : OUTCOMES[state];
+const outcomeOf = ({ state, droppedWhileOffline }: MessageFlow['subscribers'][number]): FlowOutcome =>
+  droppedWhileOffline ? 'lost' : OUTCOMES[state];
+
+function subscriberNote(subscriber: MessageFlow['subscribers'][number]): string {
+  if (subscriber.droppedWhileOffline) return 'offline, QoS 0 is dropped';
+  if (subscriber.state !== 'healthy') return describeClientState(subscriber);
+  return `${formatCompact(subscriber.messagesPerSecond)}/s`;
+}
 
 /** One client, or a group of clients whose ids share a prefix. */
-function publisherItem({ client, rate, count }: Flow['publishers'][number]): FlowItem {
+function publisherItem({
+  clientId: client,
+  messagesPerSecond: rate,
+  clientCount: count,
+}: MessageFlow['publishers'][number]): FlowItem {
   const note = `${formatCompact(rate)}/s`;
   if (count === undefined) return clientItem(client, note);
   return { id: `${client} (${formatInteger(count)})`, note, href: link('clients', { q: client.slice(0, -1) }) };
@@ -94,7 +109,7 @@ function publisherItem({ client, rate, count }: Flow['publishers'][number]): Flo
 const clientItem = (id: string, note: string): FlowItem =>
   id === '' ? { id: SERVER, note } : { id, note, href: link('clients', { id }) };
 
-const moreItem = ({ count, rate }: Flow['morePublishers']): FlowItem => ({
+const moreItem = ({ count, messagesPerSecond: rate }: MessageFlow['otherPublishers']): FlowItem => ({
   id: `${plural(count, 'more', 'more')}`,
   note: `${formatCompact(rate)}/s`,
   href: link('clients'),

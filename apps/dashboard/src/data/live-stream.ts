@@ -1,30 +1,21 @@
 // The live event stream. Each tab has one, which is open only while the tab is visible. It always carries the overview,
 // plus the data that the current page subscribes to.
 import { effect, signal } from '@preact/signals';
-import { loginEnded, post, queryString, RequestError, request } from './api-client.js';
-import type { LiveEvents, LivePart } from './api-types.js';
+import { loginEnded, post, RequestError, request } from './api-client.js';
+import type { StreamEvents, StreamPart, StreamQuery } from './api-types.js';
 import { refreshLogin } from './login-state.js';
 
-/** The data that a page needs in addition to the overview. The names are the parameters of `GET /live`. */
-export interface LiveSubscription {
-  readonly parts: readonly LivePart[];
-  readonly open?: readonly string[];
-  readonly matching?: string;
-  readonly sort?: 'name' | 'rate';
-  readonly name?: string;
-  readonly filter?: string;
-  readonly group?: boolean;
-  readonly id?: string;
-}
+/** The data that a page needs in addition to the overview. */
+export type LiveSubscription = Omit<StreamQuery, 'include'> & { readonly parts: readonly StreamPart[] };
 
-type Listeners = { readonly [Name in keyof LiveEvents]?: (data: LiveEvents[Name]) => void };
+type Listeners = { readonly [Name in keyof StreamEvents]?: (data: StreamEvents[Name]) => void };
 
 /** When the last overview arrived, by the browser's clock. */
 export const updatedMs = signal<number | undefined>();
 /** Why the page is not live, and since when its data has been stale. */
-export const outage = signal<{ readonly sinceMs: number; readonly why: string } | undefined>();
+export const outage = signal<{ readonly sinceMs: number; readonly reason: string } | undefined>();
 /** The last failure of the server to update a part of the page. */
-export const updateError = signal<{ readonly atMs: number; readonly why: string } | undefined>();
+export const updateError = signal<{ readonly atMs: number; readonly reason: string } | undefined>();
 
 const RETRY_MS = 2000;
 const BUSY_RETRY_MS = 10_000;
@@ -33,6 +24,7 @@ const BUSY_RETRY_MS = 10_000;
  * The overview normally arrives every second, or every four seconds from a busy node.
  */
 const SILENCE_MS = 10_000;
+/** The query as JSON, so that an equal subscription does not reopen the stream. */
 const subscription = signal<string>('');
 const isVisible = signal(!document.hidden);
 const listeners = new Set<Listeners>();
@@ -46,7 +38,7 @@ document.addEventListener('visibilitychange', () => {
 
 /** Sets the subscription of the current page, and reopens the stream if it has changed. */
 export function subscribe({ parts, ...rest }: LiveSubscription): void {
-  subscription.value = queryString({ of: ['overview', ...parts].join(','), ...rest });
+  subscription.value = JSON.stringify({ include: ['overview', ...parts], ...rest });
 }
 
 /** Registers callbacks for stream events. Returns a function that removes them. */
@@ -58,9 +50,9 @@ export function listen(callbacks: Listeners): () => void {
 /** Starts the stream after login. Returns a function that stops it. */
 export function startLive(): () => void {
   const stop = effect(() => {
-    const path = isVisible.value ? subscription.value : '';
+    const query = isVisible.value ? subscription.value : '';
     close();
-    if (path) open(path);
+    if (query) open(query);
   });
   return () => {
     stop();
@@ -74,7 +66,7 @@ export function reconnect(): void {
   if (subscription.peek()) open(subscription.peek());
 }
 
-function open(path: string): void {
+function open(query: string): void {
   const own = new AbortController();
   stream = own;
   watchSilence();
@@ -85,12 +77,12 @@ function open(path: string): void {
     if (error === undefined) void refreshLogin(); // the server closes the stream when the user's role changes
     wait(isRefused && error.status === 429 ? BUSY_RETRY_MS : RETRY_MS, reconnect);
   };
-  read(path, own.signal).then(() => ended(), ended);
+  read(query, own.signal).then(() => ended(), ended);
 }
 
 /** Uses fetch(), because EventSource hides the status and the reason of an error. */
-async function read(path: string, signal: AbortSignal): Promise<void> {
-  const { body } = await request(`/live${path}`, { signal });
+async function read(query: string, signal: AbortSignal): Promise<void> {
+  const { body } = await request('GET', '/events/stream', JSON.parse(query), { signal });
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (let chunk = await reader?.read(); chunk && !chunk.done && !signal.aborted; chunk = await reader?.read()) {
@@ -98,12 +90,12 @@ async function read(path: string, signal: AbortSignal): Promise<void> {
     rest = events.pop() ?? '';
     for (const event of events) {
       const [, name, data] = /^event: (\w+)\ndata: (.*)$/s.exec(event) ?? [];
-      if (name && data) deliver(name as keyof LiveEvents, JSON.parse(data)); // an unknown name has no listener
+      if (name && data) deliver(name as keyof StreamEvents, JSON.parse(data)); // an unknown name has no listener
     }
   }
 }
 
-function deliver<Name extends keyof LiveEvents>(name: Name, data: LiveEvents[Name]): void {
+function deliver<Name extends keyof StreamEvents>(name: Name, data: StreamEvents[Name]): void {
   for (const callbacks of listeners) callbacks[name]?.(data);
 }
 
@@ -113,10 +105,10 @@ listen({
     outage.value = undefined;
     watchSilence();
   },
-  trouble: ({ detail }) => {
-    updateError.value = { atMs: Date.now(), why: detail };
+  failure: ({ detail }) => {
+    updateError.value = { atMs: Date.now(), reason: detail };
   },
-  ping: (pong) => void post('/live/pong', pong).catch(() => undefined), // the stream then closes and is reopened
+  ping: (pong) => void post('/events/stream/pong', pong).catch(() => undefined), // the stream then closes and is reopened
   end: () => loginEnded.dispatchEvent(new Event('ended')),
 });
 
@@ -130,8 +122,8 @@ function watchSilence(): void {
   });
 }
 
-function fail(why: string): void {
-  outage.value = { sinceMs: updatedMs.peek() ?? outage.peek()?.sinceMs ?? Date.now(), why };
+function fail(reason: string): void {
+  outage.value = { sinceMs: updatedMs.peek() ?? outage.peek()?.sinceMs ?? Date.now(), reason };
 }
 
 function wait(afterMs: number, then: () => void): void {

@@ -1,10 +1,10 @@
 // The login state.
 import { signal } from '@preact/signals';
 import { get, loginEnded, post, RequestError } from './api-client.js';
-import type { Login, LoginRequest, Role } from './api-types.js';
+import type { CurrentUser, LoginRequest, Role } from './api-types.js';
 
 /** `undefined` until the server has responded, `null` if the user is not logged in. */
-export const login = signal<Login | null | undefined>();
+export const login = signal<CurrentUser | null | undefined>();
 /** The reason why the login failed or ended, if the server gave one. */
 export const loginError = signal<string | undefined>();
 
@@ -29,36 +29,36 @@ export function hasRole(role: Role): boolean {
 export async function initLogin(): Promise<void> {
   const code = /^#in=(.+)$/.exec(location.hash)?.[1];
   if (code) history.replaceState(null, '', '#/overview');
-  await (code ? logIn({ code: decodeURIComponent(code) }) : applyLogin(get<Login>('/login')));
+  await (code ? logIn({ code: decodeURIComponent(code) }) : applyLogin(get<CurrentUser>('/whoami')));
   // An expired link still opens the dashboard if the browser is already logged in.
-  if (code && login.value === null) await applyLogin(get<Login>('/login'), loginError.value);
+  if (code && login.value === null) await applyLogin(get<CurrentUser>('/whoami'), loginError.value);
 }
 
 export async function logIn(request: LoginRequest): Promise<void> {
   const isSecond = wasLoggedIn;
-  await applyLogin(post<Login>('/login', request));
+  await applyLogin(post<CurrentUser>('/login', request));
   if (isSecond && login.value) location.reload();
 }
 
 /** Reloads the page if an admin has changed the user's role. */
 export async function refreshLogin(): Promise<void> {
-  const now = await get<Login>('/login').catch(() => undefined); // the live stream reports failures
+  const now = await get<CurrentUser>('/whoami').catch(() => undefined); // the live stream reports failures
   if (now && login.value && now.role !== login.value.role) location.reload();
 }
 
 export async function logOut(): Promise<void> {
-  await post('/logout', {}).catch(() => undefined);
+  await post('/logout').catch(() => undefined);
   login.value = null;
 }
 
-async function applyLogin(response: Promise<Login>, before?: string): Promise<void> {
+async function applyLogin(response: Promise<CurrentUser>, before?: string): Promise<void> {
   try {
     login.value = await response;
     loginError.value = undefined;
     wasLoggedIn = true;
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
-    loginError.value = error.code === 'LOGIN_NEEDED' ? before : error.message;
+    loginError.value = error.code === 'UNAUTHENTICATED' ? before : error.message;
     login.value = null;
   }
 }

@@ -1,5 +1,6 @@
 // Parses a payload into fields: the leaves of a JSON document, or a single value.
 import type { Payload } from './api-types.js';
+import { displayText, textOf } from './payload-encoding.js';
 
 /** The separator of path segments. It is not a dot, because a name may contain one. */
 export const PATH_SEPARATOR = ' › ';
@@ -33,8 +34,8 @@ export function fieldsOf(payload: Payload): readonly Field[] {
 }
 
 function parse(payload: Payload): Field[] {
-  const { text, isCut } = payload;
-  if (text === undefined || isCut) return [];
+  const text = textOf(payload);
+  if (text === undefined || payload.truncated) return [];
   if (isJson(payload)) return jsonFields(text);
   const isShort = text.length <= VALUE_LENGTH_MAX && !text.trim().includes('\n');
   return isShort ? [{ path: '', text, value: numberIn(text.trim()) }] : [];
@@ -47,8 +48,9 @@ function numberIn(text: string): number | undefined {
 }
 
 /** Whether the payload is a complete JSON object or array. */
-export function isJson({ text = '', isCut }: Payload): boolean {
-  if (isCut || !/^\s*[[{]/.test(text)) return false;
+export function isJson(payload: Payload): boolean {
+  const text = textOf(payload) ?? '';
+  if (payload.truncated || !/^\s*[[{]/.test(text)) return false;
   try {
     JSON.parse(text);
     return true;
@@ -114,7 +116,7 @@ export function diffParts(payload: Payload, before: Payload | undefined): Part[]
   return parts;
 }
 
-function tokensOf({ text, hex = '' }: Payload): string[] {
-  const shown = text ?? hex;
+function tokensOf(payload: Payload): string[] {
+  const shown = displayText(payload, SHOWN_MAX + 1);
   return (shown.length > SHOWN_MAX ? `${shown.slice(0, SHOWN_MAX)} …` : shown).match(TOKENS) ?? [];
 }

@@ -1,7 +1,18 @@
 // Hash-based routing. Every view has its own URL, so that it can be shared.
 import { signal } from '@preact/signals';
 
-export const PAGES = ['overview', 'topics', 'clients', 'events', 'watch', 'why', 'traces', 'access', 'nodes'] as const;
+export const PAGES = [
+  'overview',
+  'topics',
+  'clients',
+  'streams',
+  'events',
+  'watch',
+  'why',
+  'traces',
+  'access',
+  'nodes',
+] as const;
 export type Page = (typeof PAGES)[number];
 
 export interface Route {
@@ -9,9 +20,24 @@ export interface Route {
   readonly query: URLSearchParams;
 }
 
+/** Parameters in the links of earlier releases. */
+const ALIASES: Readonly<Record<string, string>> = {
+  'show=away': 'show=offline',
+  'show=losing': 'show=dropping',
+  'show=closed': 'show=disconnectedByBroker',
+  'show=limit': 'show=limitReached',
+  'sort=in': 'sort=publishedPerSecond',
+  'sort=out': 'sort=deliveredPerSecond',
+  'sort=waiting': 'sort=queuedMessages',
+  'sort=rate': 'sort=messagesPerSecond',
+};
+
 export function routeOf(hash: string): Route {
   const [page = '', query = ''] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
-  return { page: PAGES.find((known) => known === page) ?? 'overview', query: new URLSearchParams(query) };
+  const pairs = query
+    .split('&')
+    .map((pair) => (Object.hasOwn(ALIASES, pair) ? ALIASES[pair] : pair.replace(/^does=/, 'action=')));
+  return { page: PAGES.find((known) => known === page) ?? 'overview', query: new URLSearchParams(pairs.join('&')) };
 }
 
 export const route = signal<Route>(routeOf(location.hash));

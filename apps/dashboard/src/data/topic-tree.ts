@@ -1,7 +1,7 @@
 // The expanded part of the topic tree. The live stream sends new and changed rows.
 import { signal } from '@preact/signals';
 import { groupBy } from '../group-by.js';
-import type { LiveEvents, Seen, TopicRow } from './api-types.js';
+import type { StreamEvents, TopicSampling, TopicSummary } from './api-types.js';
 import { byInterest } from './payload-field-ranking.js';
 import { type Field, fieldsOf } from './payload-fields.js';
 
@@ -21,28 +21,28 @@ const SERIES_MAX = 10_000;
 export class TopicTree {
   /** Incremented on each change, to trigger a render. */
   readonly version = signal(0);
-  readonly #rows = new Map<string, TopicRow>();
+  readonly #rows = new Map<string, TopicSummary>();
   /** By topic and field. */
   readonly #readings = new Map<string, Map<string, Reading[]>>();
   #seriesCount = 0;
-  #more: Readonly<Record<string, number>> = {};
-  #seen: Seen | undefined;
+  #omittedCounts: Readonly<Record<string, number>> = {};
+  #sampling: TopicSampling | undefined;
 
-  get seen(): Seen | undefined {
-    return this.#seen;
+  get sampling(): TopicSampling | undefined {
+    return this.#sampling;
   }
 
-  row(path: string): TopicRow | undefined {
+  row(path: string): TopicSummary | undefined {
     return this.#rows.get(path);
   }
 
-  rows(): IterableIterator<TopicRow> {
+  rows(): IterableIterator<TopicSummary> {
     return this.#rows.values();
   }
 
   /** Returns the number of rows of a branch that the server has not sent. */
   omitted(branch: string): number {
-    return this.#more[branch] ?? 0;
+    return this.#omittedCounts[branch] ?? 0;
   }
 
   /** Returns the readings of the last three minutes that arrived while the page was open. */
@@ -51,22 +51,22 @@ export class TopicTree {
   }
 
   /** Returns the fields of the last message, most interesting first. */
-  fields({ path, value }: TopicRow): readonly Field[] {
+  fields({ topic: path, lastPayload: value }: TopicSummary): readonly Field[] {
     return value ? byInterest(fieldsOf(value), (field) => varies(this.readings(path, field))) : [];
   }
 
-  apply({ items, gone, more, seen }: LiveEvents['topics'], nowMs: number): void {
+  apply({ items, removedTopics, omittedCounts, sampling }: StreamEvents['topics'], nowMs: number): void {
     for (const row of items) {
       this.#read(row, nowMs);
-      this.#rows.set(row.path, row);
+      this.#rows.set(row.topic, row);
     }
-    for (const path of gone) {
+    for (const path of removedTopics) {
       this.#rows.delete(path);
       this.#seriesCount -= this.#readings.get(path)?.size ?? 0;
       this.#readings.delete(path);
     }
-    this.#more = more;
-    this.#seen = seen;
+    this.#omittedCounts = omittedCounts;
+    this.#sampling = sampling;
     this.version.value++;
   }
 
@@ -75,8 +75,9 @@ export class TopicTree {
     this.#rows.clear();
   }
 
-  #read({ path, value: payload, atMs: timeMs }: TopicRow, nowMs: number): void {
-    if (payload === undefined || timeMs === undefined) return;
+  #read({ topic: path, lastPayload: payload, lastPublishedAt }: TopicSummary, nowMs: number): void {
+    if (payload === undefined || lastPublishedAt === undefined) return;
+    const timeMs = Date.parse(lastPublishedAt);
     const known = this.#readings.get(path) ?? new Map<string, Reading[]>();
     for (const { path: field, value } of fieldsOf(payload)) {
       const before = known.get(field);
@@ -92,8 +93,10 @@ export class TopicTree {
 export const varies = (readings: readonly Reading[]): boolean =>
   readings.some(({ value }) => value !== readings[0]?.value);
 
+type TopicOrder = keyof typeof ORDER;
+
 export interface Line {
-  readonly row: TopicRow;
+  readonly row: TopicSummary;
   /** The label: the last topic level, or the whole path in search results. */
   readonly name: string;
   readonly level: number;
@@ -107,13 +110,13 @@ export interface MoreLine {
 }
 
 /** Flattens the tree to its visible lines, from top to bottom. */
-export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: 'name' | 'rate'): (Line | MoreLine)[] {
-  const children = groupBy(tree.rows(), (row) => parentOf(row.path));
+export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: TopicOrder): (Line | MoreLine)[] {
+  const children = groupBy(tree.rows(), (row) => parentOf(row.topic));
   const lines: (Line | MoreLine)[] = [];
   const walk = (branch: string | undefined, level: number): void => {
     for (const row of (children.get(branch) ?? []).sort(ORDER[sort])) {
-      lines.push({ row, name: row.path.slice(branch === undefined ? 0 : branch.length + 1), level });
-      if (row.isBranch && open.has(row.path)) walk(row.path, level + 1);
+      lines.push({ row, name: row.topic.slice(branch === undefined ? 0 : branch.length + 1), level });
+      if (row.hasSubtopics && open.has(row.topic)) walk(row.topic, level + 1);
     }
     const more = tree.omitted(branch ?? '');
     if (more > 0) lines.push({ more, branch: branch ?? '', level });
@@ -123,8 +126,8 @@ export function linesOf(tree: TopicTree, open: ReadonlySet<string>, sort: 'name'
 }
 
 /** Returns search results as a flat list with full topic names. */
-export const foundLines = (tree: TopicTree, sort: 'name' | 'rate'): (Line | MoreLine)[] => [
-  ...[...tree.rows()].sort(ORDER[sort]).map((row) => ({ row, name: row.path, level: 1 })),
+export const foundLines = (tree: TopicTree, sort: TopicOrder): (Line | MoreLine)[] => [
+  ...[...tree.rows()].sort(ORDER[sort]).map((row) => ({ row, name: row.topic, level: 1 })),
   ...(tree.omitted('') > 0 ? [{ more: tree.omitted(''), branch: '', level: 1 }] : []),
 ];
 
@@ -135,8 +138,9 @@ export function parentOf(path: string): string | undefined {
 }
 
 const names = new Intl.Collator('en', { numeric: true });
-const byName = (one: TopicRow, other: TopicRow): number => names.compare(one.path, other.path);
+const byName = (one: TopicSummary, other: TopicSummary): number => names.compare(one.topic, other.topic);
 const ORDER = {
-  name: byName,
-  rate: (one: TopicRow, other: TopicRow): number => other.rate - one.rate || byName(one, other),
+  topic: byName,
+  messagesPerSecond: (one: TopicSummary, other: TopicSummary): number =>
+    other.messagesPerSecond - one.messagesPerSecond || byName(one, other),
 };

@@ -1,26 +1,33 @@
 // A polling hook for data that the live stream does not carry.
 import { useCallback, useEffect, useState } from 'preact/hooks';
-import { get } from './api-client.js';
+import { get, getAll, type ListPage, type RequestError } from './api-client.js';
 
-interface Polled<Answer> {
-  readonly data?: Answer;
-  /** An error message for display. The previous response remains available. */
-  readonly error?: string;
+interface Polled<Body> {
+  readonly data?: Body;
+  /** The previous response remains available. */
+  readonly error?: RequestError;
   /** Refetches immediately, for use after a change. */
   readonly refetch: () => void;
 }
 
-/** Fetches when the view opens, and then every `everyMs` while the tab is visible. */
-export function usePolling<Answer>(path: string, everyMs = 10_000): Polled<Answer> {
-  const [state, setState] = useState<Omit<Polled<Answer>, 'refetch'>>({});
+type Fetch<Body> = (path: string, input: object, signal?: AbortSignal) => Promise<Body>;
+
+/** Fetches when the view opens or the input changes, and then every `everyMs` while the tab is visible. */
+export function usePolling<Body>(
+  path: string,
+  input: object = {},
+  everyMs = 10_000,
+  fetch: Fetch<Body> = get,
+): Polled<Body> {
+  const [state, setState] = useState<Omit<Polled<Body>, 'refetch'>>({});
   const load = useCallback(
     (signal?: AbortSignal): void => {
-      get<Answer>(path, {}, signal).then(
+      fetch(path, input, signal).then(
         (data) => setState({ data }),
-        ({ message }: Error) => !signal?.aborted && setState((before) => ({ ...before, error: message })),
+        (error: RequestError) => !signal?.aborted && setState((before) => ({ ...before, error })),
       );
     },
-    [path],
+    [path, JSON.stringify(input)],
   );
   useEffect(() => {
     const abort = new AbortController();
@@ -33,3 +40,7 @@ export function usePolling<Answer>(path: string, everyMs = 10_000): Polled<Answe
   }, [load, everyMs]);
   return { ...state, refetch: () => load() };
 }
+
+/** Polls all pages of a list. */
+export const useWholeList = <List extends ListPage>(path: string, everyMs?: number): Polled<List> =>
+  usePolling<List>(path, {}, everyMs, getAll);

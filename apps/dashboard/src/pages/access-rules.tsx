@@ -1,34 +1,31 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { RulePreview } from '../components/acl-change-preview.js';
+import { RulePreview, ruleSetRequest } from '../components/acl-change-preview.js';
 import { Confirm } from '../components/confirm-button.js';
+import { ErrorText } from '../components/error-text.js';
 import { ChangeForm, fieldValue } from '../components/submit-form.js';
-import { post, remove } from '../data/api-client.js';
-import type { Done, RuleSet, Rules as RulesAnswer, SetRules } from '../data/api-types.js';
-import { usePolling } from '../data/use-polling.js';
+import { change } from '../data/api-client.js';
+import type { RuleSet, RuleSetList } from '../data/api-types.js';
+import { useWholeList } from '../data/use-polling.js';
 
 const NEW_SET = '50-dashboard';
 
-function describeDefault({ otherwise, isOpenUntilFirstRule }: RulesAnswer): string {
-  if (otherwise === 'deny') return 'If none matches, the request is denied.';
-  if (!isOpenUntilFirstRule) return 'If none matches, the request is allowed.';
+function describeDefault({ defaultDecision, firstRuleDeniesByDefault }: RuleSetList): string {
+  if (defaultDecision === 'deny') return 'If none matches, the request is denied.';
+  if (!firstRuleDeniesByDefault) return 'If none matches, the request is allowed.';
   return 'Without rules, every request is allowed. The first rule changes this: from then on, a request that no rule allows is denied.';
 }
 
 /** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
-  const { data, error, refetch } = usePolling<RulesAnswer>('/rules');
+  const { data, error, refetch } = useWholeList<RuleSetList>('/acl-rules');
   const sets = data?.items ?? [];
-  const set = async (name: string, rules: readonly string[]): Promise<string> => {
-    const { say } = await (rules.length > 0 ? post<Done>('/rules', { name, rules }) : remove<Done>('/rules', { name }));
-    refetch();
-    return say;
-  };
+  const set: SetAll = (name, rules) => change(...ruleSetRequest({ name, rules: [...rules] })).finally(refetch);
   return (
     <>
       <p>The first matching rule applies. {data && describeDefault(data)}</p>
-      {error && <p class="lost-t">{error}</p>}
-      <RuleTable configured={data?.configured ?? []} sets={sets} onSet={set} />
+      <ErrorText error={error} />
+      <RuleTable configured={data?.configuredRules ?? []} sets={sets} onSet={set} />
       <section>
         <h2>Add a rule</h2>
         <AddRule sets={sets} onSet={set} />
@@ -46,18 +43,18 @@ type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
 
 /** The form for a new rule. The first submit previews the affected clients, and the second adds the rule. */
 function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
-  const [tried, setTried] = useState<SetRules>();
+  const [previewed, setPreviewed] = useState<RuleSet>();
   const act = async (form: FormData): Promise<string | undefined> => {
     const name = fieldValue(form, 'name') ?? NEW_SET;
     const before = sets.find((one) => one.name === name)?.rules ?? [];
     const wanted = { name, rules: [...before, fieldValue(form, 'rule') ?? ''] };
-    if (JSON.stringify(wanted) !== JSON.stringify(tried)) return void setTried(wanted);
-    setTried(undefined);
+    if (JSON.stringify(wanted) !== JSON.stringify(previewed)) return void setPreviewed(wanted);
+    setPreviewed(undefined);
     return await onSet(wanted.name, wanted.rules);
   };
   return (
     <>
-      <ChangeForm verb={tried ? 'Add the rule' : 'Add…'} act={act}>
+      <ChangeForm verb={previewed ? 'Add the rule' : 'Add…'} act={act}>
         <label class="wide">
           Rule
           <input
@@ -66,7 +63,7 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
             placeholder="allow subscribe user=ann garden/#"
             spellcheck={false}
             required
-            onInput={() => setTried(undefined)}
+            onInput={() => setPreviewed(undefined)}
           />
         </label>
         <label>
@@ -76,7 +73,7 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
             list="rule-sets"
             defaultValue={sets.at(-1)?.name ?? NEW_SET}
             required
-            onInput={() => setTried(undefined)}
+            onInput={() => setPreviewed(undefined)}
           />
         </label>
         <datalist id="rule-sets">
@@ -85,7 +82,7 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
           ))}
         </datalist>
       </ChangeForm>
-      {tried && <RulePreview {...tried} />}
+      {previewed && <RulePreview {...previewed} />}
     </>
   );
 }

@@ -6,6 +6,7 @@ import { subscribe } from '../data/live-stream.js';
 import { hasRole, login } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { Rules } from './access-rules.js';
+import { ApiTokens } from './api-tokens.js';
 import { AuditLog } from './audit-log.js';
 import { Bans } from './bans.js';
 import { Users } from './users.js';
@@ -21,6 +22,7 @@ const TABS: readonly Tab[] = [
   { of: 'users', name: 'Users', role: 'admin', Body: Users },
   { of: 'rules', name: 'Rules', role: 'admin', Body: Rules },
   { of: 'bans', name: 'Bans', role: 'operate', Body: Bans },
+  { of: 'tokens', name: 'API tokens', role: 'admin', Body: ApiTokens },
   { of: 'changes', name: 'Audit log', role: 'admin', Body: AuditLog },
 ];
 
@@ -45,7 +47,8 @@ export function Access(): JSX.Element {
         </>
       ) : (
         <p>
-          {login.value?.name} has the role {login.value?.role}. Users, rules and bans require the operate or admin role.
+          {login.value?.username} has the role {login.value?.role}. Users, rules and bans require the operate or admin
+          role.
         </p>
       )}
     </>

@@ -1,15 +1,16 @@
 import type { JSX } from 'preact';
 import { nowMs } from '../components/current-time.js';
-import type { Changes as ChangesAnswer } from '../data/api-types.js';
+import { ErrorText } from '../components/error-text.js';
+import type { AuditEntryList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
 import { clockTime } from '../format.js';
 
 export function AuditLog(): JSX.Element {
-  const { data, error } = usePolling<ChangesAnswer>('/changes');
+  const { data, error } = usePolling<AuditEntryList>('/audit', { limit: 1000 });
   return (
     <>
-      <p>Changes made in the dashboard or with a command, newest first.</p>
-      {error && <p class="lost-t">{error}</p>}
+      <p>Changes made in the dashboard, through the API or with a command, newest first.</p>
+      <ErrorText error={error} />
       {data?.items.length === 0 && <p class="dim">No changes yet.</p>}
       <table class="stack">
         <thead>
@@ -20,18 +21,18 @@ export function AuditLog(): JSX.Element {
           </tr>
         </thead>
         <tbody>
-          {data?.items.map(({ atMs, who, from, what }) => (
-            <tr key={`${atMs} ${what}`}>
+          {data?.items.map(({ id, createdAt, user, source, message }) => (
+            <tr key={id}>
               <td class="dim" data-t="Time">
-                {clockTime(atMs, nowMs.value)}
+                {clockTime(createdAt, nowMs.value)}
               </td>
               <td data-t="User">
                 <span>
-                  <bdi>{who}</bdi>, from {from}
+                  <bdi>{user}</bdi>, from {source}
                 </span>
               </td>
               <td data-t="Change">
-                <bdi>{what}</bdi>
+                <bdi>{message}</bdi>
               </td>
             </tr>
           ))}

@@ -1,37 +1,33 @@
 import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
+import { ErrorText } from '../components/error-text.js';
 import { ChangeForm, fieldValue } from '../components/submit-form.js';
-import { post, remove } from '../data/api-client.js';
-import type { Bans as BansAnswer, Done } from '../data/api-types.js';
-import { usePolling } from '../data/use-polling.js';
+import { change } from '../data/api-client.js';
+import type { BanList } from '../data/api-types.js';
+import { useWholeList } from '../data/use-polling.js';
 import { clockTime } from '../format.js';
 
-const HOUR_MS = 3_600_000;
+const HOUR_SECONDS = 3600;
 const LENGTHS = [
-  ['1 hour', HOUR_MS],
-  ['12 hours', 12 * HOUR_MS],
-  ['1 week', 168 * HOUR_MS],
+  ['1 hour', HOUR_SECONDS],
+  ['12 hours', 12 * HOUR_SECONDS],
+  ['1 week', 168 * HOUR_SECONDS],
   ['permanent', 0],
 ] as const;
 
 export function Bans(): JSX.Element {
-  const { data, error, refetch } = usePolling<BansAnswer>('/bans');
+  const { data, error, refetch } = useWholeList<BanList>('/bans');
   const items = data?.items ?? [];
-  const done = async (work: Promise<Done>): Promise<string> => {
-    const { say } = await work;
-    refetch();
-    return say;
-  };
   const add = (form: FormData): Promise<string> => {
     const [kind, value, reason] = [form.get('kind'), fieldValue(form, 'value'), fieldValue(form, 'reason')];
-    const forMs = Number(form.get('forMs'));
-    return done(post<Done>('/bans', { kind, value, ...(reason && { reason }), ...(forMs > 0 && { forMs }) }));
+    const durationSeconds = Number(form.get('duration')) || undefined;
+    return change('POST', '/bans', { kind, value, reason, durationSeconds }).finally(refetch);
   };
   return (
     <>
       <p>Banned clients cannot connect. A ban disconnects matching clients immediately, on every node.</p>
-      {error && <p class="lost-t">{error}</p>}
+      <ErrorText error={error} />
       {items.length > 0 && (
         <table class="stack">
           <thead>
@@ -45,7 +41,7 @@ export function Bans(): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {items.map(({ kind, value, untilMs, reason }) => (
+            {items.map(({ kind, value, expiresAt, reason }) => (
               <tr key={`${kind} ${value}`}>
                 <td>
                   {kind}{' '}
@@ -53,7 +49,7 @@ export function Bans(): JSX.Element {
                     <bdi>{value}</bdi>
                   </b>
                 </td>
-                <td data-t="Expires">{untilMs === undefined ? 'permanent' : clockTime(untilMs, nowMs.value)}</td>
+                <td data-t="Expires">{expiresAt === undefined ? 'permanent' : clockTime(expiresAt, nowMs.value)}</td>
                 <td data-t="Reason">{reason}</td>
                 <td class="num">
                   <Confirm
@@ -61,7 +57,7 @@ export function Bans(): JSX.Element {
                     isPlain
                     question={`The ${kind} ${value} will be able to connect again.`}
                     verb="Remove the ban"
-                    act={() => done(remove<Done>('/bans', { kind, value }))}
+                    act={() => change('DELETE', '/bans/{kind}/{value}', { kind, value }).finally(refetch)}
                   />
                 </td>
               </tr>
@@ -94,9 +90,9 @@ function BanForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.Ele
         </label>
         <label>
           Duration
-          <select name="forMs">
-            {LENGTHS.map(([text, lengthMs]) => (
-              <option key={text} value={lengthMs}>
+          <select name="duration">
+            {LENGTHS.map(([text, seconds]) => (
+              <option key={text} value={seconds}>
                 {text}
               </option>
             ))}

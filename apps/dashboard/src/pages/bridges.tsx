@@ -1,84 +1,53 @@
 import type { JSX } from 'preact';
-import type { BridgeRow, Bridges as BridgesAnswer, OrphanedQueue } from '../data/api-types.js';
-import { usePolling } from '../data/use-polling.js';
+import { type Column, DataTable } from '../components/data-table.js';
+import type { Bridge, BridgeList, OrphanedBridgeQueue } from '../data/api-types.js';
+import { useWholeList } from '../data/use-polling.js';
 import { duration, formatInteger } from '../format.js';
+
+const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
+  { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
+  { name: 'State', cell: (row) => ('status' in row ? <BridgeState bridge={row} /> : <OrphanState queue={row} />) },
+  { name: 'Lag', cell: ({ lagMs }) => (lagMs < 1000 ? 'none' : duration(lagMs)) },
+  { name: 'Rejected', isNumeric: true, cell: (row) => 'status' in row && formatInteger(row.rejectedMessages) },
+  { name: 'Node', cell: ({ nodeId }) => nodeId },
+];
 
 /** The table of bridges. Renders nothing if no bridge is configured. */
 export function Bridges(): JSX.Element | null {
-  const { data } = usePolling<BridgesAnswer>('/bridges', 2_000);
-  if (data === undefined || (data.items.length === 0 && data.orphaned === undefined)) return null;
+  const { data } = useWholeList<BridgeList>('/bridges', 2_000);
+  const rows = [...(data?.items ?? []), ...(data?.orphanedQueues ?? [])];
+  if (rows.length === 0) return null;
   return (
     <section>
       <h2>Bridges</h2>
-      <table class="stack">
-        <thead>
-          <tr>
-            <th scope="col">Bridge</th>
-            <th scope="col">State</th>
-            <th scope="col">Lag</th>
-            <th scope="col" class="num">
-              Rejected
-            </th>
-            <th scope="col">Node</th>
-          </tr>
-        </thead>
-        <tbody>
-          {data.items.map((row) => (
-            <BridgeLine key={row.name} row={row} />
-          ))}
-          {data.orphaned?.map((queue) => (
-            <OrphanLine key={queue.name} queue={queue} />
-          ))}
-        </tbody>
-      </table>
+      <DataTable columns={COLUMNS} items={rows} keyOf={({ name }) => name} />
     </section>
   );
 }
 
-function BridgeLine({ row }: { row: BridgeRow }): JSX.Element {
-  const { name, node, why, behindMs, refused } = row;
+function BridgeState({ bridge: { status, retryInMs = 0, lastError } }: { bridge: Bridge }): JSX.Element {
+  const retry = `retrying in ${duration(retryInMs)}`;
   return (
-    <tr>
-      <td>
-        <b>{name}</b>
-      </td>
-      <td data-t="State">
-        <span class={`st${why === undefined ? '' : ' lost lost-t'}`}>{stateLabel(row)}</span>
-        {why !== undefined && (
-          <div class="dim">
-            <bdi>{why}</bdi>
-          </div>
-        )}
-      </td>
-      <td data-t="Lag">{behindMs < 1000 ? 'none' : duration(behindMs)}</td>
-      <td class="num" data-t="Rejected">
-        {formatInteger(refused)}
-      </td>
-      <td data-t="Node">{node}</td>
-    </tr>
-  );
-}
-
-function OrphanLine({ queue: { name, node, say, behindMs } }: { queue: OrphanedQueue }): JSX.Element {
-  return (
-    <tr>
-      <td>
-        <b>{name}</b>
-      </td>
-      <td data-t="State">
-        <span class="st lost lost-t">not configured</span>
+    <div>
+      <span class={`st${lastError === undefined ? '' : ' lost lost-t'}`}>
+        {status === 'retrying' ? retry : status === 'held' ? `configuration error, ${retry}` : status}
+      </span>
+      {lastError !== undefined && (
         <div class="dim">
-          <bdi>{say.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}</bdi>
+          <bdi>{lastError}</bdi>
         </div>
-      </td>
-      <td data-t="Lag">{behindMs < 1000 ? 'none' : duration(behindMs)}</td>
-      <td class="num" data-t="Rejected" />
-      <td data-t="Node">{node}</td>
-    </tr>
+      )}
+    </div>
   );
 }
 
-function stateLabel({ state, nextMs = 0 }: BridgeRow): string {
-  const next = `retrying in ${duration(nextMs)}`;
-  return state === 'waiting' ? next : state === 'held' ? `configuration error, ${next}` : state;
+function OrphanState({ queue: { message } }: { queue: OrphanedBridgeQueue }): JSX.Element {
+  return (
+    <div>
+      <span class="st lost lost-t">not configured</span>
+      <div class="dim">
+        <bdi>{message.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}</bdi>
+      </div>
+    </div>
+  );
 }

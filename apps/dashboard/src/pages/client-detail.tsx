@@ -1,13 +1,15 @@
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import { State } from '../components/client-state-badge.js';
 import { Confirm } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { Title } from '../components/detail-title.js';
+import { ErrorText } from '../components/error-text.js';
 import { EventLog, EventsSince } from '../components/event-log.js';
+import { Facts } from '../components/facts-list.js';
+import { MessageList } from '../components/message-list.js';
 import { RewindForm } from '../components/rewind-form.js';
-import { get, post, queryString, RequestError, remove } from '../data/api-client.js';
-import type { Client, Done, EndedClient, Events, Trace } from '../data/api-types.js';
+import { change, dryRun, post } from '../data/api-client.js';
+import type { Client, EventList, QueuedMessage, Trace } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { link, navigate } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
@@ -15,32 +17,12 @@ import { duration, formatCompact, plural } from '../format.js';
 
 const REFRESH_MS = 2000;
 const EVENTS_MAX = 20;
-const BAN_MS = 12 * 3_600_000;
+const BAN_SECONDS = 12 * 3600;
 
 /** The details of one client, refreshed every two seconds. */
 export function ClientDetail({ id }: { id: string }): JSX.Element {
-  const [client, setClient] = useState<Client>();
-  const [error, setError] = useState<Error>();
-  useEffect(() => {
-    const abort = new AbortController();
-    const load = (): void => {
-      if (document.hidden) return;
-      get<Client>('/client', { id }, abort.signal).then(
-        (response) => {
-          setClient(response);
-          setError(undefined);
-        },
-        (failed) => !abort.signal.aborted && setError(failed),
-      );
-    };
-    load();
-    const timer = setInterval(load, REFRESH_MS);
-    return () => {
-      clearInterval(timer);
-      abort.abort();
-    };
-  }, [id]);
-  const isGone = error instanceof RequestError && error.code === 'NO_CLIENT';
+  const { data: client, error } = usePolling<Client>('/clients/{clientId}', { clientId: id }, REFRESH_MS);
+  const isGone = error?.code === 'CLIENT_NOT_FOUND';
   return (
     <>
       <a class="back" href={link('clients')}>
@@ -54,10 +36,10 @@ export function ClientDetail({ id }: { id: string }): JSX.Element {
       </div>
       {isGone && (
         <p>
-          {error.message} <a href={link('why', { client: id, does: 'connect' })}>Find out why</a>.
+          {error.message} <a href={link('why', { client: id, action: 'connect' })}>Find out why</a>.
         </p>
       )}
-      {error && !isGone && <p class="lost-t">{error.message}</p>}
+      {!isGone && <ErrorText error={error} />}
       {client && !isGone && <ClientSummary client={client} />}
       {client && hasRole('operate') && (
         // Hidden instead of removed, so that the result survives while the session migrates.
@@ -77,31 +59,32 @@ function ClientSummary({ client }: { client: Client }): JSX.Element {
     <>
       <p>
         <State client={client} />
-        {client.state === 'losing' && (
+        {client.state === 'dropping' && (
           <>
             {' '}
-            <a href={link('why', { client: client.id, does: 'get', topic: client.subscriptions[0]?.filter })}>
+            <a href={link('why', { client: client.clientId, topic: client.subscriptions[0]?.topicFilter })}>
               Troubleshoot
             </a>
           </>
         )}
       </p>
-      <Facts client={client} />
+      <ClientFacts client={client} />
       {hasRole('operate') && <Actions client={client} />}
       <Subscriptions client={client} />
+      <Queue client={client} />
     </>
   );
 }
 
 /** The events of a client. They are also shown after it has disconnected, because they explain why. */
 function ClientEvents({ id }: { id: string }): JSX.Element | null {
-  const { data } = usePolling<Events>(`/events${queryString({ client: id, limit: EVENTS_MAX })}`, REFRESH_MS);
+  const { data } = usePolling<EventList>('/events', { clientId: id, limit: EVENTS_MAX }, REFRESH_MS);
   if (!data) return null;
   return (
     <section>
       <h2>Events</h2>
       <EventLog events={data.items} />
-      {!data.next && <EventsSince events={data} />}
+      {!data.nextCursor && <EventsSince events={data} />}
     </section>
   );
 }
@@ -109,81 +92,88 @@ function ClientEvents({ id }: { id: string }): JSX.Element | null {
 const rateText = (rate: number | undefined): string | undefined =>
   rate === undefined ? undefined : rate === 0 ? 'idle' : `${formatCompact(rate)} per second`;
 
-function Facts({ client }: { client: Client }): JSX.Element {
-  const { state, node, sinceMs, user, address, mqtt, keepAliveS, will, waiting, oldestMs, sessionEndsS } = client;
-  const since = sinceMs === undefined ? '' : `, for ${duration(nowMs.value - sinceMs)}`;
-  const rows: readonly (readonly [string, string | undefined])[] = [
-    [state === 'away' ? 'Offline' : 'Connected', state === 'away' ? since.slice(2) : `to node ${node}${since}`],
-    ['User', user],
-    ['Address', address],
-    [
-      'Protocol',
-      mqtt &&
-        `MQTT ${mqtt}${keepAliveS === undefined ? '' : keepAliveS ? `, keep alive ${keepAliveS} s` : ', no keep alive'}`,
-    ],
-    ['Publishing', rateText(client.in)],
-    ['Receiving', rateText(client.out)],
-    [
-      'Queued',
-      waiting
-        ? `${plural(waiting, 'message')}${oldestMs === undefined ? '' : `, the oldest is ${duration(nowMs.value - oldestMs)} old`}`
-        : 'none',
-    ],
-    ['Session', sessionText(sessionEndsS)],
-    ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
-  ];
+function ClientFacts({ client }: { client: Client }): JSX.Element {
+  const { connected, protocolVersion, keepAliveSeconds, willMessage: will, queuedMessages, oldestQueuedAt } = client;
+  const age = (time: string | undefined): string => (time ? duration(nowMs.value - Date.parse(time)) : '');
+  const since = age(connected ? client.connectedAt : client.disconnectedAt);
+  const keepAlive = keepAliveSeconds ? `, keep alive ${keepAliveSeconds} s` : ', no keep alive';
+  const oldest = oldestQueuedAt ? `, the oldest is ${age(oldestQueuedAt)} old` : '';
   return (
-    <dl class="facts">
-      {rows.map(([name, value]) =>
-        value ? (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>
-              <bdi>{value}</bdi>
-            </dd>
-          </div>
-        ) : null,
-      )}
-    </dl>
+    <Facts
+      rows={[
+        connected
+          ? ['Connected', `to node ${client.nodeId}${since && `, for ${since}`}`]
+          : ['Offline', since && `for ${since}`],
+        ['User', client.username],
+        ['Address', client.remoteAddress],
+        ['Protocol', protocolVersion && `MQTT ${protocolVersion}${keepAliveSeconds === undefined ? '' : keepAlive}`],
+        ['Publishing', rateText(client.publishedPerSecond)],
+        ['Receiving', rateText(client.deliveredPerSecond)],
+        ['Queued', queuedMessages ? `${plural(queuedMessages, 'message')}${oldest}` : 'none'],
+        ['Session', sessionText(client.sessionExpirySeconds)],
+        ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
+      ]}
+    />
   );
 }
 
-function sessionText(endsS: number | null | undefined): string | undefined {
-  if (endsS === undefined) return undefined;
-  if (endsS === null) return 'never expires';
-  return endsS === 0 ? 'ends with the connection' : `expires ${duration(endsS * 1000)} after disconnect`;
+const QUEUE_PAGE_SIZE = 10;
+
+/** The messages that the client has yet to acknowledge, in delivery order. */
+function Queue({ client: { clientId, queuedMessages } }: { client: Client }): JSX.Element | null {
+  if (!hasRole('read'))
+    return queuedMessages > 0 ? <p class="dim after">Viewing the queue requires the read role.</p> : null;
+  return (
+    <section aria-label="Queue">
+      <h2>Queue</h2>
+      <MessageList<QueuedMessage>
+        path="/clients/{clientId}/messages"
+        input={{ clientId, limit: QUEUE_PAGE_SIZE }}
+        isLive
+        emptyText="No message is waiting for this client."
+        labelOf={({ state }) =>
+          state === 'inflight' ? <span class="st">in flight</span> : <span class="st wait">queued</span>
+        }
+      />
+    </section>
+  );
+}
+
+function sessionText(expirySeconds: number | null): string {
+  if (expirySeconds === null) return 'never expires';
+  return expirySeconds === 0
+    ? 'ends with the connection'
+    : `expires ${duration(expirySeconds * 1000)} after disconnect`;
 }
 
 async function trace(client: string): Promise<void> {
-  const { id } = await post<Trace>('/traces', { of: 'client', value: client });
+  const { id } = await post<Trace>('/traces', { type: 'client', value: client });
   navigate('traces', { id });
 }
 
-function Actions({ client: { id, state, waiting } }: { client: Client }): JSX.Element {
-  const end = (session: boolean) => async (): Promise<string> =>
-    (await remove<EndedClient>('/client', { id, session })).say;
+function Actions({ client: { clientId: id, connected } }: { client: Client }): JSX.Element {
   return (
     <div class="row">
-      {state !== 'away' && (
+      {connected && (
         <Confirm
           label="Disconnect…"
           question={`${id} will be disconnected. It may reconnect after 3 seconds, which most clients do automatically.`}
           verb="Disconnect client"
-          act={end(false)}
+          act={() => change('DELETE', '/clients/{clientId}', { clientId: id })}
         />
       )}
       <Confirm
         label="Delete session…"
-        question={`${id} will lose its subscriptions${waiting ? ` and ${plural(waiting, 'queued message')}` : ''}. It starts a new session when it reconnects.`}
+        preview={() => dryRun('DELETE', '/sessions/{clientId}', { clientId: id })}
         verb="Delete session"
-        act={end(true)}
+        act={() => change('DELETE', '/sessions/{clientId}', { clientId: id })}
         isDestructive
       />
       <Confirm
         label="Ban…"
         question={`${id} will be disconnected and cannot reconnect for 12 hours.`}
         verb="Ban client"
-        act={async () => (await post<Done>('/bans', { kind: 'client', value: id, forMs: BAN_MS })).say}
+        act={() => change('POST', '/bans', { kind: 'client', value: id, durationSeconds: BAN_SECONDS })}
         isDestructive
       />
       <button type="button" onClick={() => void trace(id)}>
@@ -202,11 +192,11 @@ function Subscriptions({ client: { subscriptions } }: { client: Client }): JSX.E
       ) : (
         <table>
           <tbody>
-            {subscriptions.map(({ filter, qos }) => (
-              <tr key={filter}>
+            {subscriptions.map(({ topicFilter, qos }) => (
+              <tr key={topicFilter}>
                 <td>
                   <code>
-                    <bdi>{filter}</bdi>
+                    <bdi>{topicFilter}</bdi>
                   </code>
                 </td>
                 <td class="num dim">QoS {qos}</td>

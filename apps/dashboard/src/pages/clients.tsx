@@ -6,22 +6,22 @@ import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { Name } from '../components/truncated-name.js';
 import { useVirtualList } from '../components/use-virtual-list.js';
-import { get } from '../data/api-client.js';
-import type { ClientRow, ClientState, Clients as ClientsAnswer, Overview } from '../data/api-types.js';
+import type { ClientList, ClientState, ClientSummary } from '../data/api-types.js';
 import { subscribe } from '../data/live-stream.js';
-import { overview } from '../data/overview.js';
+import { type OverviewState, overview } from '../data/overview.js';
 import { enumParam, link, navigate, route, searchText } from '../data/router.js';
+import { usePolling } from '../data/use-polling.js';
 import { formatCompact, formatInteger, plural } from '../format.js';
 import { ClientDetail } from './client-detail.js';
 import { FirstSteps } from './overview.js';
 
 type Shown = 'all' | ClientState;
-type Sorted = 'id' | 'in' | 'out' | 'waiting';
+type Sorted = 'id' | 'publishedPerSecond' | 'deliveredPerSecond' | 'queuedMessages';
 
 const SHOWN: readonly (readonly [Shown, string])[] = [
   ['all', 'All'],
-  ['away', 'Offline'],
-  ['losing', 'Dropping messages'],
+  ['offline', 'Offline'],
+  ['dropping', 'Dropping messages'],
 ];
 
 const ROW = 32;
@@ -31,13 +31,25 @@ const REFRESH_MS = 3000;
 
 export function Clients(): JSX.Element {
   const id = route.value.query.get('id') ?? undefined;
-  const [shown, show] = enumParam<Shown>('show', ['all', 'away', 'losing']);
-  const [sorted, sort] = enumParam<Sorted>('sort', ['id', 'in', 'out', 'waiting']);
+  const [shown, show] = enumParam<Shown>('show', ['all', 'offline', 'dropping']);
+  const [sorted, sort] = enumParam<Sorted>('sort', [
+    'id',
+    'publishedPerSecond',
+    'deliveredPerSecond',
+    'queuedMessages',
+  ]);
   const matching = searchText().trim();
   useEffect(() => subscribe({ parts: [] }), []);
   const list = useClients({ matching, shown, sorted });
   const state = overview.value;
-  if (state && !state.now.clients && !state.away && state.missing.length === 0 && id === undefined && matching === '')
+  if (
+    state &&
+    !state.metrics.connectedClients &&
+    !state.offlineSessions &&
+    state.unreachableNodes.length === 0 &&
+    id === undefined &&
+    matching === ''
+  )
     return <NoClient state={state} />;
   return (
     <>
@@ -50,8 +62,10 @@ export function Clients(): JSX.Element {
             <p class="push count">
               {matching || shown !== 'all'
                 ? list.isLoaded && `${plural(list.total, 'client')} found`
-                : state && `${formatInteger(state.now.clients ?? 0)} connected, ${formatInteger(state.away)} offline`}
-              {list.missing.length > 0 && `, excluding node ${list.missing.map(({ node }) => node).join(', ')}`}
+                : state &&
+                  `${formatInteger(state.metrics.connectedClients ?? 0)} connected, ${formatInteger(state.offlineSessions)} offline`}
+              {list.unreachableNodes.length > 0 &&
+                `, excluding node ${list.unreachableNodes.map(({ nodeId }) => nodeId).join(', ')}`}
             </p>
             <a href={link('events')}>Events</a>
           </div>
@@ -68,9 +82,9 @@ export function Clients(): JSX.Element {
   );
 }
 
-interface List extends ClientsAnswer {
+interface List extends ClientList {
   readonly isLoaded: boolean;
-  readonly error?: string;
+  readonly error: Error | undefined;
   /** Loads the next page. Called when the end of the list becomes visible. */
   readonly more: () => void;
 }
@@ -83,40 +97,18 @@ interface ClientQuery {
 
 /** Loads the clients page by page as the user scrolls, and refreshes them every few seconds. */
 function useClients({ matching, shown, sorted }: ClientQuery): List {
-  const [data, setData] = useState<ClientsAnswer>({ items: [], total: 0, missing: [] });
   const [limit, setLimit] = useState(PAGE_SIZE);
-  const [isLoaded, setLoaded] = useState(false);
-  const [error, setError] = useState<string>();
-  useEffect(() => {
-    const abort = new AbortController();
-    const query = {
-      matching,
-      limit,
-      ...(shown !== 'all' && { state: shown }),
-      ...(sorted !== 'id' && { top: sorted }),
-    };
-    const load = (): void => {
-      if (document.hidden) return;
-      get<ClientsAnswer>('/clients', query, abort.signal).then(
-        (response) => {
-          setData(response);
-          setLoaded(true);
-          setError(undefined);
-        },
-        (failed: Error) => !abort.signal.aborted && setError(failed.message),
-      );
-    };
-    load();
-    const timer = setInterval(load, REFRESH_MS);
-    return () => {
-      clearInterval(timer);
-      abort.abort();
-    };
-  }, [matching, shown, sorted, limit]);
-  const more = (): void => {
-    if (data.next !== undefined && limit < ROWS_MAX) setLimit(Math.min(ROWS_MAX, limit + PAGE_SIZE));
+  const input = {
+    search: matching,
+    state: shown === 'all' ? undefined : shown,
+    sortBy: sorted === 'id' ? undefined : sorted,
+    limit,
   };
-  return { ...data, isLoaded, more, ...(error && { error }) };
+  const { data, error } = usePolling<ClientList>('/clients', input, REFRESH_MS);
+  const more = (): void => {
+    if (data && data.total > data.items.length && limit < ROWS_MAX) setLimit(Math.min(ROWS_MAX, limit + PAGE_SIZE));
+  };
+  return { items: [], total: 0, unreachableNodes: [], ...data, isLoaded: data !== undefined, more, error };
 }
 
 const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
@@ -125,9 +117,9 @@ const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
   { name: 'User' },
   { name: 'Address' },
   { name: 'Node' },
-  { name: 'Published /s', sort: 'in' },
-  { name: 'Received /s', sort: 'out' },
-  { name: 'Queued', sort: 'waiting' },
+  { name: 'Published /s', sort: 'publishedPerSecond' },
+  { name: 'Received /s', sort: 'deliveredPerSecond' },
+  { name: 'Queued', sort: 'queuedMessages' },
 ];
 
 /**
@@ -135,9 +127,18 @@ const COLUMNS: readonly { name: string; sort?: Sorted }[] = [
  * is never hidden.
  */
 function classesFor(sorted: Sorted): readonly string[] {
-  const shown = sorted === 'id' ? 'waiting' : sorted;
+  const shown = sorted === 'id' ? 'queuedMessages' : sorted;
   const number = (column: Sorted, hidden: string): string => (column === shown ? 'num' : `num ${hidden}`);
-  return ['', '', 'c3', 'c3', 'num c3', number('in', 'c3'), number('out', 'c2'), number('waiting', 'c2')];
+  return [
+    '',
+    '',
+    'c3',
+    'c3',
+    'num c3',
+    number('publishedPerSecond', 'c3'),
+    number('deliveredPerSecond', 'c2'),
+    number('queuedMessages', 'c2'),
+  ];
 }
 
 interface ClientTableProps {
@@ -192,11 +193,11 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
           <Gap rows={from} />
           {items.slice(from, to).map((client, offset) => (
             <Row
-              key={client.id}
+              key={client.clientId}
               client={client}
               classes={classes}
               index={from + offset}
-              isChosen={client.id === chosen}
+              isChosen={client.clientId === chosen}
             />
           ))}
           <Gap rows={items.length - to} />
@@ -208,7 +209,7 @@ function ClientTable({ list, chosen, sorted, onSort }: ClientTableProps): JSX.El
       {list.isLoaded && items.length === 0 && (
         <p class="tools">No client matches. Only clients that are connected or have a session are listed.</p>
       )}
-      {list.error && <p class="tools lost-t">{list.error}</p>}
+      {list.error && <p class="tools lost-t">{list.error.message}</p>}
     </div>
   );
 }
@@ -223,14 +224,14 @@ function Gap({ rows }: { rows: number }): JSX.Element | null {
 }
 
 interface RowProps {
-  readonly client: ClientRow;
+  readonly client: ClientSummary;
   readonly classes: readonly string[];
   readonly index: number;
   readonly isChosen: boolean;
 }
 
 function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
-  const { id, node, user, address, waiting } = client;
+  const { clientId: id, nodeId, username, remoteAddress: address, queuedMessages } = client;
   return (
     <tr data-row={index} class={isChosen ? 'on' : ''} onClick={() => navigate('clients', { id })}>
       <td>
@@ -240,20 +241,20 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       </td>
       <td>
         {/* The number of queued messages has its own column. */}
-        <State client={client.state === 'away' ? { ...client, say: 'offline' } : client} />
+        <State client={{ state: client.state, queuedMessages: 0 }} />
       </td>
-      <td class={classes[2]}>{user}</td>
+      <td class={classes[2]}>{username}</td>
       <td class={classes[3]} title={address}>
         {address ?? '–'}
       </td>
-      <td class={classes[4]}>{node}</td>
+      <td class={classes[4]}>{nodeId}</td>
       <td class={classes[5]}>
-        <Rate value={client.in} />
+        <Rate value={client.publishedPerSecond} />
       </td>
       <td class={classes[6]}>
-        <Rate value={client.out} />
+        <Rate value={client.deliveredPerSecond} />
       </td>
-      <td class={classes[7]}>{waiting ? formatInteger(waiting) : ''}</td>
+      <td class={classes[7]}>{queuedMessages ? formatInteger(queuedMessages) : ''}</td>
     </tr>
   );
 }
@@ -262,7 +263,7 @@ function Rate({ value }: { value: number | undefined }): JSX.Element {
   return <span class={value ? '' : 'dim'}>{value === undefined ? '' : formatCompact(value)}</span>;
 }
 
-function NoClient({ state }: { state: Overview }): JSX.Element {
+function NoClient({ state }: { state: OverviewState }): JSX.Element {
   return (
     <>
       <Problems />

@@ -5,28 +5,35 @@ import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { Name } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
-import type { ApiEvent, EventKind, Events as EventsAnswer } from '../data/api-types.js';
+import type { BrokerEvent, EventList, EventType } from '../data/api-types.js';
 import { outage, subscribe } from '../data/live-stream.js';
 import { recentEvents } from '../data/recent-events-store.js';
 import { enumParam, link } from '../data/router.js';
 import { clockSeconds } from '../format.js';
 
-type Kind = 'all' | EventKind;
+type Kind = 'all' | EventType;
 const KINDS: readonly (readonly [Kind, string])[] = [
   ['all', 'All'],
   ['dropped', 'Dropped'],
   ['refused', 'Refused'],
-  ['closed', 'Closed'],
-  ['limit', 'Limits'],
-  ['silent', 'Silent'],
+  ['disconnectedByBroker', 'Closed'],
+  ['limitReached', 'Limits'],
+  ['topicSilent', 'Silent'],
   ['connected', 'Connected'],
 ];
+
+const LABELS: Partial<Record<EventType, string>> = {
+  disconnectedByBroker: 'closed',
+  takenOver: 'taken over',
+  limitReached: 'limit',
+  topicSilent: 'silent',
+};
 
 const PAGE_SIZE = 100;
 
 export function Events(): JSX.Element {
   const [kind, setKind] = enumParam<Kind>('show', ['all', ...KINDS.map(([value]) => value)]);
-  const [data, setData] = useState<EventsAnswer>();
+  const [data, setData] = useState<EventList>();
   const [error, setError] = useState<string>();
   const newest = recentEvents.value?.[0]?.id;
   const isDown = outage.value !== undefined;
@@ -34,20 +41,20 @@ export function Events(): JSX.Element {
   // Refetch after a new event or an outage.
   useEffect(() => {
     const abort = new AbortController();
-    const query = { limit: PAGE_SIZE, ...(kind !== 'all' && { kind }) };
-    const show = (response: EventsAnswer): void => {
+    const query = { limit: PAGE_SIZE, ...(kind !== 'all' && { type: kind }) };
+    const show = (response: EventList): void => {
       setData(response);
       setError(undefined);
     };
-    get<EventsAnswer>('/events', query, abort.signal).then(show, (failed) => {
+    get<EventList>('/events', query, abort.signal).then(show, (failed) => {
       if (!abort.signal.aborted) setError(failed.message);
     });
     return () => abort.abort();
   }, [kind, newest, isDown]);
   const more = async (): Promise<void> => {
-    if (!data?.next) return;
-    const query = { limit: PAGE_SIZE, after: data.next, ...(kind !== 'all' && { kind }) };
-    const older = await get<EventsAnswer>('/events', query);
+    if (!data?.nextCursor) return;
+    const query = { limit: PAGE_SIZE, cursor: data.nextCursor, ...(kind !== 'all' && { type: kind }) };
+    const older = await get<EventList>('/events', query);
     setData({ ...older, items: [...data.items, ...older.items] });
   };
   return (
@@ -61,7 +68,7 @@ export function Events(): JSX.Element {
       {error && <p class="lost-t">{error}</p>}
       {data && data.items.length > 0 && <EventTable events={data.items} />}
       <div class="row after">
-        {data?.next && (
+        {data?.nextCursor && (
           <button type="button" onClick={more}>
             Older events
           </button>
@@ -72,7 +79,7 @@ export function Events(): JSX.Element {
   );
 }
 
-export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Element {
+export function EventTable({ events }: { events: readonly BrokerEvent[] }): JSX.Element {
   return (
     <table class="stack brief">
       <thead>
@@ -87,19 +94,21 @@ export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Ele
         {events.map((event) => (
           <tr key={event.id}>
             <td class="dim" data-t="Time">
-              {clockSeconds(event.lastMs)}
+              {clockSeconds(event.lastOccurredAt)}
             </td>
-            <td data-t="Kind">{event.kind === 'left' ? 'disconnected' : event.kind}</td>
+            <td data-t="Kind">{LABELS[event.type] ?? event.type}</td>
             <td data-t="Client" class="who">
-              {event.client !== undefined && (
-                <a href={link('clients', { id: event.client })}>
-                  <Name text={event.client} />
+              {event.clientId !== undefined && (
+                <a href={link('clients', { id: event.clientId })}>
+                  <Name text={event.clientId} />
                 </a>
               )}
             </td>
             <td>
-              {event.say} {event.kind === 'silent' && <a href={link('watch')}>Show topics</a>}
-              {event.kind !== 'silent' && event.topic !== undefined && <a href={whyOf(event)}>Troubleshoot</a>}
+              {event.message} {event.type === 'topicSilent' && <a href={link('watch')}>Show topics</a>}
+              {event.type !== 'topicSilent' && event.topic !== undefined && (
+                <a href={troubleshootLink(event)}>Troubleshoot</a>
+              )}
             </td>
           </tr>
         ))}
@@ -108,5 +117,9 @@ export function EventTable({ events }: { events: readonly ApiEvent[] }): JSX.Ele
   );
 }
 
-const whyOf = ({ client, kind, topic }: ApiEvent): string =>
-  link('why', { client, does: kind === 'refused' || kind === 'limit' ? 'publish' : 'get', topic });
+const troubleshootLink = ({ clientId, type, topic }: BrokerEvent): string =>
+  link('why', {
+    client: clientId,
+    action: type === 'refused' || type === 'limitReached' ? 'publish' : 'receive',
+    topic,
+  });

@@ -7,7 +7,7 @@ export function LoginPage(): JSX.Element {
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    await logIn({ name: String(form.get('name')), password: String(form.get('password')) });
+    await logIn({ username: String(form.get('name')), password: String(form.get('password')) });
   };
   return (
     <main class="login">

@@ -3,13 +3,15 @@ import { useEffect } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
 import { NodeState } from '../components/node-state-badge.js';
 import { Problems } from '../components/problem-banner.js';
-import { post } from '../data/api-client.js';
-import type { Done, NodeRow } from '../data/api-types.js';
+import { change } from '../data/api-client.js';
+import type { NodeSummary } from '../data/api-types.js';
 import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { overview } from '../data/overview.js';
 import { formatInteger, plural } from '../format.js';
+import { Backups } from './backups.js';
 import { Bridges } from './bridges.js';
+import { Members, Replication } from './cluster-status.js';
 import { Settings } from './settings.js';
 
 export function Nodes(): JSX.Element {
@@ -41,28 +43,31 @@ export function Nodes(): JSX.Element {
         </thead>
         <tbody>
           {nodes.map((row) => (
-            <NodeLine key={row.node} row={row} canDrain={hasRole('operate') && nodes.length > 1} />
+            <NodeLine key={row.nodeId} row={row} canDrain={hasRole('operate') && nodes.length > 1} />
           ))}
         </tbody>
       </table>
+      <Members />
+      <Replication />
       <Bridges />
+      <Backups />
       {hasRole('admin') && <Settings />}
     </>
   );
 }
 
-function NodeLine({ row, canDrain }: { row: NodeRow; canDrain: boolean }): JSX.Element {
-  const { node, isReady, isDrained, roles, metaRole, clients, diskUsed, version } = row;
+function NodeLine({ row, canDrain }: { row: NodeSummary; canDrain: boolean }): JSX.Element {
+  const { nodeId, ready, drained, roles, connectedClients: clients, diskUsageRatio: diskUsed, version } = row;
   return (
-    <tr class={isReady || isDrained ? '' : 'gone'}>
+    <tr class={ready || drained ? '' : 'gone'}>
       <td>
-        <b>node {node}</b>
+        <b>node {nodeId}</b>
       </td>
       <td data-t="State">
-        <NodeState row={row} />
+        <NodeState node={row} />
       </td>
       <td data-t="Roles">
-        {roles.map((role) => (role === 'meta' && metaRole ? `meta (${metaRole})` : role)).join(', ')}
+        {roles.map((role) => (role === 'meta' && row.metadataRole ? `meta (${row.metadataRole})` : role)).join(', ')}
       </td>
       <td class="num" data-t="Clients">
         {clients === undefined ? '–' : formatInteger(clients)}
@@ -79,23 +84,22 @@ function NodeLine({ row, canDrain }: { row: NodeRow; canDrain: boolean }): JSX.E
 }
 
 /** The button that drains a node or returns it to service. */
-function DrainButton({ row: { node, clients = 0, isDrained } }: { row: NodeRow }): JSX.Element {
-  const command = (does: 'drain' | 'serve') => async (): Promise<string> =>
-    (await post<Done>('/broker', { node, does })).say;
-  if (isDrained)
+function DrainButton({ row: { nodeId, connectedClients: clients = 0, drained } }: { row: NodeSummary }): JSX.Element {
+  const command = (action: 'drain' | 'resume') => () => change('POST', `/nodes/{nodeId}/${action}`, { nodeId });
+  if (drained)
     return (
       <Confirm
         label="Resume…"
-        question={`Node ${node} will accept clients again.`}
+        question={`Node ${nodeId} will accept clients again.`}
         verb="Resume"
-        act={command('serve')}
+        act={command('resume')}
       />
     );
   return (
     <Confirm
       label="Drain…"
-      question={`Node ${node} will stop accepting clients and move its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
-      verb={`Drain node ${node}`}
+      question={`Node ${nodeId} will stop accepting clients and move its ${plural(clients, 'client')} to the other nodes. They keep their sessions, and no message is lost.`}
+      verb={`Drain node ${nodeId}`}
       act={command('drain')}
     />
   );

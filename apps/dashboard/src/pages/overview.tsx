@@ -9,13 +9,13 @@ import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
 import { NodeState } from '../components/node-state-badge.js';
 import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
-import type { ApiEvent, Figures, Overview as State } from '../data/api-types.js';
+import type { BrokerEvent, Metrics, MetricsHistory } from '../data/api-types.js';
 import { demo, startDemo, stopDemo } from '../data/demo-publisher.js';
 import { clientOptions } from '../data/example-command-options.js';
 import { diagramOf, EXAMPLE, flow } from '../data/flow-diagram-model.js';
 import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
-import { overview } from '../data/overview.js';
+import { overview, type OverviewState as State, toHistory } from '../data/overview.js';
 import { recentEvents } from '../data/recent-events-store.js';
 import { link, type Page } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
@@ -26,11 +26,13 @@ export function Overview(): JSX.Element {
   const isDemo = demo.value.isRunning;
   useEffect(() => {
     flow.value = undefined; // discard stale data from another page
-    subscribe({ parts: ['events', 'flow'], filter: isDemo ? 'demo/#' : '#', group: true });
+    subscribe({ parts: ['events', 'flow'], topicFilter: isDemo ? 'demo/#' : '#', groupPublishers: true });
   }, [isDemo]);
   if (!state) return <Problems />;
-  const wasUsed = [...state.history.points, state.now].some((point) => point.clients || point.in);
-  const isUnused = !isDemo && !wasUsed && !state.away && state.missing.length === 0;
+  const wasUsed = [...state.history.points, state.metrics].some(
+    (point) => point.connectedClients || point.publishedPerSecond,
+  );
+  const isUnused = !isDemo && !wasUsed && !state.offlineSessions && state.unreachableNodes.length === 0;
   return isUnused ? <Welcome state={state} /> : <ActiveOverview state={state} />;
 }
 
@@ -40,9 +42,9 @@ function Welcome({ state }: { state: State }): JSX.Element {
     <>
       <Problems all />
       <div class="first">
-        <h1>{state.nodes.some(({ isReady }) => isReady) && 'The broker is running. '}No client is connected.</h1>
+        <h1>{state.nodes.some(({ ready }) => ready) && 'The broker is running. '}No client is connected.</h1>
         <FirstSteps state={state} />
-        {state.backup?.last && <LastBackup backup={state.backup} />}
+        {state.backup?.lastSuccess && <LastBackup backup={state.backup} />}
         <h2>What you will see here</h2>
         <FlowDiagram flow={EXAMPLE} label="Example of publishers and subscribers" />
       </div>
@@ -51,14 +53,14 @@ function Welcome({ state }: { state: State }): JSX.Element {
 }
 
 /** Shows the listener address and two ways to produce the first messages. */
-export function FirstSteps({ state: { mqtt, anonymous } }: { state: State }): JSX.Element {
-  const [url] = mqtt;
+export function FirstSteps({ state: { listeners, authenticationPolicy } }: { state: State }): JSX.Element {
+  const [url] = listeners;
   if (url === undefined)
     return <p>This node is not accepting clients. Open the dashboard of an active broker to see its address.</p>;
   return (
     <>
       <p>
-        Clients connect to <code>{url}</code>. Allowed clients: {anonymous}.
+        Clients connect to <code>{url}</code>. Allowed clients: {authenticationPolicy}.
       </p>
       <div class="two">
         <div>
@@ -114,8 +116,8 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
         ) : (
           <NoFlow state={state} />
         )}
-        {isDemo && state.mqtt[0] && <DemoGuide url={state.mqtt[0]} />}
-        {hasFlow && !isDemo && shown.topics.every(({ path }) => path === 'demo') && hasRole('operate') && (
+        {isDemo && state.listeners[0] && <DemoGuide url={state.listeners[0]} />}
+        {hasFlow && !isDemo && shown.topics.every(({ topic }) => topic === 'demo') && hasRole('operate') && (
           <button type="button" class="plain" onClick={startDemo}>
             Start the demo
           </button>
@@ -133,13 +135,13 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
  * The placeholder for an empty flow diagram. The diagram may be empty despite traffic, because the nodes start tracking
  * publishers only when it is opened.
  */
-function NoFlow({ state: { now } }: { state: State }): JSX.Element {
-  if (flow.value === undefined || now.in !== 0 || demo.value.isRunning)
+function NoFlow({ state: { metrics } }: { state: State }): JSX.Element {
+  if (flow.value === undefined || metrics.publishedPerSecond !== 0 || demo.value.isRunning)
     return <p class="dim pending">Waiting for messages …</p>;
   return (
     <p class="pending">
-      {now.clients === 1 ? '1 client is' : `${plural(now.clients ?? 0, 'client')} are`} connected. No messages are being
-      published.{' '}
+      {metrics.connectedClients === 1 ? '1 client is' : `${plural(metrics.connectedClients ?? 0, 'client')} are`}{' '}
+      connected. No messages are being published.{' '}
       {hasRole('operate') && (
         <>
           <a href={link('topics')}>Publish a message</a> to see which clients receive it, or{' '}
@@ -171,7 +173,7 @@ function DemoGuide({ url }: { url: string }): JSX.Element {
 }
 
 interface FigureKind {
-  readonly name: keyof Figures;
+  readonly name: keyof Metrics;
   readonly label: string;
   readonly unit: string;
   readonly page: Page;
@@ -181,10 +183,10 @@ interface FigureKind {
 const rate = (value: number): string => (value < 10 ? formatCompact(value) : formatInteger(value));
 
 const FIGURES: readonly FigureKind[] = [
-  { name: 'clients', label: 'Clients', unit: '', page: 'clients', show: formatInteger },
-  { name: 'in', label: 'Messages in', unit: '/s', page: 'topics', show: rate },
-  { name: 'out', label: 'Messages out', unit: '/s', page: 'clients', show: rate },
-  { name: 'ackMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
+  { name: 'connectedClients', label: 'Clients', unit: '', page: 'clients', show: formatInteger },
+  { name: 'publishedPerSecond', label: 'Messages in', unit: '/s', page: 'topics', show: rate },
+  { name: 'deliveredPerSecond', label: 'Messages out', unit: '/s', page: 'clients', show: rate },
+  { name: 'ackLatencyMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
 ];
 
 type Span = '15min' | 'day';
@@ -208,18 +210,18 @@ function FigureRow({ state }: { state: State }): JSX.Element {
 }
 
 function DayFigures({ state }: { state: State }): JSX.Element {
-  const { data } = usePolling<State>('/overview?history=day', 60_000);
-  const history = data?.history ?? { ...state.history, points: [] };
+  const { data } = usePolling<MetricsHistory>('/metrics/history', { range: '24h' }, 60_000);
+  const history = data ? toHistory(data, state) : { ...state.history, points: [] };
   return <Trends state={{ ...state, history }} lengthMs={LENGTH_MS.day} />;
 }
 
 /** Describes how far back the history is complete. A node holds its history in memory, and loses it on restart. */
 function historyNote({ history, nodes }: State, lengthMs: number): string {
-  const late = history.begins.filter(({ atMs }) => atMs > nowMs.value - lengthMs);
-  const last = late.toSorted((one, other) => other.atMs - one.atMs)[0];
+  const late = history.recentlyStartedNodes.filter(({ startedAt }) => Date.parse(startedAt) > nowMs.value - lengthMs);
+  const last = late.toSorted((one, other) => Date.parse(other.startedAt) - Date.parse(one.startedAt))[0];
   if (!last) return '';
-  const since = clockTime(last.atMs, nowMs.value);
-  return nodes.length === 1 ? `Data since ${since}` : `Complete since ${since}, when node ${last.node} started`;
+  const since = clockTime(last.startedAt, nowMs.value);
+  return nodes.length === 1 ? `Data since ${since}` : `Complete since ${since}, when node ${last.nodeId} started`;
 }
 
 function Trends({ state, lengthMs }: { state: State; lengthMs: number }): JSX.Element {
@@ -252,14 +254,16 @@ interface FigureProps {
  * least a fifth of the time range.
  */
 function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
-  const { points, everyMs, endMs } = state.history;
-  const unknown = Array.from({ length: Math.max(0, lengthMs / everyMs / 5 - points.length) }, () => null);
+  const { points, intervalMs, endMs } = state.history;
+  const unknown = Array.from({ length: Math.max(0, lengthMs / intervalMs / 5 - points.length) }, () => null);
   const values = [...unknown, ...points.map((point) => point[kind.name])];
-  const now = state.now[kind.name];
-  const silentMs = state.nodes.flatMap(({ isReady, sinceMs }) => (isReady || sinceMs === undefined ? [] : [sinceMs]));
+  const now = state.metrics[kind.name];
+  const outagesMs = state.nodes.flatMap(({ unreachableSince: since }) =>
+    since === undefined ? [] : [Date.parse(since)],
+  );
   const index = read === undefined ? -1 : Math.round(read * (values.length - 1));
   const then = values[index];
-  const time = clockTime(endMs - (values.length - 1 - index) * everyMs, endMs);
+  const time = clockTime(endMs - (values.length - 1 - index) * intervalMs, endMs);
   const x = (read ?? 0) * TREND.width;
   return (
     <a class="figure" href={link(kind.page)}>
@@ -274,8 +278,8 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
       <svg viewBox="0 0 300 40" preserveAspectRatio="none" aria-hidden="true">
         <line class="base" x2="300" y1="39.5" y2="39.5" />
         {values.some((value) => value) && <path class="spark" d={linePath(values, TREND)} />}
-        {silentMs.map((atMs) => {
-          const markX = TREND.width * (1 - (endMs - atMs) / everyMs / (values.length - 1));
+        {outagesMs.map((atMs) => {
+          const markX = TREND.width * (1 - (endMs - atMs) / intervalMs / (values.length - 1));
           return markX > 0 && <line class="mark" key={atMs} x1={markX} x2={markX} y2="40" />;
         })}
         {read !== undefined && <line class="hair" x1={x} x2={x} y2="40" />}
@@ -303,15 +307,17 @@ function NodeSummary({ state }: { state: State }): JSX.Element {
         </thead>
         <tbody>
           {state.nodes.map((node) => (
-            <tr key={node.node}>
+            <tr key={node.nodeId}>
               <td>
-                <a href={link('nodes')}>node {node.node}</a>
+                <a href={link('nodes')}>node {node.nodeId}</a>
               </td>
               <td>
-                <NodeState row={node} />
+                <NodeState node={node} />
               </td>
-              <td class="num">{node.clients === undefined ? '–' : formatInteger(node.clients)}</td>
-              <td class="num">{node.diskUsed === undefined ? '–' : `${Math.round(node.diskUsed * 100)} %`}</td>
+              <td class="num">{node.connectedClients === undefined ? '–' : formatInteger(node.connectedClients)}</td>
+              <td class="num">
+                {node.diskUsageRatio === undefined ? '–' : `${Math.round(node.diskUsageRatio * 100)} %`}
+              </td>
             </tr>
           ))}
         </tbody>
@@ -321,20 +327,25 @@ function NodeSummary({ state }: { state: State }): JSX.Element {
   );
 }
 
-function LastBackup({ backup: { last } }: { backup: NonNullable<State['backup']> }): JSX.Element {
-  if (!last) return <p class="backup dim after">Last backup: none</p>;
+function LastBackup({ backup: { lastSuccess: last } }: { backup: NonNullable<State['backup']> }): JSX.Element {
+  if (!last)
+    return (
+      <p class="backup dim after">
+        Last backup: none. <a href={link('nodes')}>Set up backups</a>
+      </p>
+    );
   return (
     <p class="backup after">
-      <span class="dim">Last backup:</span> {ago(last.createdMs, nowMs.value)}
+      <span class="dim">Last backup:</span> {ago(last.createdAt, nowMs.value)}
       <span class="dim">
         , in <code>{last.location}</code>
-        {last.restoredMs !== undefined && `. This cluster was restored from it ${ago(last.restoredMs, nowMs.value)}.`}
+        {last.restoredAt !== undefined && `. This cluster was restored from it ${ago(last.restoredAt, nowMs.value)}.`}
       </span>
     </p>
   );
 }
 
-function RecentEvents({ events }: { events: readonly ApiEvent[] | undefined }): JSX.Element {
+function RecentEvents({ events }: { events: readonly BrokerEvent[] | undefined }): JSX.Element {
   return (
     <section>
       <div class="title">

@@ -1,32 +1,28 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { post } from '../data/api-client.js';
-import type { Reloaded, Settings as SettingsAnswer } from '../data/api-types.js';
+import { ErrorText } from '../components/error-text.js';
+import { change } from '../data/api-client.js';
+import type { SettingList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
 
 /** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {
-  const { data, error, refetch } = usePolling<SettingsAnswer>('/settings');
+  const { data, error, refetch } = usePolling<SettingList>('/settings');
   const [status, setStatus] = useState('');
   const reload = async (): Promise<void> => {
-    setStatus(
-      await post<Reloaded>('/reload', {}).then(
-        (reloaded) => reloaded.say,
-        (failed: Error) => failed.message,
-      ),
-    );
+    setStatus(await change('POST', '/reload').catch((failed: Error) => failed.message));
     refetch();
   };
   return (
     <section>
       <div class="title">
-        <h2>Settings{data && ` of node ${data.node}`}</h2>
+        <h2>Settings{data && ` of node ${data.nodeId}`}</h2>
         <button type="button" class="plain push" onClick={reload}>
           Reload configuration
         </button>
       </div>
       <p role="status">{status}</p>
-      {error && <p class="lost-t">{error}</p>}
+      <ErrorText error={error} />
       {data?.items.length === 0 ? (
         <p class="dim">All settings have their default values.</p>
       ) : (
@@ -39,7 +35,7 @@ export function Settings(): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {data?.items.map(({ key, value, from }) => (
+            {data?.items.map(({ key, value, source }) => (
               <tr key={key}>
                 <td class="setting-name">
                   <code>{key}</code>
@@ -50,7 +46,7 @@ export function Settings(): JSX.Element {
                   </code>
                 </td>
                 <td class="dim" data-t="Source">
-                  {from}
+                  {source}
                 </td>
               </tr>
             ))}

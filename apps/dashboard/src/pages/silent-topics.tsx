@@ -1,28 +1,39 @@
 import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
+import { ErrorText } from '../components/error-text.js';
 import { Problems } from '../components/problem-banner.js';
 import { Name } from '../components/truncated-name.js';
-import { post } from '../data/api-client.js';
-import type { SilentTopics as Answer, Done } from '../data/api-types.js';
+import { change, dryRun } from '../data/api-client.js';
+import type { SilentTopicList } from '../data/api-types.js';
+import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { link } from '../data/router.js';
-import { usePolling } from '../data/use-polling.js';
+import { useWholeList } from '../data/use-polling.js';
 import { plural, truncateMiddle } from '../format.js';
-
-const FORGET = {
-  label: 'Forget…',
-  verb: 'Forget',
-  question:
-    'The alarm is cleared, and the topic is not watched until you resume it. A topic with a configured limit is watched again from its next message.',
-};
-const RESUME = { label: 'Resume…', verb: 'Resume', question: 'Its limit is learned again from its next messages.' };
+import { WatchedTopics } from './watched-topics.js';
 
 function useSilentTopics() {
-  const { data, error, refetch } = usePolling<Answer>('/silent', 3_000);
-  const button = (action: 'forget' | 'resume', filter: string): JSX.Element | false => {
-    const act = async () => (await post<Done>(`/silent/${action}`, { filter }).finally(refetch)).say;
-    return hasRole('operate') && <Confirm {...(action === 'forget' ? FORGET : RESUME)} isPlain act={act} />;
-  };
+  const { data, error, refetch } = useWholeList<SilentTopicList>('/silent-topics', 3_000);
+  const button = (action: 'forget' | 'resume', topicFilter: string): JSX.Element | false =>
+    hasRole('operate') &&
+    (action === 'forget' ? (
+      <Confirm
+        label="Forget…"
+        isPlain
+        preview={() => dryRun('DELETE', '/watched-topics', { topicFilter })}
+        verb="Forget"
+        act={() => change('DELETE', '/watched-topics', { topicFilter }).finally(refetch)}
+      />
+    ) : (
+      <Confirm
+        label="Resume…"
+        isPlain
+        question="Its limit is learned again from its next messages."
+        verb="Resume"
+        act={() => change('POST', '/watched-topics/resume', { topicFilter }).finally(refetch)}
+      />
+    ));
   return { data, error, button };
 }
 
@@ -32,18 +43,18 @@ export function TopicSilence({ name }: { name: string }): JSX.Element | null {
   const rows = data?.items.flatMap(({ clientId, topics }) => topics.map((row) => ({ ...row, clientId }))) ?? [];
   const own = rows.find(({ topic }) => topic === name);
   const below = rows.filter(({ topic }) => topic.startsWith(`${name}/`)).length;
-  const isDismissed = data?.dismissed?.includes(name);
-  if (own === undefined && !isDismissed && below === 0) return null;
+  const isForgotten = data?.forgottenTopics?.includes(name);
+  if (own === undefined && !isForgotten && below === 0) return null;
   return (
     <div class="silence of-topic">
       {own && (
         <section aria-label="Alarm">
           <div class="row">
             <div>
-              <p class="st lost lost-t">This topic has been {own.say}</p>
+              <p class="st lost lost-t">This topic has been {own.message}</p>
               <p>
-                Last published {new Date(own.lastPublishedAtMs).toLocaleString()} by{' '}
-                {own.clientId === '' ? (
+                Last published {new Date(own.lastPublishedAt).toLocaleString()} by{' '}
+                {own.clientId === undefined ? (
                   'the HTTP API or a plug-in'
                 ) : (
                   <a href={link('clients', { id: own.clientId })}>
@@ -56,7 +67,7 @@ export function TopicSilence({ name }: { name: string }): JSX.Element | null {
           </div>
         </section>
       )}
-      {isDismissed && (
+      {isForgotten && (
         <section>
           <div class="row">
             <div>This topic was forgotten, so it raises no alarm when it stops.</div>
@@ -75,38 +86,43 @@ export function TopicSilence({ name }: { name: string }): JSX.Element | null {
 
 export function SilentTopics(): JSX.Element {
   const { data, error, button } = useSilentTopics();
-  const missing = (data?.missing ?? []).map(({ node, reason }) => `Node ${node} did not respond: ${reason}`);
+  useEffect(() => subscribe({ parts: [] }), []);
+  const unreachable = (data?.unreachableNodes ?? []).map(
+    ({ nodeId, reason }) => `Node ${nodeId} did not respond: ${reason}`,
+  );
   return (
     <div class="silence">
       <Problems />
-      <h1>{data?.say ?? 'Silent topics'}</h1>
+      <h1>{data?.message ?? 'Silent topics'}</h1>
       <p class="dim">
         A topic is silent after twice its longest gap of the last seven days, or after the time set in{' '}
         <code>mqtt.topics.watch</code>. A bridge can forward the alarms with <code>out = ["$silent/#"]</code>.
       </p>
-      {error && <p class="lost-t">{error}</p>}
+      <ErrorText error={error} />
       {data?.items.map(({ clientId, topicCount, topics }) => (
         <section key={topics[0]?.topic}>
           <div class="title">
-            <h2>{clientId === '' ? 'The HTTP API or a plug-in' : nameLink(clientId, 'clients', { id: clientId })}</h2>
+            <h2>
+              {clientId === undefined ? 'The HTTP API or a plug-in' : nameLink(clientId, 'clients', { id: clientId })}
+            </h2>
             <span class="st lost lost-t">{plural(topicCount, 'silent topic')}</span>
           </div>
-          {topics.map(({ topic, say }) => (
+          {topics.map(({ topic, message }) => (
             <div key={topic} class="row">
               <b>{nameLink(topic, 'topics', { name: topic })}</b>
-              <span>{say}</span>
+              <span>{message}</span>
               {button('forget', topic)}
             </div>
           ))}
         </section>
       ))}
-      {data?.dismissed?.[0] !== undefined && (
+      {data?.forgottenTopics?.[0] !== undefined && (
         <section>
           <div class="title">
             <h2>Forgotten topics</h2>
             <span class="dim">not watched</span>
           </div>
-          {data.dismissed.map((topic) => (
+          {data.forgottenTopics.map((topic) => (
             <div key={topic} class="row">
               <b>{nameLink(topic, 'topics', { name: topic })}</b>
               {button('resume', topic)}
@@ -114,11 +130,12 @@ export function SilentTopics(): JSX.Element {
           ))}
         </section>
       )}
-      {[...missing, ...(data?.notes ?? [])].map((note) => (
+      {[...unreachable, ...(data?.notes ?? [])].map((note) => (
         <p key={note} class="after">
           {note}
         </p>
       ))}
+      {data && data.state !== 'off' && <WatchedTopics />}
     </div>
   );
 }

@@ -11,16 +11,18 @@ import { PinnedCharts } from '../components/pinned-charts.js';
 import { PublishForm } from '../components/publish-form.js';
 import { Retained } from '../components/retained-messages.js';
 import { Sparkline } from '../components/sparkline.js';
-import type { Topic, TopicMessage, TopicRow } from '../data/api-types.js';
+import type { Message, Topic, TopicSummary } from '../data/api-types.js';
 import { diagramOf, flow } from '../data/flow-diagram-model.js';
 import { listen } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
+import { textOf } from '../data/payload-encoding.js';
 import { byInterest, unitOf } from '../data/payload-field-ranking.js';
 import { diffParts, FIELDS_MAX, type Field, fieldsOf, isJson, PATH_SEPARATOR } from '../data/payload-fields.js';
 import { link, route, updateQuery } from '../data/router.js';
 import { varies } from '../data/topic-tree.js';
-import { ago, bytes, clockSeconds, formatCompact, plural, truncateMiddle } from '../format.js';
+import { ago, bytes, formatCompact, plural, preciseTime, truncateMiddle } from '../format.js';
 import { TopicSilence } from './silent-topics.js';
+import { WatchStatus } from './watched-topics.js';
 
 const SPAN_MS = 180_000;
 const MESSAGES_MAX = 2000;
@@ -28,25 +30,25 @@ const MESSAGES_SHOWN = 12;
 
 /** The selected topic: its state on the broker, and the messages since it was opened, newest first. */
 const topic = signal<Topic | undefined>();
-const messages = signal<readonly TopicMessage[]>([]);
+const messages = signal<readonly Message[]>([]);
 /** The number of messages that the live stream skipped because they arrived too fast. */
 const skipped = signal(0);
 listen({
   topic: (now) => {
     topic.value = now;
   },
-  messages: ({ items, more }) => {
-    skipped.value += more;
+  messages: ({ items, skippedMessages }) => {
+    skipped.value += skippedMessages;
     const oldest = Date.now() - SPAN_MS;
     messages.value = [...items.toReversed(), ...messages.value]
-      .filter((message) => message.atMs > oldest)
+      .filter((message) => Date.parse(message.publishedAt) > oldest)
       .slice(0, MESSAGES_MAX);
   },
 });
 
 interface TopicDetailProps {
   readonly name: string;
-  readonly row: TopicRow | undefined;
+  readonly row: TopicSummary | undefined;
   /** Returns the readings that the tree has collected for a field. The chart starts with them. */
   readonly readings: (field: string) => readonly Point[];
 }
@@ -60,10 +62,10 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
     skipped.value = 0;
     flow.value = undefined;
   }, []);
-  const known = topic.value?.name === name ? topic.value : undefined;
+  const known = topic.value?.topic === name ? topic.value : undefined;
   const last = known && newestOf(known);
   const currentFlow = flow.value;
-  const isBranch = row?.isBranch ?? false;
+  const isBranch = row?.hasSubtopics ?? false;
   return (
     <>
       <a class="back" href={link('topics')}>
@@ -77,7 +79,7 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
               Publish
             </button>
           )}
-          <a class="button" href={link('why', { does: 'get', topic: name })}>
+          <a class="button" href={link('why', { topic: name })}>
             Troubleshoot
           </a>
         </div>
@@ -85,15 +87,16 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
       {isPublishing && (
         <PublishForm
           topic={isBranch && !last ? `${name}/` : name}
-          text={last?.payload.isCut ? '' : (last?.payload.text ?? '')}
+          text={(last && !last.payload.truncated && textOf(last.payload)) || ''}
         />
       )}
       <TopicSilence name={name} />
       {last ? (
-        <Value topicName={name} message={last} isRetained={known?.retained !== undefined} readings={readings} />
+        <Value topicName={name} message={last} isRetained={known?.retainedMessage !== undefined} readings={readings} />
       ) : (
         <NoMessage row={row} isKnown={known !== undefined} />
       )}
+      <WatchStatus topic={name} />
       <PinnedCharts besides={name} />
       <div class="beside">
         {currentFlow && currentFlow.topics.length > 0 && (
@@ -113,11 +116,11 @@ export function TopicDetail({ name, row, readings }: TopicDetailProps): JSX.Elem
 }
 
 /** Returns the latest message. If it is truncated, the retained copy may have the complete payload. */
-function newestOf({ last, retained }: Topic): TopicMessage | undefined {
-  const isSame = last?.isRetained && last.payload.bytes === retained?.payload.bytes;
-  return isSame && last.payload.isCut
+function newestOf({ lastMessage: last, retainedMessage: retained }: Topic): Message | undefined {
+  const isSame = last?.retain && last.payload.sizeBytes === retained?.payload.sizeBytes;
+  return isSame && last.payload.truncated
     ? { ...last, payload: retained.payload }
-    : (last ?? (retained && { ...retained, isRetained: true }));
+    : (last ?? (retained && { ...retained, retain: true }));
 }
 
 function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): JSX.Element {
@@ -147,16 +150,16 @@ function PathAndName({ name, isBranch }: { name: string; isBranch: boolean }): J
  * Shown for a branch that has no message of its own. Also shown for a topic that has had no message since tracking
  * started.
  */
-function NoMessage({ row, isKnown }: { row: TopicRow | undefined; isKnown: boolean }): JSX.Element | null {
+function NoMessage({ row, isKnown }: { row: TopicSummary | undefined; isKnown: boolean }): JSX.Element | null {
   if (!row && !isKnown) return null;
   if (!row) return <p>This topic has no retained message, and none has been published since the page was opened.</p>;
   return (
     <div class="value">
-      <strong>{formatCompact(row.rate)}</strong>
+      <strong>{formatCompact(row.messagesPerSecond)}</strong>
       <p>
         messages per second
         <br />
-        in {plural(row.topics, 'topic')}
+        in {plural(row.topicCount, 'topic')}
       </p>
     </div>
   );
@@ -164,7 +167,7 @@ function NoMessage({ row, isKnown }: { row: TopicRow | undefined; isKnown: boole
 
 interface ValueProps {
   readonly topicName: string;
-  readonly message: TopicMessage;
+  readonly message: Message;
   readonly isRetained: boolean;
   readonly readings: (field: string) => readonly Point[];
 }
@@ -181,23 +184,24 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
       <div class="value">
         {single && <strong class={single.text.length > 12 ? 'many' : ''}>{single.text}</strong>}
         <p>
-          {ago(message.atMs, nowMs.value)}
-          {message.publisher && (
+          {ago(message.publishedAt, nowMs.value)}
+          {message.clientId && (
             <>
               {' '}
               by{' '}
-              <a href={link('clients', { id: message.publisher })}>
-                <bdi>{truncateMiddle(message.publisher, 100)}</bdi>
+              <a href={link('clients', { id: message.clientId })}>
+                <bdi>{truncateMiddle(message.clientId, 100)}</bdi>
               </a>
             </>
           )}
           <br />
           QoS {message.qos}
-          {isRetained && message.isRetained && ', retained'}, {bytes(payload.bytes)}
+          {isRetained && message.retain && ', retained'}, {bytes(payload.sizeBytes)}
         </p>
         <PayloadActions payload={payload} topic={topicName} />
       </div>
       {fields.length === 0 && <PayloadView payload={payload} />}
+      {payload.truncated && <p class="dim">While the topic is open, new messages are captured up to 1 MiB.</p>}
       {!single && fields.length > 0 && (
         <>
           <Fields topicName={topicName} fields={fields} chosen={field?.path} />
@@ -226,9 +230,9 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
 /** Returns the values of a field in the messages received since the topic was opened. */
 function pointsOf(path: string): Point[] {
   return messages.value
-    .flatMap(({ atMs, payload }) => {
+    .flatMap(({ publishedAt, payload }) => {
       const value = fieldsOf(payload).find((field) => field.path === path)?.value;
-      return value === undefined ? [] : [{ timeMs: atMs, value }];
+      return value === undefined ? [] : [{ timeMs: Date.parse(publishedAt), value }];
     })
     .reverse();
 }
@@ -284,7 +288,7 @@ function Fields({ topicName, fields, chosen }: FieldsProps): JSX.Element {
   );
 }
 
-function Messages({ items, skipped }: { items: readonly TopicMessage[]; skipped: number }): JSX.Element {
+function Messages({ items, skipped }: { items: readonly Message[]; skipped: number }): JSX.Element {
   // Highlight changes only in JSON, because a plain value changes as a whole.
   const isCompared = items[0] !== undefined && isJson(items[0].payload);
   return (
@@ -299,10 +303,8 @@ function Messages({ items, skipped }: { items: readonly TopicMessage[]; skipped:
       <table class="msgs">
         <tbody>
           {items.slice(0, MESSAGES_SHOWN).map((message, index) => (
-            <tr key={`${message.atMs} ${items.length - index}`}>
-              <td>
-                {clockSeconds(message.atMs)}.{Math.floor((message.atMs % 1000) / 100)}
-              </td>
+            <tr key={`${message.publishedAt} ${items.length - index}`}>
+              <td>{preciseTime(message.publishedAt).slice(0, -2)}</td>
               <td>
                 {diffParts(message.payload, isCompared ? items[index + 1]?.payload : undefined).map(
                   (part, position) => (

@@ -4,7 +4,7 @@ import { closest } from '../components/closest-ancestor.js';
 import { Sparkline } from '../components/sparkline.js';
 import { Name } from '../components/truncated-name.js';
 import { isTouchScreen, scrollToRow, useVirtualList } from '../components/use-virtual-list.js';
-import type { TopicRow } from '../data/api-types.js';
+import type { TopicSummary } from '../data/api-types.js';
 import { summaryOf } from '../data/payload-field-ranking.js';
 import type { Field } from '../data/payload-fields.js';
 import { navigate } from '../data/router.js';
@@ -28,7 +28,7 @@ export function TopicTreeView({ tree, lines, open, chosen, onOpen }: TopicTreeVi
   const { from, to, focus: focusRow } = useVirtualList(box, lines.length, ROW);
   const focused = useRef<string>(undefined);
   const indexOf = (path: string | undefined): number =>
-    lines.findIndex((line) => 'row' in line && line.row.path === path);
+    lines.findIndex((line) => 'row' in line && line.row.topic === path);
   const tabbed = Math.max(0, indexOf(focused.current ?? chosen));
   // Scroll to the selected topic once, not on every message.
   useLayoutEffect(() => {
@@ -38,16 +38,16 @@ export function TopicTreeView({ tree, lines, open, chosen, onOpen }: TopicTreeVi
   const focus = (index: number): void => {
     const line = lines[Math.max(0, Math.min(lines.length - 1, index))];
     if (!line || !('row' in line)) return;
-    focused.current = line.row.path;
+    focused.current = line.row.topic;
     focusRow(lines.indexOf(line), `[data-line="${lines.indexOf(line)}"]`);
   };
   // Moves to the first child, if it has arrived. The server sends children shortly after a branch is expanded.
   const enter = (path: string, index: number): void => {
     const below = lines[index + 1];
-    if (below && 'row' in below && parentOf(below.row.path) === path) focus(index + 1);
+    if (below && 'row' in below && parentOf(below.row.topic) === path) focus(index + 1);
   };
   const press = (event: KeyboardEvent, line: Line, index: number): void => {
-    const { path, isBranch } = line.row;
+    const { topic: path, hasSubtopics: isBranch } = line.row;
     const isOpen = open.has(path);
     const steps: Readonly<Record<string, () => void>> = {
       ArrowDown: () => focus(index + 1),
@@ -74,12 +74,12 @@ export function TopicTreeView({ tree, lines, open, chosen, onOpen }: TopicTreeVi
           .map((line, offset) =>
             'row' in line ? (
               <Leaf
-                key={line.row.path}
+                key={line.row.topic}
                 line={line}
                 index={from + offset}
                 tree={tree}
-                isOpen={open.has(line.row.path)}
-                isChosen={line.row.path === chosen}
+                isOpen={open.has(line.row.topic)}
+                isChosen={line.row.topic === chosen}
                 isTabbed={from + offset === tabbed}
                 onOpen={onOpen}
                 onPress={press}
@@ -108,13 +108,13 @@ interface LeafProps {
 function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }: LeafProps): JSX.Element {
   const { row, name, level } = line;
   const fields = tree.fields(row);
-  const isNumber = !row.isBranch && fields[0]?.path === '' && fields[0].value !== undefined;
+  const isNumber = !row.hasSubtopics && fields[0]?.path === '' && fields[0].value !== undefined;
   const value = summarize(row, fields);
   const click = (event: MouseEvent): void => {
     const isArrow = closest(event, 'i') !== null;
-    const isToggled = row.isBranch && (isArrow || isChosen);
-    if (row.isBranch) onOpen(row.path, isToggled ? !isOpen : true);
-    if (!isToggled) navigate('topics', { name: row.path });
+    const isToggled = row.hasSubtopics && (isArrow || isChosen);
+    if (row.hasSubtopics) onOpen(row.topic, isToggled ? !isOpen : true);
+    if (!isToggled) navigate('topics', { name: row.topic });
   };
   return (
     <div
@@ -124,25 +124,25 @@ function Leaf({ line, index, tree, isOpen, isChosen, isTabbed, onOpen, onPress }
       tabIndex={isTabbed ? 0 : -1}
       aria-level={level}
       aria-selected={isChosen}
-      aria-expanded={row.isBranch ? isOpen : undefined}
+      aria-expanded={row.hasSubtopics ? isOpen : undefined}
       onClick={click}
       onKeyDown={(event) => onPress(event, line, index)}
     >
       <span class="n" style={{ paddingLeft: `${indentOf(level)}px` }}>
         {level > INDENTED_MAX && <small title={`Level ${level}`}>{level}</small>}
-        <i class={row.isBranch ? '' : 'none'} />
+        <i class={row.hasSubtopics ? '' : 'none'} />
         <Name text={name === '' ? '(no name)' : name} />
       </span>
-      {isNumber && <Sparkline values={tree.readings(row.path).map((reading) => reading.value)} />}
-      {row.isBranch && !row.value ? (
-        <span class="v dim">{plural(row.topics, 'topic')}</span>
+      {isNumber && <Sparkline values={tree.readings(row.topic).map((reading) => reading.value)} />}
+      {row.hasSubtopics && !row.lastPayload ? (
+        <span class="v dim">{plural(row.topicCount, 'topic')}</span>
       ) : (
         // The key recreates the element for each message, which restarts the highlight animation.
-        <span class="v new" key={row.atMs} title={value}>
+        <span class="v new" key={row.lastPublishedAt} title={value}>
           {value}
         </span>
       )}
-      <span class="rt">{formatCompact(row.rate)}</span>
+      <span class="rt">{formatCompact(row.messagesPerSecond)}</span>
     </div>
   );
 }
@@ -152,10 +152,12 @@ const INDENTED_MAX = 6;
 const indentOf = (level: number): number => (Math.min(level, INDENTED_MAX) - 1) * 16;
 
 /** Returns a short summary of a payload. */
-function summarize({ path, value }: TopicRow, fields: readonly Field[]): string {
+function summarize({ topic: path, lastPayload: value }: TopicSummary, fields: readonly Field[]): string {
   if (!value) return '';
   if (fields.some((field) => field.path !== '')) return summaryOf(path, fields);
-  return value.text === undefined || (value.isCut && /^\s*[[{]/.test(value.text)) ? bytes(value.bytes) : value.text;
+  return value.encoding !== 'utf8' || (value.truncated && /^\s*[[{]/.test(value.data))
+    ? bytes(value.sizeBytes)
+    : value.data;
 }
 
 function More({ line }: { line: MoreLine }): JSX.Element {

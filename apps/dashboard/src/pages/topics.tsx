@@ -24,7 +24,7 @@ listen({ topics: (change) => tree.apply(change, Date.now()) });
 
 /** The expanded branches, remembered for the lifetime of the tab. */
 const open = signal<ReadonlySet<string>>(new Set());
-const sorting = () => enumParam('sort', ['name', 'rate']);
+const sorting = () => enumParam('sort', ['topic', 'messagesPerSecond']);
 
 function setOpen(path: string, isOpen: boolean): void {
   const changed = new Set(open.value);
@@ -46,13 +46,13 @@ function autoExpand(lines: ReturnType<typeof linesOf>): void {
   // If a level has only one branch, expand it regardless of its size.
   const last = rows.at(-1);
   const isChain = lines.every(({ level }, index) => level === index + 1);
-  if (isChain && last?.isBranch && !open.value.has(last.path)) setOpen(last.path, true);
+  if (isChain && last?.hasSubtopics && !open.value.has(last.topic)) setOpen(last.topic, true);
   firstMs ??= Date.now();
   if (Date.now() - firstMs > FIRST_MS) return;
-  const closed = rows.filter(({ path, isBranch }) => isBranch && !open.value.has(path));
+  const closed = rows.filter(({ topic, hasSubtopics }) => hasSubtopics && !open.value.has(topic));
   let room = FIRST_LINES - lines.length;
-  for (const { path, topics } of closed.sort((one, other) => one.topics - other.topics)) {
-    room -= topics;
+  for (const { topic: path, topicCount } of closed.sort((one, other) => one.topicCount - other.topicCount)) {
+    room -= topicCount;
     if (room >= 0) setOpen(path, true);
   }
 }
@@ -68,7 +68,8 @@ export function Topics(): JSX.Element {
   // A new search or sort order starts with an empty list.
   useEffect(() => tree.clear(), [matching, order]);
   useEffect(() => {
-    const chosen = name === undefined ? {} : { name, filter: tree.row(name)?.isBranch ? `${name}/#` : name };
+    const chosen =
+      name === undefined ? {} : { topic: name, topicFilter: tree.row(name)?.hasSubtopics ? `${name}/#` : name };
     subscribe({
       parts:
         name === undefined
@@ -76,9 +77,9 @@ export function Topics(): JSX.Element {
           : hasRole('read')
             ? ['topics', 'flow', 'topic', 'messages']
             : ['topics', 'flow'],
-      sort: order,
-      group: true,
-      ...(matching ? { matching } : { open: [...branches].slice(0, OPEN_MAX) }),
+      sortBy: order,
+      groupPublishers: true,
+      ...(matching ? { search: matching } : { expand: [...branches].slice(0, OPEN_MAX) }),
       ...chosen,
     });
   }, [name, matching, branches, order]);
@@ -91,7 +92,7 @@ export function Topics(): JSX.Element {
   useEffect(() => {
     if (lines.length > 0 && !matching && name === undefined) autoExpand(lines);
   }, [lines, matching, name]);
-  if (lines.length === 0 && !matching && name === undefined && tree.seen) return <NoTopic />;
+  if (lines.length === 0 && !matching && name === undefined && tree.sampling) return <NoTopic />;
   return (
     <>
       <Problems />
@@ -125,8 +126,8 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
         <SegmentedControl
           label="Sort"
           choices={[
-            ['name', 'By name'],
-            ['rate', 'Busiest first'],
+            ['topic', 'By name'],
+            ['messagesPerSecond', 'Busiest first'],
           ]}
           chosen={order}
           onPick={sort}
@@ -142,8 +143,8 @@ function TopicList({ lines, matching, chosen }: TopicListProps): JSX.Element {
       {lines.length === 0 && matching ? (
         <p class="tools">
           <span>
-            Nothing matches “{matching}”. <a href={link('why', { does: 'get', topic: matching })}>Find out why</a>{' '}
-            messages do not arrive.
+            Nothing matches “{matching}”. <a href={link('why', { topic: matching })}>Find out why</a> messages do not
+            arrive.
           </span>
         </p>
       ) : (
@@ -168,24 +169,21 @@ function openAbove(path: string): void {
 
 /** Shows the fraction of published messages that the nodes sample. */
 function SamplingNote(): JSX.Element | null {
-  const seen = tree.seen;
-  if (!seen) return null;
-  const uncounted = seen.uncounted > 0 && `, ${plural(seen.uncounted, 'more topic')} not listed`;
-  if (seen.oneOf > 1)
-    return (
-      <>
-        Sampling 1 in {seen.oneOf} messages{uncounted}
-      </>
-    );
+  if (!tree.sampling) return null;
+  const { publishedPerSecond: rate, sampleRatio, untrackedTopics } = tree.sampling;
+  const untracked = untrackedTopics > 0 && `, ${plural(untrackedTopics, 'more topic')} not listed`;
   return (
     <>
-      Tracking all {seen.rate < 10 ? formatCompact(seen.rate) : formatInteger(seen.rate)}/s{uncounted}
+      {sampleRatio < 1
+        ? `Sampling 1 in ${Math.round(1 / sampleRatio)} messages`
+        : `Tracking all ${rate < 10 ? formatCompact(rate) : formatInteger(rate)}/s`}
+      {untracked}
     </>
   );
 }
 
 function NoTopic(): JSX.Element {
-  const clients = overview.value?.now.clients;
+  const clients = overview.value?.metrics.connectedClients;
   return (
     <>
       <Problems />
@@ -218,7 +216,7 @@ function ValueGrid({ lines }: { lines: ReturnType<typeof linesOf> }): JSX.Elemen
   const numbers: { path: string; field: Field; unit: string | undefined }[] = [];
   for (const line of lines) {
     if (!('row' in line) || numbers.length >= GRID_MAX) continue;
-    const { path } = line.row;
+    const { topic: path } = line.row;
     const fields = tree.fields(line.row);
     const measured = fields.filter((field) => field.value !== undefined && !isDiagnostic(field));
     for (const field of measured.slice(0, GRID_FIELDS_MAX))

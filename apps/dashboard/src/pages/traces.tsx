@@ -1,16 +1,18 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { nowMs } from '../components/current-time.js';
+import { ErrorText } from '../components/error-text.js';
 import { Problems } from '../components/problem-banner.js';
 import { ChangeForm, fieldValue } from '../components/submit-form.js';
 import { Name } from '../components/truncated-name.js';
-import { post, remove } from '../data/api-client.js';
-import type { Done, Trace, TraceEntry, Traces as TracesAnswer } from '../data/api-types.js';
+import { change, post } from '../data/api-client.js';
+import type { Trace, TraceEntry, TraceList } from '../data/api-types.js';
 import { listen, subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
+import { displayText } from '../data/payload-encoding.js';
 import { link, navigate, route } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
-import { clockSeconds, duration } from '../format.js';
+import { duration, preciseTime } from '../format.js';
 
 const KINDS = { client: 'client id', user: 'user', address: 'address', topic: 'topic or filter' } as const;
 
@@ -18,7 +20,7 @@ const KINDS = { client: 'client id', user: 'user', address: 'address', topic: 't
 export function Traces(): JSX.Element {
   const id = route.value.query.get('id');
   const isFollowed = id !== null && hasRole('operate');
-  useEffect(() => subscribe(isFollowed ? { parts: ['trace'], id } : { parts: [] }), [id, isFollowed]);
+  useEffect(() => subscribe(isFollowed ? { parts: ['trace'], traceId: id } : { parts: [] }), [id, isFollowed]);
   return (
     <>
       <Problems />
@@ -26,31 +28,31 @@ export function Traces(): JSX.Element {
         <h1>Traces</h1>
         <a href={link('why')}>Back to Troubleshoot</a>
       </div>
-      {hasRole('operate') ? <TraceList chosen={id} /> : <p>Traces require the operate role.</p>}
+      {hasRole('operate') ? <RunningTraces chosen={id} /> : <p>Traces require the operate role.</p>}
       {isFollowed && <Entries key={id} />}
     </>
   );
 }
 
-function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
-  const { data, error, refetch } = usePolling<TracesAnswer>('/traces', 3000);
+function RunningTraces({ chosen }: { chosen: string | null }): JSX.Element {
+  const { data, error, refetch } = usePolling<TraceList>('/traces', {}, 3000);
   const start = async (form: FormData): Promise<string> => {
     const trace = await post<Trace>('/traces', {
-      of: form.get('of'),
+      type: form.get('type'),
       value: fieldValue(form, 'value'),
-      payloads: form.has('payloads'),
+      includePayloads: form.has('payloads'),
     });
     refetch();
     navigate('traces', { id: trace.id });
     return 'The trace has started.';
   };
   const stop = async (id: string): Promise<void> => {
-    await remove<Done>('/traces', { id });
+    await change('DELETE', '/traces/{traceId}', { traceId: id });
     refetch();
   };
   return (
     <>
-      {error && <p class="lost-t">{error}</p>}
+      <ErrorText error={error} />
       {data && data.items.length > 0 && (
         <table class="stack traced">
           <thead>
@@ -63,14 +65,14 @@ function TraceList({ chosen }: { chosen: string | null }): JSX.Element {
             </tr>
           </thead>
           <tbody>
-            {data.items.map(({ id, of, value, untilMs }) => (
+            {data.items.map(({ id, type, value, expiresAt }) => (
               <tr key={id}>
                 <td>
                   <a href={link('traces', { id })} aria-current={id === chosen ? 'true' : undefined}>
-                    {KINDS[of]} <Name text={value} />
+                    {KINDS[type]} <Name text={value} />
                   </a>
                 </td>
-                <td data-t="Ends in">{duration(untilMs - nowMs.value)}</td>
+                <td data-t="Ends in">{duration(Date.parse(expiresAt) - nowMs.value)}</td>
                 <td class="num">
                   <button type="button" class="plain" onClick={() => void stop(id)}>
                     Stop
@@ -94,7 +96,7 @@ function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.E
       <ChangeForm verb="Start" act={act}>
         <label>
           Type
-          <select name="of">
+          <select name="type">
             {Object.entries(KINDS).map(([value, text]) => (
               <option key={value} value={value}>
                 {text}
@@ -115,7 +117,7 @@ function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.E
 }
 
 const SHOWN_MAX = 500;
-const DIRECTIONS = { in: 'received', out: 'sent', broker: '' } as const;
+const DIRECTIONS = { inbound: 'received', outbound: 'sent', internal: '' } as const;
 
 /** The trace entries, newest first. */
 function Entries(): JSX.Element {
@@ -127,7 +129,7 @@ function Entries(): JSX.Element {
         trace: ({ items }) =>
           setEntries((before) =>
             [...new Map([...before, ...items].map((entry) => [entry.id, entry])).values()]
-              .sort((one, other) => one.atMs - other.atMs)
+              .sort((one, other) => Date.parse(one.time) - Date.parse(other.time))
               .slice(-SHOWN_MAX),
           ),
       }),
@@ -142,18 +144,18 @@ function Entries(): JSX.Element {
           {entries.toReversed().map((entry) => (
             <tr key={entry.id}>
               <td class="dim" data-t="Time">
-                {clockSeconds(entry.atMs)}.{String(Math.floor(entry.atMs % 1000)).padStart(3, '0')}
+                {preciseTime(entry.time)}
               </td>
               <td data-t="Client" class="who">
-                <Name text={entry.client} />
+                <Name text={entry.clientId} />
               </td>
-              <td class="dim">{DIRECTIONS[entry.way]}</td>
+              <td class="dim">{DIRECTIONS[entry.direction]}</td>
               <td>
-                <bdi>{entry.say}</bdi>
+                <bdi>{entry.message}</bdi>
                 {entry.payload && (
                   <code>
                     {' '}
-                    <bdi>{entry.payload.text ?? entry.payload.hex}</bdi>
+                    <bdi>{displayText(entry.payload)}</bdi>
                   </code>
                 )}
               </td>

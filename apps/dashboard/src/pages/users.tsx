@@ -1,11 +1,12 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
+import { ErrorText } from '../components/error-text.js';
 import { ChangeForm, fieldValue } from '../components/submit-form.js';
-import { get, post, remove } from '../data/api-client.js';
-import type { Done, Role, User, Users as UsersAnswer } from '../data/api-types.js';
+import { change, dryRun } from '../data/api-client.js';
+import type { Role, User, UserList } from '../data/api-types.js';
 import { login, ROLES } from '../data/login-state.js';
-import { usePolling } from '../data/use-polling.js';
+import { useWholeList } from '../data/use-polling.js';
 
 const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
   none: 'MQTT only',
@@ -15,27 +16,19 @@ const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
   admin: 'full access',
 };
 
-/** Awaits a change request, and resolves to the server's result message. */
-type Change = (work: Promise<Done>) => Promise<string>;
+const USER = '/users/{username}';
+const USER_ROLES = ['none', ...ROLES] as const;
 
 export function Users(): JSX.Element {
-  const { data, error, refetch } = usePolling<UsersAnswer>('/users');
-  const change: Change = async (work) => {
-    const { say } = await work;
-    refetch();
-    return say;
-  };
-  const add = async (form: FormData): Promise<string> => {
-    const name = fieldValue(form, 'name');
-    const { items } = await get<UsersAnswer>('/users');
-    if (items.some((user) => user.name === name))
-      throw new RangeError(`${name} already exists and was not changed. Use "Set a password…" in that row.`);
-    return await change(post<Done>('/users', { name, password: form.get('password'), role: form.get('role') }));
+  const { data, error, refetch } = useWholeList<UserList>('/users');
+  const add = (form: FormData): Promise<string> => {
+    const user = { username: fieldValue(form, 'name'), password: form.get('password'), role: form.get('role') };
+    return change('POST', '/users', user).finally(refetch);
   };
   return (
     <>
       <p>Users and devices that authenticate with a password. The role determines their dashboard permissions.</p>
-      {error && <p class="lost-t">{error}</p>}
+      <ErrorText error={error} />
       <table class="stack users">
         <thead>
           <tr>
@@ -48,7 +41,7 @@ export function Users(): JSX.Element {
         </thead>
         <tbody>
           {data?.items.map((user) => (
-            <UserRow key={user.name} user={user} change={change} />
+            <UserRow key={user.username} user={user} onChange={refetch} />
           ))}
         </tbody>
       </table>
@@ -61,23 +54,25 @@ export function Users(): JSX.Element {
             <input name="name" autocomplete="off" required />
           </label>
           <PasswordField />
-          <RoleField first="none" />
+          <RoleField roles={USER_ROLES} initial="none" />
         </ChangeForm>
       </section>
     </>
   );
 }
 
-function UserRow({ user: { name, role }, change }: { user: User; change: Change }): JSX.Element {
+function UserRow({ user: { username, role }, onChange }: { user: User; onChange: () => void }): JSX.Element {
   const set = (field: 'password' | 'role') => (form: FormData) =>
-    change(post<Done>('/users', { name, [field]: form.get(field) }));
+    change('PUT', USER, { username, [field]: form.get(field) }).finally(onChange);
   const own =
-    name === login.value?.name ? ' This is your own account. Without the admin role, you cannot undo the change.' : '';
+    username === login.value?.username
+      ? ' This is your own account. Without the admin role, you cannot undo the change.'
+      : '';
   return (
     <tr>
       <td>
         <b>
-          <bdi>{name}</bdi>
+          <bdi>{username}</bdi>
         </b>
       </td>
       <td data-t="Dashboard role">{role ?? 'none'}</td>
@@ -86,7 +81,7 @@ function UserRow({ user: { name, role }, change }: { user: User; change: Change 
           <Confirm
             label="Set a password…"
             isPlain
-            question={`Set a new password for ${name}. The role does not change.`}
+            question={`Set a new password for ${username}. The role does not change.`}
             more={<PasswordField />}
             verb="Set the password"
             act={set('password')}
@@ -94,17 +89,18 @@ function UserRow({ user: { name, role }, change }: { user: User; change: Change 
           <Confirm
             label="Change the role…"
             isPlain
-            question={`The new role of ${name} takes effect immediately.${own}`}
-            more={<RoleField first={role ?? 'none'} />}
+            question={`The new role of ${username} takes effect immediately.${own}`}
+            more={<RoleField roles={USER_ROLES} initial={role ?? 'none'} />}
             verb="Change the role"
             act={set('role')}
           />
           <Confirm
             label="Remove…"
             isPlain
-            question={`${name} will be unable to log in. Clients that are connected as ${name} will be disconnected.`}
+            preview={() => dryRun('DELETE', USER, { username })}
+            question={own}
             verb="Remove the user"
-            act={() => change(remove<Done>('/users', { name }))}
+            act={() => change('DELETE', USER, { username }).finally(onChange)}
             isDestructive
           />
         </div>
@@ -120,13 +116,13 @@ const PasswordField = (): JSX.Element => (
   </label>
 );
 
-function RoleField({ first }: { first: string }): JSX.Element {
-  const [chosen, choose] = useState(first);
+export function RoleField({ roles, initial }: { roles: readonly (Role | 'none')[]; initial: string }): JSX.Element {
+  const [chosen, choose] = useState(initial);
   return (
     <label>
       Role
       <select name="role" value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
-        {(['none', ...ROLES] as const).map((one) => (
+        {roles.map((one) => (
           <option key={one} value={one}>
             {one}: {PERMISSIONS[one]}
           </option>

@@ -11,6 +11,7 @@ import { LoginPage } from '../pages/login.js';
 import { Nodes } from '../pages/nodes.js';
 import { Overview } from '../pages/overview.js';
 import { SilentTopics } from '../pages/silent-topics.js';
+import { Streams } from '../pages/streams.js';
 import { Topics } from '../pages/topics.js';
 import { Traces } from '../pages/traces.js';
 import { Troubleshoot } from '../pages/troubleshoot.js';
@@ -23,6 +24,7 @@ const VIEWS: Readonly<Record<Page, () => JSX.Element>> = {
   overview: Overview,
   topics: Topics,
   clients: Clients,
+  streams: Streams,
   events: Events,
   watch: SilentTopics,
   why: Troubleshoot,
@@ -35,6 +37,7 @@ export const TITLES: Readonly<Record<Page, string>> = {
   overview: 'Overview',
   topics: 'Topics',
   clients: 'Clients',
+  streams: 'Streams',
   events: 'Events',
   watch: 'Silent topics',
   why: 'Troubleshoot',

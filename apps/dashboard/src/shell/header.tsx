@@ -37,12 +37,12 @@ function Menu(): JSX.Element {
     document.addEventListener('click', onOutsideClick);
     return () => document.removeEventListener('click', onOutsideClick);
   }, []);
-  const { name, role } = login.value ?? { name: '', role: 'view' };
+  const { username, role } = login.value ?? { username: '', role: 'view' };
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: Escape closes the menu from each of its controls
     <div class="menu" ref={menu} onKeyDown={(event) => event.key === 'Escape' && setOpen(false)}>
       <button type="button" class="opener" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-        <bdi>{name}</bdi>
+        <bdi>{username}</bdi>
       </button>
       {isOpen && (
         <div>

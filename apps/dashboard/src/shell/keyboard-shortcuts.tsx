@@ -12,6 +12,7 @@ const PAGE_KEYS: Readonly<Record<string, Page>> = {
   o: 'overview',
   t: 'topics',
   c: 'clients',
+  r: 'streams',
   s: 'watch',
   w: 'why',
   a: 'access',
@@ -45,7 +46,10 @@ const ROWS: readonly (readonly [readonly string[], string])[] = [
   [['↑', '↓'], 'move in the tree and in lists'],
   [['→', '←'], 'expand or collapse a branch'],
   [['Enter'], 'open the selected item'],
-  [['g', 'o', 't', 'c', 's', 'w', 'a', 'n'], 'go to a page: g, then its initial (s for Watch, w for Troubleshoot)'],
+  [
+    ['g', 'o', 't', 'c', 'r', 's', 'w', 'a', 'n'],
+    'go to a page: g, then its initial (r for Streams, s for Watch, w for Troubleshoot)',
+  ],
   [['Esc'], 'close or go back'],
 ];
 
@@ -62,14 +66,14 @@ export function KeysDialog(): JSX.Element {
     <dialog ref={dialog} aria-labelledby="keys-title" onClose={closed}>
       <h2 id="keys-title">Keyboard shortcuts</h2>
       <dl>
-        {ROWS.map(([keys, does]) => (
-          <div key={does}>
+        {ROWS.map(([keys, description]) => (
+          <div key={description}>
             <dt>
               {keys.map((key) => (
                 <kbd key={key}>{key}</kbd>
               ))}
             </dt>
-            <dd>{does}</dd>
+            <dd>{description}</dd>
           </div>
         ))}
       </dl>

@@ -2,7 +2,7 @@ import type { JSX, TargetedKeyboardEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Name } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
-import type { Clients, Topics } from '../data/api-types.js';
+import type { ClientList, TopicList } from '../data/api-types.js';
 import { link, type Page, searchText, updateQuery } from '../data/router.js';
 
 const HINTS: Partial<Readonly<Record<Page, string>>> = {
@@ -85,12 +85,12 @@ export function Search({ page }: { page: Page }): JSX.Element {
 
 async function find(text: string, signal: AbortSignal): Promise<readonly Found[]> {
   const [clients, topics] = await Promise.all([
-    get<Clients>('/clients', { matching: text, limit: FOUND_MAX }, signal),
-    get<Topics>('/topics', { matching: text, limit: FOUND_MAX }, signal),
+    get<ClientList>('/clients', { search: text, limit: FOUND_MAX }, signal),
+    get<TopicList>('/topics', { search: text, limit: FOUND_MAX }, signal),
   ]);
   return [
-    ...clients.items.map(({ id }): Found => ({ text: id, kind: 'client', href: link('clients', { id }) })),
-    ...topics.items.map(({ path }): Found => ({ text: path, kind: 'topic', href: link('topics', { name: path }) })),
+    ...clients.items.map(({ clientId: id }): Found => ({ text: id, kind: 'client', href: link('clients', { id }) })),
+    ...topics.items.map(({ topic }): Found => ({ text: topic, kind: 'topic', href: link('topics', { name: topic }) })),
   ];
 }
 

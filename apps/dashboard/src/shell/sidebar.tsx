@@ -9,6 +9,7 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['overview', 'Overview'],
   ['topics', 'Topics'],
   ['clients', 'Clients'],
+  ['streams', 'Streams'],
   ['watch', 'Watch'],
   ['why', 'Troubleshoot'],
   ['access', 'Access'],
@@ -42,12 +43,13 @@ export function Sidebar({ page }: { page: Page }): JSX.Element {
 function Badge({ page }: { page: Page }): JSX.Element | null {
   const state = overview.value;
   if (!state) return null;
-  const { now, nodes, silentTopics } = state;
-  if (page === 'topics' && now.in) return <small>{formatCompact(now.in)}/s</small>;
-  if (page === 'clients' && now.clients) return <small>{formatInteger(now.clients)}</small>;
+  const { metrics, nodes, silentTopics } = state;
+  if (page === 'topics' && metrics.publishedPerSecond)
+    return <small>{formatCompact(metrics.publishedPerSecond)}/s</small>;
+  if (page === 'clients' && metrics.connectedClients) return <small>{formatInteger(metrics.connectedClients)}</small>;
   if (page === 'watch' && silentTopics) return <small class="lost">{formatInteger(silentTopics)} silent</small>;
   if (page !== 'nodes') return null;
-  const ready = nodes.filter((node) => node.isReady).length;
+  const ready = nodes.filter((node) => node.ready).length;
   if (ready === nodes.length) return <small>{nodes.length}</small>;
   return (
     <small class="lost">

@@ -1,0 +1,115 @@
+// The sections of the Nodes page about the metadata members and the replication of messages.
+import type { JSX } from 'preact';
+import { Confirm } from '../components/confirm-button.js';
+import { type Column, DataTable } from '../components/data-table.js';
+import { ErrorText } from '../components/error-text.js';
+import { change } from '../data/api-client.js';
+import type {
+  JournalNode,
+  JournalNodeList,
+  JournalReplication,
+  Member,
+  MemberList,
+  Quorum,
+} from '../data/api-types.js';
+import { hasRole } from '../data/login-state.js';
+import { usePolling, useWholeList } from '../data/use-polling.js';
+import { formatInteger, plural } from '../format.js';
+
+const REFRESH_MS = 5000;
+const STATUS_CLASSES = { healthy: 'st', lagging: 'st wait', disconnected: 'st lost', unreachable: 'st lost' } as const;
+
+export function Members(): JSX.Element | null {
+  const { data, error, refetch } = useWholeList<MemberList>('/members', REFRESH_MS);
+  if (!data && !error) return null;
+  const columns: Column<Member>[] = [
+    { name: 'Member', cell: ({ nodeId }) => <b>node {nodeId}</b> },
+    {
+      name: 'State',
+      cell: ({ status, error: reason }) => (
+        <span class={STATUS_CLASSES[status]} title={reason}>
+          {status}
+        </span>
+      ),
+    },
+    { name: 'Role', cell: ({ role }) => (role === 'leader' ? <b>leader</b> : role) },
+    { name: 'Address', cell: ({ address }) => <code>{address}</code> },
+    {
+      name: 'Lag',
+      isNumeric: true,
+      cell: ({ lagEntries: lag }) => (lag === undefined ? '–' : plural(lag, 'entry', 'entries')),
+    },
+  ];
+  const transfer = ({ nodeId, role, status }: Member): JSX.Element | false =>
+    role === 'voter' &&
+    status === 'healthy' && (
+      <Confirm
+        label="Make leader…"
+        isPlain
+        question={`Node ${nodeId} will become the metadata leader. Clients stay connected.`}
+        verb="Transfer leadership"
+        act={() => change('POST', '/members/transfer-leadership', { nodeId }).finally(refetch)}
+      />
+    );
+  if (hasRole('operate') && (data?.items.length ?? 0) > 1) columns.push({ cell: transfer });
+  return (
+    <section aria-label="Metadata">
+      <h2>Metadata</h2>
+      <ErrorText error={error} />
+      {data && <p class={`summary ${quorumClass(data.quorum)}`}>{data.message}</p>}
+      <DataTable columns={columns} items={data?.items ?? []} keyOf={({ nodeId }) => nodeId} />
+    </section>
+  );
+}
+
+function quorumClass(quorum: Quorum | undefined): string {
+  if (quorum === undefined) return '';
+  if (!quorum.available) return 'st lost';
+  return quorum.healthyVoters < quorum.voters ? 'st wait' : 'st';
+}
+
+function JournalState({ node: { online, draining, failedDisks } }: { node: JournalNode }): JSX.Element {
+  if (!online) return <span class="st lost">offline</span>;
+  if (failedDisks.length > 0) return <span class="st lost">failed disk: {failedDisks.join(', ')}</span>;
+  return draining ? <span class="st wait">draining</span> : <span class="st">online</span>;
+}
+
+const JOURNAL_COLUMNS: readonly Column<JournalNode>[] = [
+  { name: 'Journal node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
+  { name: 'State', cell: (node) => <JournalState node={node} /> },
+  { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicas) },
+  { name: 'Shards it writes', isNumeric: true, cell: (node) => formatInteger(node.writtenShards) },
+  { name: 'Shards only here', isNumeric: true, cell: (node) => formatInteger(node.unreplicatedShards) },
+];
+
+/** Renders nothing if no node runs the journal. */
+export function Replication(): JSX.Element | null {
+  const { data: nodes, error: nodesError } = useWholeList<JournalNodeList>('/journal/nodes', REFRESH_MS);
+  const { data, error } = usePolling<JournalReplication>('/journal/replication', {}, REFRESH_MS);
+  if (!nodes?.items.length && !nodesError) return null;
+  return (
+    <section aria-label="Replication">
+      <h2>Replication</h2>
+      <ErrorText error={nodesError ?? error} />
+      {data && !error && <ReplicationSummary replication={data} />}
+      <DataTable columns={JOURNAL_COLUMNS} items={nodes?.items ?? []} keyOf={({ nodeId }) => nodeId} />
+    </section>
+  );
+}
+
+function ReplicationSummary({ replication }: { replication: JournalReplication }): JSX.Element {
+  const {
+    replicationFactor: factor,
+    availableReplicas: available = factor,
+    underReplicatedSegments: segments,
+  } = replication;
+  if (factor <= 1) return <p class="summary st off">Messages are not replicated: each is stored on one node.</p>;
+  if (available >= factor && segments === 0)
+    return <p class="summary st">Each stored message has {factor} replicas, and all are available.</p>;
+  return (
+    <p class={`summary st ${2 * available > factor ? 'wait' : 'lost'}`}>
+      {available < factor && `Some messages have only ${available} of their ${factor} replicas available. `}
+      {segments > 0 && `${plural(segments, 'segment is', 'segments are')} under-replicated.`}
+    </p>
+  );
+}

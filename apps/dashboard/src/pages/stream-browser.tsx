@@ -1,0 +1,126 @@
+import type { JSX, TargetedSubmitEvent } from 'preact';
+import { useState } from 'preact/hooks';
+import { MessageList } from '../components/message-list.js';
+import { fieldValue } from '../components/submit-form.js';
+import { get } from '../data/api-client.js';
+import type { Payload, Stream, StreamMessage, StreamMessageList } from '../data/api-types.js';
+import { route, updateQuery } from '../data/router.js';
+import { formatInteger } from '../format.js';
+
+const PATH = '/streams/{name}/messages';
+const PAGE_SIZE = 25;
+const STARTS = { newest: 'Newest message', oldest: 'Oldest message', time: 'Time', offset: 'Offset' } as const;
+
+/** The position is in the URL, so that it can be shared. */
+function readPosition() {
+  const { query } = route.value;
+  const [time, offset, topicFilter] = ['time', 'offset', 'filter'].map((name) => query.get(name) ?? undefined);
+  const end = query.get('start') === 'oldest' ? 'oldest' : 'newest';
+  const start: keyof typeof STARTS = offset !== undefined ? 'offset' : time !== undefined ? 'time' : end;
+  return { start, time, offset, topicFilter };
+}
+
+export function StreamBrowser({ stream }: { stream: Stream }): JSX.Element {
+  const { name, messageCount, firstOffset, nextOffset } = stream;
+  const { start, time, offset, topicFilter } = readPosition();
+  const input = { name, order: start === 'newest' ? 'desc' : 'asc', time, offset, topicFilter, limit: PAGE_SIZE };
+  const loadPayload = async (message: StreamMessage): Promise<Payload> => {
+    const query = { name, offset: message.offset, limit: 1, maxPayloadBytes: 256 * 1024 };
+    const [found] = (await get<StreamMessageList>(PATH, query)).items;
+    if (found?.offset !== message.offset) throw new RangeError('Retention has deleted this message.');
+    return found.payload;
+  };
+  const key = JSON.stringify(input);
+  return (
+    <section>
+      <div class="title">
+        <h2>Messages in {name}</h2>
+        {messageCount > 0 && (
+          <span class="dim">
+            offsets {firstOffset} to {nextOffset - 1}
+            {nextOffset - firstOffset !== messageCount && `, of which ${formatInteger(messageCount)} are in use`}
+          </span>
+        )}
+      </div>
+      <PositionForm key={`form ${key}`} />
+      <MessageList<StreamMessage>
+        key={key}
+        path={PATH}
+        input={input}
+        isLive={start === 'newest' && topicFilter === undefined}
+        emptyText={messageCount === 0 ? 'The stream is empty.' : 'No message matches from this position on.'}
+        labelOf={(message) => <span class="dim">{message.offset}</span>}
+        loadPayload={loadPayload}
+      />
+    </section>
+  );
+}
+
+/** Formats a time for a `datetime-local` input. */
+function toLocalInput(timeMs: number): string {
+  if (Number.isNaN(timeMs)) return '';
+  return new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}
+
+function PositionForm(): JSX.Element {
+  const position = readPosition();
+  const [start, setStart] = useState<string>(position.start);
+  const [timeMs] = useState(() => (position.time ? Date.parse(position.time) : Date.now() - 3_600_000));
+  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault();
+    const form = new FormData(event.currentTarget);
+    const time = fieldValue(form, 'time');
+    updateQuery({
+      start: start === 'oldest' ? start : undefined,
+      time: time && new Date(time).toISOString(),
+      offset: fieldValue(form, 'offset'),
+      filter: fieldValue(form, 'filter'),
+    });
+  };
+  return (
+    <form class="change position" onSubmit={submit}>
+      <div class="row">
+        <label>
+          Start at
+          <select value={start} onChange={({ currentTarget }) => setStart(currentTarget.value)}>
+            {Object.entries(STARTS).map(([value, text]) => (
+              <option key={value} value={value}>
+                {text}
+              </option>
+            ))}
+          </select>
+        </label>
+        {start === 'time' && (
+          <label>
+            Time ({Intl.DateTimeFormat().resolvedOptions().timeZone})
+            <input
+              name="time"
+              type="datetime-local"
+              step={1}
+              max="9999-12-31T23:59"
+              defaultValue={toLocalInput(timeMs)}
+              required
+            />
+          </label>
+        )}
+        {start === 'offset' && (
+          <label>
+            Offset
+            <input name="offset" type="number" min={0} defaultValue={position.offset ?? ''} required />
+          </label>
+        )}
+        <label>
+          Topic filter (optional)
+          <input
+            name="filter"
+            defaultValue={position.topicFilter ?? ''}
+            dir="auto"
+            spellcheck={false}
+            autocomplete="off"
+          />
+        </label>
+        <button type="submit">Show</button>
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,109 @@
+import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { Command } from '../components/copyable-command.js';
+import { nowMs } from '../components/current-time.js';
+import { type Column, DataTable } from '../components/data-table.js';
+import { ErrorText } from '../components/error-text.js';
+import { Problems } from '../components/problem-banner.js';
+import type { PendingStreamChange, Stream, StreamList } from '../data/api-types.js';
+import { subscribe } from '../data/live-stream.js';
+import { hasRole } from '../data/login-state.js';
+import { link, route } from '../data/router.js';
+import { useWholeList } from '../data/use-polling.js';
+import { ago, bytes, describeUnreachable, exactDuration, formatInteger } from '../format.js';
+import { StreamBrowser } from './stream-browser.js';
+
+export function Streams(): JSX.Element {
+  useEffect(() => subscribe({ parts: [] }), []);
+  const { data, error } = useWholeList<StreamList>('/streams', 3000);
+  const name = route.value.query.get('name');
+  const chosen = data?.items.find((stream) => name === null || stream.name === name);
+  return (
+    <>
+      <Problems />
+      <h1 class="unseen">Streams</h1>
+      <ErrorText error={error} />
+      {data && <PendingChanges changes={data.pendingChanges} />}
+      {data?.items.length === 0 && <NoStream />}
+      <DataTable columns={columnsFor(chosen)} items={data?.items ?? []} keyOf={(stream) => stream.name} />
+      {data?.items.some(({ state }) => state === 'removed') && (
+        <p class="dim after">A removed stream receives no messages, and is listed until its last one expires.</p>
+      )}
+      {data && data.unreachableNodes.length > 0 && (
+        <p class="dim after">{describeUnreachable(data.unreachableNodes)}</p>
+      )}
+      {data && name !== null && !chosen && <p class="after">There is no stream “{name}”.</p>}
+      {chosen &&
+        (hasRole('read') ? (
+          <StreamBrowser key={chosen.name} stream={chosen} />
+        ) : (
+          <p class="dim after">Viewing messages requires the read role.</p>
+        ))}
+    </>
+  );
+}
+
+const columnsFor = (chosen: Stream | undefined): Column<Stream>[] => [
+  {
+    name: 'Stream',
+    cell: ({ name, state }) => (
+      <>
+        <a href={link('streams', { name })} aria-current={name === chosen?.name ? 'true' : undefined}>
+          {name}
+        </a>
+        {state === 'removed' && <span class="dim"> removed</span>}
+      </>
+    ),
+  },
+  { name: 'Topics', cell: ({ topicFilter }) => <code>{topicFilter}</code> },
+  { name: 'Messages', isNumeric: true, cell: ({ messageCount }) => formatInteger(messageCount) },
+  { name: 'Size', isNumeric: true, cell: describeSize },
+  { name: 'Oldest', cell: ({ oldestMessageAt }) => (oldestMessageAt ? ago(oldestMessageAt, nowMs.value) : '–') },
+  { name: 'Retention', cell: describeRetention },
+  { name: 'Storage', cell: ({ store }) => store },
+];
+
+function describeSize({ sizeBytes, sizeEstimated }: Stream): string {
+  return sizeBytes === undefined ? '–' : `${sizeEstimated ? 'about ' : ''}${bytes(sizeBytes)}`;
+}
+
+function describeRetention({ retentionSeconds, retentionBytes }: Stream): string {
+  const limits = [retentionSeconds && exactDuration(retentionSeconds), retentionBytes && bytes(retentionBytes)];
+  return limits.filter(Boolean).join(' or ') || 'unlimited';
+}
+
+/** A node that has no change of its own only reports that others differ, so it is shown only if no node has one. */
+function PendingChanges({ changes }: { changes: readonly PendingStreamChange[] }): JSX.Element | null {
+  const own = changes.filter((change) => change.changes.length > 0);
+  if (changes.length === 0) return null;
+  return (
+    <section class="problems" aria-label="Pending changes">
+      {(own.length > 0 ? own : changes.slice(0, 1)).map(({ nodeId, changes: list, reason }) => (
+        <div key={nodeId} class="problem soft">
+          <span class="st wait" />
+          <p>
+            <b>
+              A change is pending on node {nodeId}
+              {list.length > 0 && ` (${list.join(', ')})`}:
+            </b>{' '}
+            {reason}.
+          </p>
+        </div>
+      ))}
+    </section>
+  );
+}
+
+function NoStream(): JSX.Element {
+  return (
+    <div class="first">
+      <h2>No stream is configured</h2>
+      <p>
+        A stream stores every message on its topics for a retention period, so that you can browse and replay them. Add
+        one to the configuration file of each node, and reload it:
+      </p>
+      <Command text={'[mqtt.topics]\nstreams = ["sensors keep=30d sensors/#"]'} />
+      <Command text="robust-server reload" />
+    </div>
+  );
+}

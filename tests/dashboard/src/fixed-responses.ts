@@ -1,0 +1,222 @@
+// The mock responses that are the same in every scene, by route. Each is validated against its schema.
+import * as api from '@robustmq/admin/api/v2';
+import type { output, ZodType } from 'zod';
+import { DIAGNOSIS, TRACE } from './scenes.js';
+
+export const checked = <Schema extends ZodType<object>>(schema: Schema, body: output<Schema>): object =>
+  schema.parse(body);
+
+const AT = '2026-12-22T02:09:00.000Z';
+const LOCATION = '/var/backups/robustmq';
+const NODES = [1, 2, 3];
+
+const RULE_PREVIEW = checked(api.RuleSetPreview, {
+  dryRun: true,
+  message: 'Clients would lose 1 permission.',
+  wouldDelete: {},
+  permissionChanges: [
+    {
+      clientId: 'hub',
+      nodeId: 1,
+      change: 'lost',
+      action: 'subscribe',
+      topic: 'garden/#',
+      message: 'hub would no longer be allowed to read garden/#.',
+    },
+  ],
+  omittedCount: 0,
+  unreachableNodes: [],
+});
+
+const REWIND: api.Rewind = {
+  message: 'It is rewound.',
+  rewound: true,
+  nodeId: 1,
+  from: '2026-11-24T14:00:00+01:00',
+  messageCount: 5030,
+  messageCountIsExact: true,
+  warnings: [`"<img src=x onerror=alert(1)>/${'x'.repeat(150)}" is not rewound: no stream stores its topics.`],
+};
+
+const preview = (message: string, wouldDelete: Record<string, number> = {}) =>
+  checked(api.Preview, { dryRun: true, message, wouldDelete });
+const DONE = checked(api.Result, { message: 'Done.' });
+const USER = checked(api.CurrentUser, { username: 'ann', role: 'admin', serverVersion: '1.4.0' });
+
+export const RUNNING_BACKUP: api.BackupRun = {
+  status: 'running',
+  location: LOCATION,
+  host: 'plant-1',
+  startedAt: AT,
+  copiedBytes: 2048,
+};
+
+const ACCESS = {
+  'GET /whoami': USER,
+  'POST /login': USER,
+  'GET /users': checked(api.UserList, {
+    items: ([['ann', 'admin'], ['مضخة'], ['meters'], ['tom', 'view']] as const).map(
+      ([username, role]): api.User => ({
+        username,
+        role,
+        scramStatus: 'enabled',
+      }),
+    ),
+  }),
+  'PUT /users/{username}': DONE,
+  'GET /acl-rules': checked(api.RuleSetList, {
+    configuredRules: ['allow all public/#'],
+    items: [
+      { name: '10-devices', rules: ['deny all plant/secret/#', 'allow publish user=garden garden/#'] },
+      { name: '20-apps', rules: ['allow subscribe user=billing meter/#'] },
+    ],
+    defaultDecision: 'deny',
+    firstRuleDeniesByDefault: false,
+  }),
+  'PUT /acl-rules/{name}': DONE,
+  'PUT /acl-rules/{name} dryRun': RULE_PREVIEW,
+  'GET /bans': checked(api.BanList, {
+    items: [
+      { kind: 'client', value: 'sensor-99', expiresAt: AT, reason: 'sends invalid packets' },
+      { kind: 'address', value: '10.4.0.0/16', reason: '60 wrong passwords' },
+    ],
+  }),
+  'GET /tokens': checked(api.ApiTokenList, {
+    items: [{ name: 'grafana', role: 'view', createdAt: AT, createdBy: 'ann', expired: false }],
+  }),
+  'POST /tokens': checked(api.CreatedApiToken, {
+    name: 'ci',
+    role: 'view',
+    createdAt: AT,
+    createdBy: 'ann',
+    expired: false,
+    token: 'the-secret',
+  }),
+  'GET /audit': checked(api.AuditEntryList, {
+    items: [
+      { id: '2', createdAt: AT, user: 'ann', source: '10.1.0.4', message: 'banned the address 10.4.0.0/16' },
+      { id: '1', createdAt: AT, user: 'root', source: 'plant-2', message: 'drained node 2' },
+    ],
+  }),
+};
+
+const CLUSTER = {
+  'GET /members': checked(api.MemberList, {
+    items: NODES.map(
+      (nodeId): api.Member => ({
+        nodeId,
+        address: `10.1.0.1${nodeId}:1228`,
+        role: nodeId === 2 ? 'leader' : 'voter',
+        status: 'healthy',
+        lagEntries: 0,
+      }),
+    ),
+    backend: 'embedded',
+    leaderId: 2,
+    quorum: { available: true, voters: 3, requiredVoters: 2, healthyVoters: 3, failureTolerance: 1 },
+    message: 'Node 2 is the leader. 3 of 3 voters are healthy.',
+  }),
+  'GET /journal/nodes': checked(api.JournalNodeList, {
+    items: NODES.map((nodeId) => ({
+      nodeId,
+      online: nodeId < 3,
+      draining: false,
+      segmentReplicas: 41,
+      writtenShards: 3,
+      unreplicatedShards: 0,
+      redundant: true,
+      filesToDelete: 0,
+      failedDisks: [],
+    })),
+  }),
+  'GET /journal/replication': checked(api.JournalReplication, {
+    replicationFactor: 3,
+    availableReplicas: 2,
+    underReplicatedSegments: 4,
+  }),
+  'GET /bridges': checked(api.BridgeList, {
+    items: [
+      { name: 'head-office', nodeId: 1, status: 'connected', lagMs: 0, rejectedMessages: 0 },
+      {
+        name: 'weather',
+        nodeId: 2,
+        status: 'retrying',
+        retryInMs: 12_000,
+        lagMs: 184_000,
+        rejectedMessages: 3,
+        lastError: 'connect ECONNREFUSED 192.0.2.7:8883',
+      },
+    ],
+    orphanedQueues: [],
+    unreachableNodes: [],
+  }),
+  'GET /backups': checked(api.BackupList, {
+    items: [{ name: '2026-12-22T02-09-00Z', createdAt: AT, clusterId: '7f', sizeBytes: 5_000_000 }],
+    location: LOCATION,
+    nodeId: 1,
+    warnings: [],
+  }),
+  'GET /backups/status': checked(api.BackupProgress, {}),
+  'POST /backups dryRun': preview(`A backup would be created in ${LOCATION}.`),
+  'POST /backups': checked(api.BackupRun, RUNNING_BACKUP),
+  'GET /settings': checked(api.SettingList, {
+    nodeId: 1,
+    items: [
+      { key: 'data_path', value: '"/var/lib/robustmq"', source: 'robust-server.toml, line 1' },
+      { key: 'mqtt.acl.default', value: '"deny"', source: 'ROBUSTMQ_MQTT_ACL_DEFAULT' },
+    ],
+  }),
+};
+
+const MESSAGES = {
+  'GET /streams': checked(api.StreamList, {
+    items: ['garden', 'plant'].map(
+      (name): api.Stream => ({
+        name,
+        topicFilter: `${name}/#`,
+        state: 'active',
+        store: 'strict',
+        retentionSeconds: 30 * 86_400,
+        retentionBytes: 2 ** 30,
+        messageCount: 60,
+        sizeBytes: 24_000,
+        sizeEstimated: name === 'plant',
+        firstOffset: 0,
+        nextOffset: 60,
+        oldestMessageAt: AT,
+      }),
+    ),
+    pendingChanges: [
+      { nodeId: 1, changes: ['add logs'], reason: 'node 3 has other streams configured than this node' },
+    ],
+    unreachableNodes: [],
+  }),
+  'GET /retained-messages': checked(api.RetainedMessageList, { items: [], total: 812 }),
+  'POST /publish': checked(api.PublishResult, {
+    message: 'Delivered to 1 client, queued for 1.',
+    delivered: 1,
+    queued: 1,
+    dropped: 0,
+    subscribers: [
+      { clientId: 'logger', nodeId: 2, outcome: 'queued', reason: 'it is offline' },
+      { clientId: 'hub', nodeId: 1, outcome: 'delivered' },
+    ],
+    unreachableNodes: [],
+  }),
+  'DELETE /watched-topics dryRun': preview('The alarms and learned limits of 1 topic would be deleted.'),
+  'DELETE /watched-topics': DONE,
+  'DELETE /sessions/{clientId} dryRun': preview('812 queued messages would be deleted.', { queuedMessages: 812 }),
+  'DELETE /sessions/{clientId}': DONE,
+  'POST /sessions/{clientId}/rewind dryRun': checked(api.RewindPreview, {
+    ...REWIND,
+    dryRun: true,
+    rewound: false,
+    wouldDelete: {},
+    message: '"hub" would receive 5,030 messages of invoice\u202efdp/<b>/#.',
+  }),
+  'POST /sessions/{clientId}/rewind': checked(api.Rewind, REWIND),
+  'GET /diagnosis': checked(api.Diagnosis, DIAGNOSIS),
+  'GET /traces': checked(api.TraceList, { items: [TRACE], unreachableNodes: [] }),
+};
+
+export const FIXED_RESPONSES: Readonly<Record<string, object>> = Object.assign({}, ACCESS, CLUSTER, MESSAGES);
