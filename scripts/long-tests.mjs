@@ -115,6 +115,8 @@ const LONG_TESTS = {
     'test/dashboard-openapi',
     'test/access-commands',
     'test/dashboard-clients',
+    'test/node-removal',
+    'test/api-tokens',
   ],
   'apps/robust-bench': ['test/load'],
 };

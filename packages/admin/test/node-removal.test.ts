@@ -1,6 +1,6 @@
 // `stop --when-safe` and `brokers remove` must not leave messages with too few replicas.
 
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
@@ -9,8 +9,10 @@ import { META_SERVICES, type MetaService, startMeta } from '@robustmq/meta-raft'
 import { LeaseRenewer, MetaError } from '@robustmq/meta-raft/client';
 import { Health, type LoadedConfig, loadConfig, startRpcServer } from '@robustmq/node-runtime';
 import type { NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
-import { removeNode } from '../src/cli/remove-node.js';
+import { systemClock } from '@robustmq/stdx/clock';
 import { whenSafe } from '../src/cli/stop-when-replicated.js';
+import { AuditLog } from '../src/operations/audit-log.js';
+import { runCommand } from './command-runner.js';
 
 const opened: (() => unknown)[] = [];
 let meta: MetaService;
@@ -106,8 +108,20 @@ describe('stop --when-safe', () => {
   );
 });
 
+/** With `--json`, progress goes to standard error, where `stopAt` interrupts the command. */
+const type = (line: string, { stopAt = /replicas remaining$|does not respond/, input = '' } = {}) =>
+  runCommand(
+    [...line.split(' '), '--json', '--data-path', loaded.config.data_path, '--set', `meta.peers.1=${address}`],
+    {
+      onRemark: interruptAt(stopAt),
+      isTerminal: input !== '',
+      input,
+    },
+  );
+const lastChange = async () => (await new AuditLog(meta.client, systemClock).newest(1))[0]?.what;
+
 describe('brokers remove', () => {
-  const remove = () => removeNode(loaded.config, 3, interruptAt(/replicas remaining$|does not respond/));
+  const remove = () => type('brokers remove 3');
 
   it('rejects a node that responds', async () => {
     await journal({ live: [1, 2], shards: [] });
@@ -122,11 +136,82 @@ describe('brokers remove', () => {
     expect(await listJournalNodes(meta.client)).toMatchObject(Array(3).fill({ mode: 'serves' }));
   });
 
-  it('reports success only when the replicas of the node were rebuilt', async () => {
+  it('shows the loss on a terminal, and changes nothing unless it is confirmed', async () => {
+    await journal({ live: [1, 2], shards: [[3], [1, 2, 3]] });
+    await expect(type('brokers remove 3', { input: 'y\n', stopAt: /would/ })).rejects.toThrow(
+      /2 segment replicas.*only replica of 1 shard/s,
+    );
+    await expect(type('brokers remove 3', { input: 'n\n' })).rejects.toThrow('not confirmed');
+    expect(await listJournalNodes(meta.client)).toMatchObject(Array(3).fill({ mode: 'serves' }));
+  });
+
+  it('is audited if it is interrupted, and succeeds only when the replicas of the node were rebuilt', async () => {
     await journal({ live: [1, 2], shards: [[1, 2, 3]] });
     await expect(remove()).rejects.toThrow('1 replicas remaining');
+    expect(await lastChange()).toBe('drained the journal of node 3, to remove that node');
     await journal({ live: [1, 2], shards: [[1, 2]] });
     await remove();
     expect((await listJournalNodes(meta.client)).map(({ node }) => node)).toEqual([1, 2]);
+    await expect(remove()).rejects.toThrow('node 3 not found');
+  });
+});
+
+describe('journal drain', () => {
+  it.each([
+    ['1', [1, 2, 3], [1, 2, 3], 0, 'Node 1 is draining. Stop it when'],
+    ['3', [1, 2], [1, 2, 3], 0, 'Node 3 is offline: its data is being replicated'],
+    ['1', [1, 2, 3], [1], 1, 'cannot proceed: 1 shard has its only replica on node 1'],
+    ['1 --allow-pending', [1, 2, 3], [1], 1, 'cannot proceed'],
+    ['1', [1], [1, 2, 3], 1, 'no other node can take its data'],
+    ['1 --allow-pending', [1], [1, 2, 3], 0, 'the drain starts when one joins'],
+  ])('%s, with the live nodes %j and replicas on %j, exits with %i', async (args, live, replicas, exitCode, text) => {
+    await journal({ live, shards: [replicas] });
+    expect(await type(`journal drain ${args}`)).toMatchObject({ exitCode, lines: [expect.stringContaining(text)] });
+    expect(await lastChange()).toBe(`started to drain the journal of node ${args[0]}`);
+  });
+});
+
+describe('members', () => {
+  it('lists the leader and the quorum', async () => {
+    expect(JSON.parse((await type('members list')).lines.join())).toMatchObject({
+      leaderId: 1,
+      quorum: { available: true, voters: 1, failureTolerance: 0 },
+      items: [{ nodeId: 1, address, role: 'leader', status: 'healthy' }],
+    });
+  });
+
+  it('adds, readdresses and removes a learner, but never the last voter', async () => {
+    await expect(type('members add 4 node4')).rejects.toThrow('must be host:port');
+    await expect(type('members add 4 0.0.0.0:1228')).rejects.toThrow('cannot connect');
+    await expect(type(`members add 4 ${address}`)).rejects.toThrow('is the address of node 1');
+    await type('members add 4 127.0.0.1:1');
+    await type('members update 4 127.0.0.1:2');
+    expect(meta.status().membership).toMatchObject({ voters: [1], learners: [4] });
+    expect(meta.status().membership.addresses).toContainEqual({ node: 4, address: '127.0.0.1:2' });
+    await expect(type('members update 1 127.0.0.1:3')).rejects.toThrow('does not respond at 127.0.0.1:3');
+    await expect(type('members transfer-leadership 4')).rejects.toThrow('is a learner');
+    await expect(type('members remove 1')).rejects.toThrow('only voter');
+    await expect(type('members remove 4', { input: 'n\n' })).rejects.toThrow('not confirmed');
+    await type('members remove 4');
+    await expect(type('members add 4 127.0.0.1:1')).rejects.toThrow('was removed from this cluster');
+  });
+
+  it('explains that an external etcd has its own members', async () => {
+    const etcd = ['--set', 'meta.backend=etcd', '--set', 'meta.etcd.endpoints=127.0.0.1:1'];
+    await expect(runCommand(['members', 'remove', '1', ...etcd])).rejects.toThrow('external etcd');
+    expect(await runCommand(['members', 'list', ...etcd])).toMatchObject({
+      exitCode: 64,
+      lines: [expect.stringContaining('external etcd')],
+    });
+  });
+
+  it('saves a private snapshot that `meta restore` accepts', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'robustmq-snapshot-'));
+    opened.push(() => rm(directory, { recursive: true, force: true }));
+    const file = join(directory, 'metadata.snapshot');
+    await type(`meta snapshot --to ${file}`);
+    expect((await stat(file)).mode & 0o777).toBe(0o600);
+    const restored = await runCommand(['meta', 'restore', '--from', file, '--data-path', join(directory, 'new')]);
+    expect(restored.lines).toContainEqual(expect.stringMatching(/^done: \d+ keys/));
   });
 });

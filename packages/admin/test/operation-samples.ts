@@ -149,13 +149,15 @@ const ofNode = (output: object = { message }) => ({ input: { nodeId: 2 }, output
 const ofBridge = { input: { name: 'cloud' }, output: { message } };
 const member = { input: { nodeId: 4, address: 'node4:1228' }, output: { message } };
 
-/** Their effects are tested in cluster-operations.test.ts, api-tokens.test.ts and end to end. */
+/** Their effects are tested in node-removal.test.ts, api-tokens.test.ts and end to end. */
 const CLUSTER: Samples = {
   listBridges: { input: {} },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
   assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
   deleteBridgeQueue: ofBridge,
+  listNodes: { input: {} },
+  getNode: { input: { nodeId: 1 } },
   drainNode: ofNode(),
   resumeNode: ofNode(),
   forgetNode: ofNode(),
@@ -170,7 +172,7 @@ const CLUSTER: Samples = {
   getSnapshot: { input: {}, output: { filename: 'metadata.snapshot', content: [Buffer.from('1')] } },
   listJournalNodes: { input: {} },
   getJournalReplication: { input: {} },
-  drainJournalNode: ofNode({ message, blocked: false }),
+  drainJournalNode: ofNode(),
   resumeJournalNode: ofNode(),
   removeJournalNode: ofNode(),
   listBackups: { input: {} },

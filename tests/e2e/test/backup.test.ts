@@ -147,6 +147,38 @@ async function backUp(machine: Machine, load: BackupLoad, app = 'robust-server')
 }
 
 it(
+  'lets a token start a backup and save a snapshot, audits both, and restores the token',
+  async () => {
+    const settings = [`backup.location = "${backups}"`, 'backup.keep = 1'];
+    const old = await Machine.configure(1, [], ...settings);
+    const httpOf = (server: Typed) => /"http":"([^"]+)"/.exec(server.output)?.[1];
+    let http = httpOf(await old.start());
+    const output = async (typed: Typed) => {
+      expect({ ...(await typed.ended), output: typed.output }).toMatchObject({ code: 0 });
+      return typed.output;
+    };
+    const [token] = /rmq_\w+/.exec(await output(old.run('robust-server tokens create job --role admin'))) ?? [];
+    const remote = (line: string) =>
+      output(old.reader.run(`robust-server ${line} --url http://${http} --token ${token}`));
+    const first = JSON.parse(await remote('backup create --json'));
+    const second = JSON.parse(await remote('backup create --json'));
+    expect(second).toMatchObject({ deleted: [first.name], notIncluded: [] });
+    expect(JSON.parse(await remote('backup list --json'))).toMatchObject([{ name: second.name }]);
+    await remote('meta snapshot --to metadata.snapshot');
+    const audit = await remote('audit');
+    for (const change of ['deleted 1 old backup', 'created the backup', 'saved a snapshot'])
+      expect(audit).toMatch(new RegExp(`token:job.*${change}`));
+    await old.destroy();
+
+    const restored = await Machine.configure(2, []);
+    await restored.type(RESTORE);
+    http = httpOf(await restored.start());
+    expect(await remote('audit')).toContain(`restored the backup ${second.manifest}`);
+  },
+  TIMEOUT_MS,
+);
+
+it(
   'restores a single node eight days later, with its sessions and queues but without expired messages',
   async () => {
     const old = await Machine.configure(1, []);

@@ -74,11 +74,10 @@ async function type(line: string, node: number, peers: readonly number[]) {
   await writeFile(file, [`node_id = ${node_id}`, ...settings, ''].join('\n'));
   const typed = line
     .replace('robust-server.toml', file)
-    .replace('HOST:1228', ports.get(node)?.grpc ?? '')
     .replace('metadata.snapshot', join(directory, 'metadata.snapshot'))
     .replace('/mnt/node2', pathOf(2));
   const bin = join(repositoryRoot, 'apps/robust-server/dist/bin');
-  const env = { ...process.env, PATH: `${bin}:${process.env['PATH']}`, ETCDCTL_API: '3' };
+  const env = { ...process.env, PATH: `${bin}:${process.env['PATH']}` };
   return await new Promise<{ readonly code: unknown; readonly stdout: string; readonly stderr: string }>((resolve) => {
     execFile('sh', ['-c', typed], { env }, (error, stdout, stderr) =>
       resolve({ code: error?.code ?? 0, stdout, stderr }),
@@ -220,7 +219,7 @@ describe('when all nodes are lost', () => {
     const first = await startThree();
     await publish(first, numbers(0, 100));
     expect(
-      await type('etcdctl --endpoints=HOST:1228 --user any:SECRET snapshot save metadata.snapshot', 1, THREE),
+      await type('robust-server meta snapshot --to metadata.snapshot --config robust-server.toml', 1, THREE),
     ).toMatchObject({
       code: 0,
     });

@@ -22,7 +22,7 @@ it('journal nodes, drain and serve report the data and the state of a node', asy
   const before = await type('nodes');
   expect(before).toMatchObject({ code: 0, stderr: '' });
   expect(before.stdout).toMatch(/^node 1 is active: \d+ segments, writer of [1-9]\d* shards\n$/);
-  expect((await type('drain', '1')).stdout).toContain('the drain starts when one joins');
+  expect(await type('drain', '1')).toMatchObject({ code: 1, stdout: expect.stringContaining('starts when one joins') });
   expect((await type('nodes')).stdout).toMatch(/^node 1 is draining: \d+ segments/);
   expect((await type('serve', '1')).stdout).toBe('node 1 is back in service\n');
   expect((await type('nodes')).stdout).toBe(before.stdout);

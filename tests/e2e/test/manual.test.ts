@@ -199,7 +199,9 @@ it('Secure: a user over TLS; users, rules and bans', async () => {
   for (const client of ['mosquitto_pub -h', 'npx mqtt pub']) await reader.type('docs/secure.md', client, { own });
   await server.until(/"username":"ann"/);
 
-  const others = commandsIn(root, 'docs/secure.md').filter((line) => /^robust-server (users|acl|bans) /.test(line));
+  const others = commandsIn(root, 'docs/secure.md').filter((line) =>
+    /^robust-server (users|acl|bans|tokens) /.test(line),
+  );
   for (const command of others) await reader.type('docs/secure.md', command, password);
 }, 120_000);
 
@@ -272,7 +274,7 @@ it('Dashboard: a link, a query, and the HTTP API', async () => {
 const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 250}.`;
 
 (process.platform === 'linux' ? describe : describe.skip)('Cluster', () => {
-  const [PAGE, SECRET] = ['docs/cluster.md', 'replace-this-with-a-long-random-text'];
+  const PAGE = 'docs/cluster.md';
   const addressOf = (node: number) => `${LOOPBACK}${node + 10}`;
 
   /** Runs the three `start --local` commands of a page, each on a loopback address of its own. */
@@ -348,20 +350,19 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await Promise.any(nodes.map((node) => node.until(READY)));
     await reader.type(PAGE, 'robust-server users add ann', { input: 'PASSWORD\n' });
     const join4 = `[meta]\njoin = true\n\n[meta.peers]\n4 = "${addressOf(4)}:1228"`;
+    await reader.type(PAGE, 'robust-server members add 4', { own: { 'node4.example.net': addressOf(4) } });
     const fourth = await startNode(4, (settings) => settings.replace('[meta.peers]', join4));
     await fourth.until(/this node is a voting member now/);
     await reader.type(PAGE, 'robust-server journal drain 3', { own: { 'drain 3': 'drain 2' } });
     await untilDrained(2);
     await run('robust-server journal serve 2 --config robust-server.toml').ended;
 
+    await reader.type(PAGE, 'robust-server members transfer-leadership 2');
     await nodes[2]?.end('SIGKILL');
-    const own = { HOST: addressOf(1), SECRET };
-    const etcdctl = 'etcdctl --endpoints=HOST:1228 --user any:SECRET';
-    expect(await reader.type(PAGE, `${etcdctl} member list`, { own })).toMatch(/^4, started/m);
-    const moved = { ...own, 'node3.example.net': addressOf(5) };
-    await reader.type(PAGE, `${etcdctl} member update`, { own: moved });
-    await reader.type(PAGE, `${etcdctl} member remove`, { own });
-    await reader.type('docs/recovery.md', `${etcdctl} snapshot save`, { own });
+    expect(await reader.type(PAGE, 'robust-server members list')).toMatch(/^3 .* unreachable.*\n4 .* healthy$/m);
+    await reader.type(PAGE, 'robust-server members update 3', { own: { 'node3.example.net': addressOf(5) } });
+    await reader.type(PAGE, 'robust-server members remove 3');
+    await reader.type('docs/recovery.md', 'robust-server meta snapshot');
     await reader.type(PAGE, 'robust-server journal drain 3');
     await untilDrained(3);
     await reader.type(PAGE, 'robust-server journal forget 3');

@@ -1,8 +1,9 @@
 // Defines the backup commands. Their code is loaded on demand.
 
 import { command } from '../cli-parser/command-table-parser.js';
+import type { Creator } from './backup-handlers.js';
 import type { AdminCommand, Open } from './command-context.js';
-import { CONFIG_FLAGS, JSON_FLAG, YES_FLAG } from './config-flags.js';
+import { CONFIG_FLAGS, JSON_FLAG, SERVER_FLAGS, YES_FLAG } from './config-flags.js';
 
 export const BACKUP_GROUP = { backup: 'create, list and verify backups' };
 
@@ -13,15 +14,14 @@ const FROM_FLAG = {
   },
 } as const;
 
-export function backupCommands(version: string, open: Open): AdminCommand[] {
+export function backupCommands(creator: Creator, open: Open): AdminCommand[] {
   return [
     command({
       typed: 'backup create',
       about: 'back up the messages, sessions, users and rules of a running cluster',
       args: {},
       flags: {
-        ...CONFIG_FLAGS,
-        ...JSON_FLAG,
+        ...SERVER_FLAGS,
         ...YES_FLAG,
         to: {
           type: 'string',
@@ -36,16 +36,17 @@ export function backupCommands(version: string, open: Open): AdminCommand[] {
         { typed: 'backup create --to /backup', does: 'add a backup to the directory' },
         { typed: 'backup create --to /backup --keep 7', does: 'and retain the newest seven' },
         { typed: 'backup create --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
+        { typed: 'backup create --url https://node1:8080', does: 'let that node write to its backup.location' },
       ],
-      run: async (flags) => (await import('./backup-handlers.js')).createBackup(version, flags, open(flags)),
+      run: async (flags) => (await import('./backup-handlers.js')).createBackup(creator, flags, open(flags)),
     }),
     command({
       typed: 'backup list',
       about: 'list the backups in a directory or bucket, newest first',
       args: {},
-      flags: { ...CONFIG_FLAGS, ...FROM_FLAG, ...JSON_FLAG },
+      flags: { ...SERVER_FLAGS, ...FROM_FLAG },
       examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
-      run: async (flags) => (await import('@robustmq/backup')).listCommand(open(flags).load(), flags, open(flags)),
+      run: async (flags) => (await import('./backup-handlers.js')).showBackups(flags, open(flags)),
     }),
     command({
       typed: 'backup check',

@@ -1,30 +1,100 @@
-// `backup create` runs in the command's own process, so that it can write to any location of this machine.
+// `backup create` and `backup list`. They run in the command's own process, so that they can use any location of this
+// machine. With `--url`, the server uses its backup.location instead.
 
-import { backupsToDelete, backupTarget, formatBytes, formatResult, progressReporter, runBackup } from '@robustmq/backup';
-import { withMetadata, withRunningAddresses } from '@robustmq/roles';
+import {
+  backupsToDelete,
+  backupTarget,
+  formatBytes,
+  formatResult,
+  formatRows,
+  listCommand,
+  progressReporter,
+  runBackup,
+} from '@robustmq/backup';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { unlessInterrupted, withMetadata, withRunningAddresses } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
-import type { CommandContext } from './command-context.js';
+import { pause } from '@robustmq/stdx/pause';
+import type { BackupRun } from '../api-schemas/v2/index.js';
+import { AuditLog } from '../operations/audit-log.js';
+import { describeBackupPlan, getBackupStatus, listBackups, startBackup } from '../operations/backups.js';
+import type { CommandContext, LocalUser } from './command-context.js';
+import type { RemoteFlags } from './config-flags.js';
 
-interface CreateFlags {
+export interface Creator {
+  readonly version: string;
+  readonly user: LocalUser;
+}
+
+interface CreateFlags extends RemoteFlags {
   readonly to?: string | undefined;
   readonly keep?: number | undefined;
 }
 
-export async function createBackup(version: string, flags: CreateFlags, context: CommandContext): Promise<undefined> {
+interface ListFlags extends RemoteFlags {
+  readonly from?: string | undefined;
+  readonly json?: boolean | undefined;
+}
+
+const POLL_INTERVAL_MS = 500;
+
+const notWithUrl = (flags: string) =>
+  new RuntimeError('USAGE', `--url cannot be combined with ${flags}: the server uses its own [backup] settings`);
+
+export async function createBackup(
+  { version, user }: Creator,
+  flags: CreateFlags,
+  context: CommandContext,
+): Promise<undefined> {
   const { stop } = context;
+  if (flags.url !== undefined) {
+    if ((flags.to ?? flags.keep) !== undefined) throw notWithUrl('--to or --keep');
+    return await unlessInterrupted(stop, 'a backup that has started continues', () => createOnServer(context));
+  }
   const loaded = context.load();
   const target = backupTarget(loaded, flags, stop);
   const config = await withRunningAddresses(loaded);
   return await withMetadata(config, async (meta) => {
     await context.confirm(async () => {
       const names = await backupsToDelete(target, meta);
-      return names.length > 0 ? `These backups would be deleted: ${names.join(', ')}.` : undefined;
+      return names.length > 0 ? describeBackupPlan(target.store.location, names) : undefined;
     });
     const startMs = clock.now();
     const report = progressReporter(clock, context.remark);
     const onProgress = (shard: string, bytes: number) => report(() => `copying ${shard}: ${formatBytes(bytes)} so far`);
-    const audit = (what: string) => context.auditOffline(config, what);
+    const audit = (what: string) => new AuditLog(meta, clock).add({ who: user.who, from: user.from, what });
     const result = await runBackup(target, { loaded, config, version, meta, stop, audit, onProgress });
     return context.result(result, formatResult(result, clock.now() - startMs));
   });
+}
+
+async function createOnServer({ client, remark, result }: CommandContext): Promise<undefined> {
+  let run: BackupRun | undefined = await client.call(startBackup, {});
+  const { startedAt } = run;
+  const startMs = clock.now();
+  const report = progressReporter(clock, remark);
+  while (run.status === 'running') {
+    const { copiedBytes } = run;
+    report(() => `copying: ${formatBytes(copiedBytes)} so far`);
+    await pause(clock, POLL_INTERVAL_MS);
+    run = (await client.call(getBackupStatus, {})).latestRun;
+    if (run?.startedAt !== startedAt)
+      throw new RuntimeError(
+        'BACKUP_FAILED',
+        'another backup has started, so the outcome is unknown. See `backup list`',
+      );
+  }
+  if (run.backup === undefined) throw new RuntimeError('BACKUP_FAILED', run.error ?? 'the backup has failed');
+  return result(run.backup, formatResult(run.backup, clock.now() - startMs));
+}
+
+export async function showBackups(flags: ListFlags, context: CommandContext): Promise<undefined> {
+  if (flags.url === undefined) return await listCommand(context.load(), flags, context);
+  if (flags.from !== undefined) throw notWithUrl('--from');
+  const page = await context.client.call(listBackups, { limit: 1000 });
+  const { items, location, nextCursor } = page;
+  context.result(items, formatRows(items));
+  if (items.length === 0 && location !== undefined) context.remark(`${location} contains no backup`);
+  if (nextCursor !== undefined) context.remark('older backups are not shown');
+  return context.warn(page);
 }

@@ -1,49 +1,70 @@
-// Defines the `bridges` commands.
+// The `bridges` commands.
 
-import type { Config, ExitCode, LoadedConfig } from '@robustmq/node-runtime';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
-import type { AccessTerminal } from './access-commands.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, Open } from './command-context.js';
+import { CONFIG_FLAGS, JSON_FLAG, SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { asLine } from './node-commands.js';
 
 export const BRIDGE_GROUP = { bridges: 'manage bridges, which forward messages to other systems' };
 
 const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the former name of the bridge' } as const;
 
-interface BridgeCommandDeps {
-  readonly load: (flags: ConfigFlags) => LoadedConfig;
-  /** Returns the configuration with the addresses of the running server. */
-  readonly running: (flags: ConfigFlags) => Promise<Config>;
-  readonly terminal: Pick<AccessTerminal, 'print' | 'remark'>;
-}
+const NAME_ARG = {
+  name: { type: 'string', demandOption: true, describe: 'the name of the bridge in the configuration' },
+} as const;
 
-export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): Command<Promise<ExitCode>>[] {
-  const server = async (flags: ConfigFlags) => ({ loaded: load(flags), config: await running(flags) });
+const operations = () => import('../operations/bridges.js');
+
+export function bridgeCommands(open: Open): AdminCommand[] {
   return [
     command({
       typed: 'bridges list',
       about: 'show the state, node and lag of each bridge',
       args: {},
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      flags: SERVER_FLAGS,
       examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
-      run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(load(flags), flags, terminal),
+      run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(flags, open(flags)),
     }),
     command({
       typed: 'bridges check <name>',
       about: 'test the connection and the permissions on the target, without sending messages',
-      args: { name: { type: 'string', demandOption: true, describe: 'the name of the bridge in the configuration' } },
-      flags: CONFIG_FLAGS,
+      args: NAME_ARG,
+      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
       examples: [
         { typed: 'bridges check cloud --config robust-server.toml', does: 'test a bridge before starting the server' },
       ],
-      run: async ({ name, ...flags }) =>
-        (await import('./bridge-status-commands.js')).testBridge(load(flags).config, name, terminal),
+      run: async ({ name, ...flags }) => (await import('./bridge-status-commands.js')).testBridge(name, open(flags)),
+    }),
+    command({
+      typed: 'bridges retry <name>',
+      about: 'retry a failing bridge immediately',
+      args: NAME_ARG,
+      flags: SERVER_FLAGS,
+      examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
+      run: async ({ name, ...flags }) => {
+        const { client, result } = open(flags);
+        const output = await client.call((await operations()).retryBridge, { name });
+        return result(output, output.message);
+      },
+    }),
+    command({
+      typed: 'bridges resend <name>',
+      about: 'resend the dead letters of a bridge to its target',
+      args: NAME_ARG,
+      flags: SERVER_FLAGS,
+      examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
+      run: async ({ name, ...flags }) => {
+        const { client, result } = open(flags);
+        const output = await client.call((await operations()).resendDeadLetters, { name });
+        return result(output, output.message);
+      },
     }),
     command({
       typed: 'bridges deliver <name>',
       about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
       args: { name: FORMER_NAME },
       flags: {
-        ...CONFIG_FLAGS,
+        ...SERVER_FLAGS,
         to: { type: 'string', demandOption: true, describe: 'the bridge that delivers the queue' },
       },
       examples: [
@@ -52,17 +73,23 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
           does: 'deliver the old queue after renaming cloud to head_office',
         },
       ],
-      run: async ({ name, to, ...flags }) =>
-        (await import('./orphaned-queue-commands.js')).deliverQueue(await server(flags), { name, to }, terminal),
+      run: async ({ name, to, ...flags }) => {
+        const { client, result } = open(flags);
+        const output = await client.call((await operations()).assignBridgeQueue, { name, to });
+        return result(output, output.message.replace(/\.$/, ''));
+      },
     }),
     command({
       typed: 'bridges discard <name>',
       about: 'delete the queue of a renamed or removed bridge',
       args: { name: FORMER_NAME },
-      flags: CONFIG_FLAGS,
+      flags: { ...SERVER_FLAGS, ...YES_FLAG },
       examples: [{ typed: 'bridges discard cloud', does: 'delete the queued messages without sending them' }],
-      run: async ({ name, ...flags }) =>
-        (await import('./orphaned-queue-commands.js')).discardQueue(await server(flags), name, terminal),
+      run: async ({ name, ...flags }) => {
+        const { client, result } = open(flags);
+        const output = await client.call((await operations()).deleteBridgeQueue, { name });
+        return result(output, asLine(output.message));
+      },
     }),
     command({
       typed: 'bridges import <file>',
@@ -74,14 +101,21 @@ export function bridgeCommands({ load, running, terminal }: BridgeCommandDeps): 
           describe: 'the path of mosquitto.conf; included files are also read',
         },
       },
-      flags: {},
+      flags: JSON_FLAG,
       examples: [
         {
           typed: 'bridges import /etc/mosquitto/mosquitto.conf >> robust-server.toml',
           does: 'append the settings; unsupported options become comments',
         },
       ],
-      run: async ({ file }) => (await import('@robustmq/mosquitto-import')).importBridges(file, terminal),
+      run: async ({ file, ...flags }) => {
+        const { remark, result } = open(flags);
+        const lines: string[] = [];
+        const { importBridges } = await import('@robustmq/mosquitto-import');
+        const exitCode = await importBridges(file, { print: (line) => lines.push(line), remark });
+        result({ settings: lines.join('\n') }, lines);
+        return exitCode;
+      },
     }),
   ];
 }

@@ -19,9 +19,9 @@ it('names the dead letters of a removed bridge whose queue is empty', () => {
 
 it('names bridges that no node runs, as on a partitioned node', () => {
   const erp = { name: 'erp', state: 'connected', behindMs: 0, refused: 0 } as const;
-  expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toEqual([
+  expect(allBridges({ answers: [], bridges: [{ node: 1, bridges: [erp] }] }, ['cloud', 'erp'])).toMatchObject([
     { name: 'cloud', say: 'cloud  not running on any reachable node; see `brokers list`' },
-    { ...erp, node: 1, say: 'erp  connected  lag 0 s' },
+    { ...erp, node: 1, nodeId: 1, say: 'erp  connected  lag 0 s' },
   ]);
   expect(allBridges({ answers: [] }, ['cloud'])).toHaveLength(1);
   expect(allBridges({ answers: [] }, [])).toEqual([]);

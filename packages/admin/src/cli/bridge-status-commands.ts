@@ -1,22 +1,23 @@
 // `bridges list` and `bridges check`.
 
-import { type Config, EXIT_CODES, type ExitCode, type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
-import { clusterOrphans, describeBridge } from '@robustmq/roles';
+import { EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime';
+import { clusterOrphans, describeBridge, type NodeBridges } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { AccessTerminal } from './access-commands.js';
-import { type AllBrokers, queryAllBrokers } from './broker-commands.js';
-import { printList } from './print-list.js';
+import { toBridge, toOrphanedQueue } from '../operations/bridges.js';
+import type { CommandContext } from './command-context.js';
+import type { RemoteFlags } from './config-flags.js';
 
+/** Uses the report of the brokers, which needs no metadata. */
 export async function listBridges(
-  loaded: LoadedConfig,
-  { json }: { readonly json?: boolean | undefined },
-  { print, remark }: Pick<AccessTerminal, 'print' | 'remark'>,
-): Promise<ExitCode> {
-  const bridges = allBridges(await queryAllBrokers(loaded), Object.keys(loaded.config.bridges));
+  { url }: RemoteFlags,
+  { client, load, remark, result }: CommandContext,
+): Promise<undefined> {
+  const configured = url === undefined ? Object.keys(load().config.bridges) : [];
+  const bridges = allBridges(await client.report('brokers'), configured);
   if (bridges.length === 0) remark('no bridges are configured; see docs/bridges.md');
-  printList(bridges, { json, print, format: ({ say }) => say });
-  return EXIT_CODES.ok;
+  const lines = bridges.map(({ say }) => say);
+  return result(bridges, lines);
 }
 
 interface DescribedBridge {
@@ -26,18 +27,23 @@ interface DescribedBridge {
 
 /** Returns all running bridges, `configured` bridges and orphaned queues, sorted by name. */
 export function allBridges(
-  { answers, bridges = [] }: Pick<AllBrokers, 'answers' | 'bridges'>,
+  {
+    answers,
+    bridges = [],
+  }: { readonly answers: readonly object[]; readonly bridges?: readonly NodeBridges[] | undefined },
   configured: readonly string[],
 ): DescribedBridge[] {
   const all = bridges.flatMap(({ node, bridges: some }) => some.map((bridge) => ({ node, bridge })));
   const idle = configured.filter((name) => all.every(({ bridge }) => bridge.name !== name));
   const described = [
     ...all.map(({ node, bridge }) => ({
+      ...toBridge(bridge, node),
       ...bridge,
       node,
       say: describeBridge(bridge, answers.length > 1 ? node : undefined),
     })),
     ...clusterOrphans(bridges).map((queue) => ({
+      ...toOrphanedQueue(queue),
       ...queue,
       state: 'orphaned',
       say: `${queue.name}  not configured  ${queue.say}`,
@@ -51,11 +57,8 @@ export function allBridges(
 }
 
 /** Errors: USAGE for an unknown name. */
-export async function testBridge(
-  { bridges }: Config,
-  name: string,
-  { print, remark }: Pick<AccessTerminal, 'print' | 'remark'>,
-): Promise<ExitCode> {
+export async function testBridge(name: string, { load, result, remark }: CommandContext): Promise<ExitCode> {
+  const { bridges } = load().config;
   const settings = bridges[name];
   if (settings === undefined) {
     const known = Object.keys(bridges).join(', ') || 'none';
@@ -63,11 +66,12 @@ export async function testBridge(
   }
   const { connectOnce } = await import('@robustmq/bridges');
   try {
-    for (const finding of await connectOnce(name, settings, { clock: systemClock, clusterId: 'robustmq' }))
-      print(finding);
+    const findings = await connectOnce(name, settings, { clock: systemClock, clusterId: 'robustmq' });
+    result({ name, connected: true, findings }, findings);
     return EXIT_CODES.ok;
   } catch (error) {
     remark(errorMessage(error));
+    result({ name, connected: false, error: errorMessage(error) }, []);
     return EXIT_CODES.unavailable;
   }
 }

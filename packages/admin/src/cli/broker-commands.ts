@@ -1,219 +1,157 @@
 // The `brokers` commands: list, drain, serve, balance, remove and forget.
 
-import {
-  type Config,
-  EXIT_CODES,
-  type ExitCode,
-  formatAddress,
-  type LoadedConfig,
-  listNodes,
-  RuntimeError,
-} from '@robustmq/node-runtime';
-import type { BrokerOrder, BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
-import {
-  CLUSTER_RESPONSE_MS_MAX,
-  type ClusterResponses,
-  describeUnreachable,
-  fetchJson,
-  fetchStatus,
-  forgetNode,
-  httpAddress,
-  type NodeBridges,
-  type UnreachableNode,
-  withMetadata,
-  withRunningAddresses,
-} from '@robustmq/roles';
-import { systemClock } from '@robustmq/stdx/clock';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
-import { nodeCommandSent } from '../operations/audit-messages.js';
-import type { AccessTerminal } from './access-commands.js';
-import { changeMetadata } from './change-metadata.js';
-import { warnOfMissingNodes } from './client-commands.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import { type ExitCode, RuntimeError } from '@robustmq/node-runtime';
+import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
+import { describeUnreachable, type TerminalFlags } from '@robustmq/roles';
+import { systemClock as clock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
+import { command } from '../cli-parser/command-table-parser.js';
+import { hasCode } from '../client/admin-client.js';
+import type { AdminCommand, CommandContext, Open } from './command-context.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 import { balanceClients } from './rebalance-clients.js';
 
 export const BROKER_GROUP = { brokers: 'manage the nodes that serve MQTT clients' };
 
-interface BrokerFlags extends ConfigFlags {
-  readonly node?: number | undefined;
-  readonly json?: boolean | undefined;
+/** `brokers remove` fails if re-replication makes no progress for this long. */
+const STUCK_MS = 120_000;
+const POLL_INTERVAL_MS = 2_000;
+
+const operations = () => import('../operations/nodes.js');
+
+export const brokerCommands = (open: Open): AdminCommand[] => [
+  command({
+    typed: 'brokers list',
+    about: 'list brokers with their client and session counts and unreachable peers',
+    args: {},
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'brokers list', does: 'list the brokers of the whole cluster' }],
+    run: (flags) => list(flags, open(flags)),
+  }),
+  command({
+    typed: 'brokers drain <node>',
+    about: 'move the clients of a node to its peers, and refuse new connections',
+    args: NODE_ARG,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'brokers drain 2', does: 'prepare node 2 for maintenance' }],
+    run: async ({ node: nodeId, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).drainNode, { nodeId });
+      return result(output, `${asLine(output.message)}. \`brokers list\` shows the remaining clients`);
+    },
+  }),
+  command({
+    typed: 'brokers serve <node>',
+    about: 'let a drained node accept clients again',
+    args: NODE_ARG,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'brokers serve 2', does: 'accept new connections; `brokers balance` moves existing clients' }],
+    run: async ({ node: nodeId, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).resumeNode, { nodeId });
+      return result(output, asLine(output.message));
+    },
+  }),
+  command({
+    typed: 'brokers balance',
+    about: 'disconnect clients from nodes above the average until the distribution is even',
+    args: {},
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'brokers balance', does: 'rebalance after a node has joined or restarted' }],
+    run: (flags) => balance(open(flags)),
+  }),
+  command({
+    typed: 'brokers remove <node>',
+    about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
+    args: NODE_ARG,
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
+    run: ({ node, ...flags }) => remove(node, open(flags)),
+  }),
+  command({
+    typed: 'brokers forget <node>',
+    about: 'stop reporting an unreachable node that will not return',
+    args: NODE_ARG,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'brokers forget 3', does: 'forget node 3; it is listed again if it restarts' }],
+    run: async ({ node: nodeId, ...flags }) => {
+      const { client, result, print } = open(flags);
+      const { forgetNode } = await operations();
+      const output = await onceOffline(nodeId, () => client.call(forgetNode, { nodeId }), { print });
+      return result(output, asLine(output.message));
+    },
+  }),
+];
+
+async function list({ json }: TerminalFlags, { client, result, warn }: CommandContext): Promise<undefined> {
+  const { answers, missing, silentNodes = [] } = await client.report('brokers');
+  // The report also works with a server of an earlier version, which lacks this operation.
+  const nodes = json ? await client.call((await operations()).listNodes, { limit: 1000 }).catch(() => undefined) : undefined;
+  result({ ...nodes, answers, missing, silentNodes }, [
+    ...answers.map(describe),
+    ...silentNodes.map((silent) => describeUnreachable(silent, clock.wallTime())),
+  ]);
+  return warn(asUnreachable(missing.filter(({ node }) => !silentNodes.some((silent) => silent.node === node))));
 }
 
-type BrokerHandler = (loaded: LoadedConfig, flags: BrokerFlags, terminal: AccessTerminal) => Promise<ExitCode>;
-type Run = (work: BrokerHandler) => (flags: BrokerFlags) => Promise<ExitCode>;
+const asUnreachable = (missing: readonly { readonly node: number; readonly reason: string }[]) => ({
+  unreachableNodes: missing.map(({ node, reason }) => ({ nodeId: node, reason })),
+});
 
-export function brokerCommands(run: Run): Command<Promise<ExitCode>>[] {
-  const args = { node: { type: 'number', demandOption: true, describe: 'the node_id of the node' } } as const;
-  const flags = CONFIG_FLAGS;
-  return [
-    command({
-      typed: 'brokers list',
-      about: 'list brokers with their client and session counts and unreachable peers',
-      args: {},
-      flags: { ...flags, ...JSON_FLAG },
-      examples: [{ typed: 'brokers list', does: 'list the brokers of the whole cluster' }],
-      run: run(list),
-    }),
-    command({
-      typed: 'brokers drain <node>',
-      about: 'move the clients of a node to its peers, and refuse new connections',
-      args,
-      flags,
-      examples: [{ typed: 'brokers drain 2', does: 'prepare node 2 for maintenance' }],
-      run: run(drain),
-    }),
-    command({
-      typed: 'brokers serve <node>',
-      about: 'let a drained node accept clients again',
-      args,
-      flags,
-      examples: [
-        { typed: 'brokers serve 2', does: 'accept new connections; `brokers balance` moves existing clients' },
-      ],
-      run: run(serve),
-    }),
-    command({
-      typed: 'brokers balance',
-      about: 'disconnect clients from nodes above the average until the distribution is even',
-      args: {},
-      flags,
-      examples: [{ typed: 'brokers balance', does: 'rebalance after a node has joined or restarted' }],
-      run: run(balance),
-    }),
-    command({
-      typed: 'brokers remove <node>',
-      about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
-      args,
-      flags,
-      examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
-      run: run(async (loaded, { node = 0 }, { print }) => {
-        const { removeNode } = await import('./remove-node.js');
-        return removeNode(await withRunningAddresses(loaded), node, print);
-      }),
-    }),
-    command({
-      typed: 'brokers forget <node>',
-      about: 'stop reporting an unreachable node that will not return',
-      args,
-      flags,
-      examples: [{ typed: 'brokers forget 3', does: 'forget node 3; it is listed again if it restarts' }],
-      run: run(forget),
-    }),
-  ];
-}
-
-const list: BrokerHandler = async (loaded, { json }, { print, remark }) => {
-  const { answers, missing, silentNodes = [] } = await queryAllBrokers(loaded);
-  if (json === true) {
-    print(JSON.stringify({ answers, missing, silentNodes }));
-    return EXIT_CODES.ok;
-  }
-  for (const broker of answers) print(describe(broker));
-  for (const silent of silentNodes) print(describeUnreachable(silent, systemClock.wallTime()));
-  const isUnreachable = new Set(silentNodes.map(({ node }) => node));
-  warnOfMissingNodes(
-    missing.filter(({ node }) => !isUnreachable.has(node)),
-    remark,
-  );
-  return EXIT_CODES.ok;
-};
-
-const drain: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
-  await sendBrokerCommand(await withRunningAddresses(loaded), { node, does: 'drain' });
-  print(`node ${node} is draining. \`brokers list\` shows the remaining clients`);
-  return EXIT_CODES.ok;
-};
-
-const serve: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
-  await sendBrokerCommand(await withRunningAddresses(loaded), { node, does: 'serve' });
-  print(`node ${node} accepts clients`);
-  return EXIT_CODES.ok;
-};
-
-const balance: BrokerHandler = async (loaded, _flags, { print, remark }) => {
-  const { missing } = await queryAllBrokers(loaded);
-  warnOfMissingNodes(missing, remark);
-  const config = await withRunningAddresses(loaded);
-  return await balanceClients({
-    clock: systemClock,
-    overMs: config.mqtt.cluster.drain_seconds * 1000,
+async function balance({ client, load, print, result, warn }: CommandContext): Promise<ExitCode> {
+  const { rebalanceClients } = await operations();
+  let report = await client.report('brokers');
+  warn(asUnreachable(report.missing));
+  const exitCode = await balanceClients({
+    clock,
+    overMs: load().config.mqtt.cluster.drain_seconds * 1000,
     print,
-    ask: async () => (await queryAllBrokers(loaded)).answers,
-    send: (counts) =>
-      sendCommands(config, new Map(Array.from(counts, ([node, count]) => [node, { kind: 'send away', count }]))),
+    ask: async () => {
+      report = await client.report('brokers');
+      return report.answers;
+    },
+    send: async () => void (await client.call(rebalanceClients, {})),
   });
-};
+  const nodes = report.answers.map(({ node, clients }) => ({ nodeId: node, connectedClients: clients }));
+  result({ balanced: exitCode === 0, nodes }, []);
+  return exitCode;
+}
 
-const forget: BrokerHandler = async (loaded, { node = 0 }, { print }) => {
-  const forgotten = () => `forgot the unreachable node ${node}`;
-  const config = await withRunningAddresses(loaded);
-  const { awaitOffline, respondsWith } = await import('./await-offline.js');
-  await changeMetadata(config, forgotten, async (meta) => {
-    const state = await awaitOffline(node, { meta, clock: systemClock, print, responds: respondsWith(config) });
-    if (state === 'online')
-      throw new RuntimeError('USAGE', `node ${node} is running: it is removed from the list when it shuts down`);
-    if (!(await forgetNode(meta, node)))
-      throw new RuntimeError('USAGE', `node ${node} is not listed as unreachable; see \`brokers list\``);
-  });
-  print(`node ${node} is no longer on the list`);
-  return EXIT_CODES.ok;
-};
+/** Repeats the removal until the replicas of the node are re-created elsewhere. */
+async function remove(nodeId: number, { client, print, result }: CommandContext): Promise<undefined> {
+  const { removeNode } = await import('../operations/node-removal.js');
+  let step = await onceOffline(nodeId, () => client.call(removeNode, { nodeId }), { print });
+  const { removedFromMetadata } = step;
+  if (removedFromMetadata) print(`node ${nodeId} is no longer a metadata member`);
+  const isJournalNode = step.remainingReplicas !== undefined;
+  if (isJournalNode) print('if too few nodes remain for all replicas, start the replacement node now');
+  let [least, sinceMs] = [Number.POSITIVE_INFINITY, clock.now()];
+  while (!step.done) {
+    const { remainingReplicas: count = 0 } = step;
+    if (count < least) {
+      print(asLine(step.message));
+      [least, sinceMs] = [count, clock.now()];
+    }
+    if (clock.now() - sinceMs > STUCK_MS)
+      throw new RuntimeError(
+        'NOT_SAFE',
+        `${count} replicas of node ${nodeId} cannot be re-replicated: too few nodes are running, or their disks are full. Start the replacement node, and run this command again`,
+      );
+    await pause(clock, POLL_INTERVAL_MS);
+    step = await client.callConfirmed(removeNode, { nodeId }).catch((error: unknown) => {
+      if (hasCode(error, 'UNAVAILABLE')) return step; // an election
+      throw error;
+    });
+  }
+  if (isJournalNode) print(`node ${nodeId} no longer stores records`);
+  return result({ ...step, removedFromMetadata }, asLine(step.message));
+}
 
-type NodeSummary = BrokerSummary & { readonly node: number };
-
-function describe({ node, state, clients, sessions, unheard }: NodeSummary): string {
+function describe({ node, state, clients, sessions, unheard }: BrokerSummary & { readonly node: number }): string {
   const silent = unheard.length === 0 ? '' : `; it cannot reach node ${unheard.join(' and node ')}`;
   const status = state === 'serves' ? 'is active' : state;
   return `node ${node} ${status}: ${pluralize(clients, 'client')}, ${pluralize(sessions, 'session')}${silent}`;
 }
 
 const pluralize = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
-
-export interface AllBrokers extends ClusterResponses<BrokerSummary> {
-  /** Absent in responses from earlier versions. */
-  readonly silentNodes?: readonly UnreachableNode[];
-  /** The bridges by node. Absent if the responding node is not a broker. */
-  readonly bridges?: readonly NodeBridges[];
-}
-
-export async function queryAllBrokers(loaded: LoadedConfig): Promise<AllBrokers> {
-  const address = await httpAddress(loaded);
-  await fetchStatus(address); // verify that it is a RobustMQ server
-  const response = await fetchJson(`http://${formatAddress(address)}/brokers`, {
-    token: address.token,
-    atMostMs: CLUSTER_RESPONSE_MS_MAX,
-  });
-  const found = response as AllBrokers | undefined; // earlier versions differ; checked below
-  if (found?.answers !== undefined) return found;
-  throw new RuntimeError(
-    'NO_ANSWER',
-    `the server at ${formatAddress(address)} runs an older version: run this command against another node`,
-  );
-}
-
-/** Errors: USAGE if the node rejects the command. */
-const sendBrokerCommand = (
-  config: Config,
-  { node, does }: { readonly node: number; readonly does: 'drain' | 'serve' },
-) =>
-  changeMetadata(
-    config,
-    () => nodeCommandSent({ node, does }),
-    () => sendCommands(config, new Map([[node, { kind: does }]])),
-  );
-
-/** Errors: USAGE if a node rejects the command. */
-async function sendCommands(config: Config, commands: ReadonlyMap<number, BrokerOrder>): Promise<void> {
-  if (commands.size === 0) return;
-  const nodes = await withMetadata(config, listNodes);
-  const { NodeCalls } = await import('@robustmq/node-runtime/rpc-nodes');
-  const { loadRpcTls } = await import('@robustmq/node-runtime/tls');
-  const calls = new NodeCalls({ secret: config.grpc.secret, credentials: (await loadRpcTls(config.grpc.tls))?.client });
-  for (const [node, what] of commands) {
-    const address = nodes.find(({ nodeId }) => nodeId === node)?.addresses['grpc'];
-    if (address === undefined) throw new RuntimeError('USAGE', `node ${node} not found; see \`brokers list\``);
-    await calls.change(address, what, node).catch((error: unknown) => {
-      throw error instanceof RuntimeError ? new RuntimeError(error.code, `node ${node}: ${error.message}`) : error;
-    });
-  }
-}

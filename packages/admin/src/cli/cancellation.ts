@@ -17,6 +17,7 @@ const WATCH_THE_SIGNAL: readonly string[] = [
   'recover',
   'meta repair',
   'meta restore',
+  'meta snapshot',
 ];
 
 const MAYBE_CHANGED = 'a change that was already sent may still take effect: check, and repeat the command if needed';

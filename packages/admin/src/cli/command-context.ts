@@ -41,7 +41,7 @@ interface Warnings {
   readonly unreachableNodes?: readonly { readonly nodeId: number; readonly reason: string }[];
 }
 
-interface LocalUser {
+export interface LocalUser {
   readonly who: string;
   readonly from: string;
 }

@@ -19,11 +19,10 @@ import { ACCESS_GROUPS, accessCommands } from './access-commands.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
 import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
-import { retryCommands } from './bridge-retry-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { cancellable } from './cancellation.js';
 import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
-import { type AdminCommand, commandContext, type Open } from './command-context.js';
+import { type AdminCommand, commandContext, localUser, type Open } from './command-context.js';
 import { sectionsOf } from './command-sections.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, SERVER_FLAGS, START_FLAGS } from './config-flags.js';
 import { dashboardCommand } from './dashboard-login-command.js';
@@ -33,6 +32,8 @@ import { importCommand } from './import-command-line.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
 import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster-config.js';
+import { MEMBER_GROUP, memberCommands } from './member-commands.js';
+import { withErrorLines } from './node-commands.js';
 import { META_GROUP, recoveryCommands } from './recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
 import { rewindCommand } from './rewind-command.js';
@@ -40,6 +41,7 @@ import type { App } from './server-app-interface.js';
 import { sessionCommands } from './session-commands.js';
 import { SILENT_GROUP, silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
+import { TOKEN_GROUP, tokenCommands } from './token-commands.js';
 
 type Outcome = ReturnType<AdminCommand['run']>;
 
@@ -74,6 +76,8 @@ const GROUPS = {
   ...BRIDGE_GROUP,
   ...ACCESS_GROUPS,
   ...LOSS_GROUP,
+  ...TOKEN_GROUP,
+  ...MEMBER_GROUP,
   ...JOURNAL_GROUP,
   ...BACKUP_GROUP,
   ...META_GROUP,
@@ -109,14 +113,15 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
       }),
       ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
       rewindCommand(load, terminal, context.environment.zoneProblem),
-      ...brokerCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      ...bridgeCommands({ load, running, terminal }),
-      ...retryCommands(load, terminal),
+      ...withErrorLines(brokerCommands(open)),
+      ...memberCommands(open),
+      ...bridgeCommands(open),
       importCommand(app, open),
       ...accessCommands(open),
+      ...tokenCommands(open),
       ...lossCommands(open),
-      ...journalCommands((work) => async (flags) => work(await running(flags), flags, print)),
-      ...backupCommands(app.version, open),
+      ...withErrorLines(journalCommands(open)),
+      ...backupCommands({ version: app.version, user: localUser(context.environment) }, open),
       ...recoveryCommands(open),
     ],
     examples: [

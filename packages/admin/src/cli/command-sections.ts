@@ -7,13 +7,13 @@ const SERVER = {
   title: 'Run the server',
   words: ['start', 'status', 'stop', 'dashboard', 'config', 'reload', 'import'],
 };
-const ACCESS = { title: 'Control access', words: ['users', 'acl', 'bans', 'audit'] };
+const ACCESS = { title: 'Control access', words: ['users', 'acl', 'bans', 'tokens', 'audit'] };
 const MESSAGES = {
   title: 'Work with messages and clients',
   words: ['publish', 'subscribe', 'clients', 'topics', 'retained', 'bridges'],
 };
 const DIAGNOSIS = { title: 'Troubleshoot', words: ['why', 'events', 'trace', 'silent', 'losses'] };
-const CLUSTER = { title: 'Manage the cluster', words: ['meta', 'brokers', 'journal'] };
+const CLUSTER = { title: 'Manage the cluster', words: ['members', 'meta', 'brokers', 'journal'] };
 const RECOVERY = { title: 'Back up and recover', words: ['backup', 'restore', 'repair', 'recover'] };
 
 /** Returns the most used tasks first. A program without a broker is mostly used to manage the cluster. */

@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { aboveAverage, balanceClients } from './rebalance-clients.js';
+import { aboveAverage } from '../operations/client-balance.js';
+import { balanceClients } from './rebalance-clients.js';
 
 const broker = (node: number, clients: number, state = 'serves') => ({ node, clients, state });
 

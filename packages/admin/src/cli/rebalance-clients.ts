@@ -5,19 +5,17 @@
 // until the distribution is even or stops improving.
 
 import { EXIT_CODES, type ExitCode } from '@robustmq/node-runtime';
-import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-
-export type BrokerClients = Pick<BrokerSummary, 'state' | 'clients'> & { readonly node: number };
+import { aboveAverage, type BrokerClients, clientsOf } from '../operations/client-balance.js';
 
 export interface ClientBalanceDeps {
   readonly clock: Clock;
   /** The period over which a broker disconnects many clients. A few clients take less time (drain.ts). */
   readonly overMs: number;
   readonly ask: () => Promise<readonly BrokerClients[]>;
-  /** Requests each node to disconnect the given number of clients. */
+  /** Makes the nodes disconnect their excess clients. */
   readonly send: (counts: ReadonlyMap<number, number>) => Promise<void>;
   readonly print: (line: string) => void;
 }
@@ -27,13 +25,6 @@ const SENT_MS = 10;
 /** How long to wait for disconnected clients to reconnect. Most need one second. */
 const RECONNECT_MS_MAX = 3_000;
 const POLL_INTERVAL_MS = 250;
-
-/** Returns, for each node, how many more clients it has than the average. */
-export function aboveAverage(brokers: readonly BrokerClients[]): Map<number, number> {
-  const serving = brokers.filter(({ state }) => state === 'serves');
-  const share = Math.ceil(sumOf(serving) / serving.length);
-  return new Map(serving.flatMap(({ node, clients }) => (clients > share ? [[node, clients - share]] : [])));
-}
 
 /** Prints each round and the final distribution. The exit code is 0 only if that is even. */
 export async function balanceClients(deps: ClientBalanceDeps): Promise<ExitCode> {
@@ -50,7 +41,7 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<ExitCode>
     for (const [node, count] of above)
       print(`node ${node} moves ${count} client${count === 1 ? '' : 's'} to its peers`);
     const sent = above;
-    brokers = await awaitReconnects(deps, { clients: sumOf(brokers), sent: countOf(sent) });
+    brokers = await awaitReconnects(deps, { clients: clientsOf(brokers), sent: countOf(sent) });
     above = aboveAverage(brokers);
     if (above.size === 0) outcome = 'even';
     else if ([...sent].every(([node, count]) => (above.get(node) ?? 0) >= count)) break; // all clients returned
@@ -71,7 +62,7 @@ async function awaitReconnects(
   let most = 0;
   for (let untilMs = clock.now() + RECONNECT_MS_MAX; ; ) {
     const brokers = await ask();
-    const now = sumOf(brokers);
+    const now = clientsOf(brokers);
     if (now > most) untilMs = clock.now() + RECONNECT_MS_MAX;
     most = Math.max(most, now);
     if (now >= clients || clock.now() >= untilMs) return brokers;
@@ -79,5 +70,4 @@ async function awaitReconnects(
   }
 }
 
-const sumOf = (brokers: readonly BrokerClients[]): number => brokers.reduce((sum, { clients }) => sum + clients, 0);
 const countOf = (above: ReadonlyMap<number, number>): number => [...above.values()].reduce((sum, one) => sum + one, 0);

@@ -5,7 +5,7 @@ import type { AdminCommand, Open } from './command-context.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, YES_FLAG } from './config-flags.js';
 import { loadWithIdentity } from './node-id-from-directory.js';
 
-export const META_GROUP = { meta: 'repair or restore the metadata of a stopped node' };
+export const META_GROUP = { meta: 'save, repair or restore the metadata' };
 
 const REPAIR_DIRECTORY_FLAGS = {
   ...CONFIG_FLAGS,
@@ -52,17 +52,18 @@ const TAKE_OVER_FLAG = {
 const RESTORE_FLAGS = {
   ...CONFIG_FLAGS,
   ...JSON_FLAG,
-  from: { type: 'string', demandOption: true, describe: 'the snapshot file written by etcdctl snapshot save' },
+  from: { type: 'string', demandOption: true, describe: 'the snapshot file written by `meta snapshot`' },
   'take-over': TAKE_OVER_FLAG,
 } as const;
 
 const CLUSTER_RESTORE_FLAGS = {
+  ...JSON_FLAG,
   ...CONFIG_FLAGS,
   from: {
     type: 'string',
     demandOption: true,
     describe:
-      'a backup directory or s3://BUCKET/PREFIX, the manifest of one backup in it, or a file from etcdctl snapshot save',
+      'a backup directory or s3://BUCKET/PREFIX, the manifest of one backup in it, or a file from `meta snapshot`',
   },
   journal: {
     type: 'string',

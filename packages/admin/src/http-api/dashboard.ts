@@ -14,9 +14,6 @@ import { streamSources } from './event-stream-sources.js';
 import { createLoginApi, loginRoutes } from './login.js';
 import { type Identity, LoginSessions } from './login-sessions.js';
 import { describeApi, withOpenApi } from './openapi.js';
-import { bridgeRetryRoutes } from './routes/bridge-retry-routes.js';
-import { bridgeRoute } from './routes/bridge-route.js';
-import { nodeRoutes } from './routes/node-routes.js';
 import { servePages } from './static-files.js';
 import { apiV1 } from './v1/api-v1.js';
 
@@ -67,15 +64,8 @@ function createApi(services: Services<'node'>) {
     stopping: AbortSignal.any([context.stopSignal, recoveryRequested]),
     roleOf: async (request) => (await login.identify(request))?.role,
   });
-  const { cluster, node } = services;
-  const v1 = apiV1(login, streams, app.version);
-  const legacy = [
-    ...nodeRoutes({ node: config.node_id, loaded: node.loaded, cluster }),
-    bridgeRoute(cluster),
-    ...bridgeRetryRoutes(cluster),
-  ];
   return {
-    v1: withOpenApi({ ...v1, routes: [...v1.routes, ...legacy] }, app.version),
+    v1: withOpenApi(apiV1(login, streams, app.version), app.version),
     v2: withOpenApi(apiV2([...loginRoutes(login, app.version), ...streamRoutes(streams)]), app.version),
     identify: login.identify,
   };

@@ -86,23 +86,28 @@ export const drainJournalNode = defineOperation({
     await setJournalNodeMode(await meta(), input.nodeId, 'drains');
     return result;
   },
-  audit: (input) => `drained the journal of node ${input.nodeId}`,
+  audit: (input) => `started to drain the journal of node ${input.nodeId}`,
 });
 
-/** Describes the effect of a drain and the operator's next step. Errors: NOT_FOUND, CONFLICT. */
-export function planDrain(node: number, nodes: readonly JournalNodeHoldings[]): JournalDrain {
+/** Describes the effect of a drain and the operator's next step. Errors: NOT_FOUND. */
+function planDrain(node: number, nodes: readonly JournalNodeHoldings[]): JournalDrain {
   const { standing, alone } = holdingsOf(node, nodes);
   if (!nodes.some((other) => other.node !== node && other.mode === 'serves' && other.standing === 'live'))
-    throw new OperationError('CONFLICT', `Node ${node} cannot be drained: no other node can take its data.`, {
-      hint: 'Start or add another journal node first.',
-    });
-  if (alone > 0) return { message: `The drain cannot proceed: ${describeSoleReplicas(node, alone)}`, blocked: true };
+    return {
+      message: `Node ${node} is marked for draining, but no other node can take its data: the drain starts when one joins. To cancel it, run \`journal serve ${node}\`.`,
+      blockedBy: 'noOtherNode',
+    };
+  if (alone > 0)
+    return {
+      message: `The drain cannot proceed: ${describeSoleReplicas(node, alone)}`,
+      blockedBy: 'unreplicatedShards',
+    };
   const until = 'when `journal nodes` reports that nothing is left, or that all its data is replicated elsewhere';
   const message =
     standing === 'gone'
       ? `Node ${node} is offline: its data is being replicated to other nodes. Run \`journal forget ${node}\` ${until}.`
       : `Node ${node} is draining. Stop it ${until}.`;
-  return { message, blocked: false };
+  return { message };
 }
 
 export const resumeJournalNode = defineOperation({

@@ -4,16 +4,49 @@ import { givenSettings, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { forgetNode as untrackNode } from '@robustmq/roles';
 import * as z from 'zod';
-import { nodeId } from '../api-schemas/v2/common-fields.js';
-import { Rebalancing, Result, SettingList } from '../api-schemas/v2/index.js';
+import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
+import { NodeList, NodeSummary, Rebalancing, Result, SettingList } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { aboveAverage } from './client-balance.js';
 import { removeNode } from './node-removal.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
+import { listNodeSummaries } from './overview.js';
+import { pageOf } from './paging.js';
 
 const OfNode = z.strictObject({ nodeId });
+
+export const listNodes = defineOperation({
+  name: 'listNodes',
+  summary: 'Lists the nodes of the cluster',
+  method: 'GET',
+  path: '/nodes',
+  role: 'view',
+  needs: 'node',
+  input: z.strictObject(PAGE),
+  output: NodeList,
+  run: async (page, context) => {
+    const { nodes, unreachableNodes } = await listNodeSummaries(context);
+    return { ...pageOf(nodes, page, (node) => node.nodeId), unreachableNodes };
+  },
+});
+
+const getNode = defineOperation({
+  name: 'getNode',
+  summary: 'Returns one node',
+  method: 'GET',
+  path: '/nodes/{nodeId}',
+  role: 'view',
+  needs: 'node',
+  input: OfNode,
+  output: NodeSummary,
+  run: async (input, context) => {
+    const found = (await listNodeSummaries(context)).nodes.find((node) => node.nodeId === input.nodeId);
+    if (found === undefined) throw new OperationError('NOT_FOUND', `Node ${input.nodeId} not found.`);
+    return found;
+  },
+});
 
 export const drainNode = defineOperation({
   name: 'drainNode',
@@ -110,4 +143,4 @@ export const listSettings = defineOperation({
   }),
 });
 
-export const nodeOperations = [drainNode, resumeNode, rebalanceClients, forgetNode, removeNode, listSettings];
+export const nodeOperations = [listNodes, getNode, drainNode, resumeNode, rebalanceClients, forgetNode, removeNode, listSettings];

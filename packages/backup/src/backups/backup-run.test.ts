@@ -14,6 +14,9 @@ it('reports a run as interrupted once its lock is gone, and ignores its later wr
     const run = { lease: lock.lease, host: 'a', location: '/backup', startedMs: 1, copiedBytes: 5 };
     await writeBackupRun(meta, run, lock.revision);
     expect(await readBackupRun(meta)).toEqual(run);
+    await writeBackupRun(meta, { ...run, finishedMs: 2, error: 'not visible yet' }, lock.revision);
+    expect(await readBackupRun(meta)).toEqual(run);
+    await writeBackupRun(meta, run, lock.revision);
     await meta.revokeLease(lock.lease);
     await writeBackupRun(meta, { ...run, copiedBytes: 9 }, lock.revision);
     expect(await readBackupRun(meta)).toEqual({ ...run, error: expect.stringContaining('interrupted') });

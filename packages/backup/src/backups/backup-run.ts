@@ -50,7 +50,9 @@ export async function readBackupRun(meta: MetaClient): Promise<BackupRun | undef
   } catch {
     return undefined;
   }
-  if (run.finishedMs !== undefined || lock?.lease === run.lease) return run;
+  // A run ends when it releases the lock, so that a caller who sees its outcome can start the next one.
+  if (lock?.lease === run.lease) return { ...run, finishedMs: undefined, result: undefined, error: undefined };
+  if (run.finishedMs !== undefined) return run;
   return { ...run, error: `the backup was interrupted: its process on ${run.host} has stopped or lost the metadata` };
 }
 

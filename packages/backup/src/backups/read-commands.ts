@@ -13,6 +13,7 @@ import {
   omissionsOf,
   progressReporter,
 } from './backup-output.js';
+import type { BackupResult } from './backup-run.js';
 import type { BackupStore } from './backup-store.js';
 import {
   type ListedBackup,
@@ -91,8 +92,11 @@ export function formatRows(rows: readonly ListedRow[]): string[] {
 
 export type BackupRow = ReturnType<typeof rowOf>;
 
-type ListedRow = Pick<BackupRow, 'name' | 'clusterId'> &
-  Partial<Pick<BackupRow, 'cluster' | 'counts' | 'sizeBytes' | 'problem'>>;
+interface ListedRow extends Partial<Pick<BackupRow, 'cluster' | 'sizeBytes' | 'problem'>> {
+  readonly name: string;
+  readonly clusterId: string;
+  readonly counts?: BackupResult['counts'] | undefined;
+}
 
 function rowOf({ name, manifest, problem }: ListedBackup) {
   const { cluster, createdMs, version, counts } = manifest ?? {};

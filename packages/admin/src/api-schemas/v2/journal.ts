@@ -28,8 +28,9 @@ export const JournalReplication = z.object({
 export type JournalReplication = z.infer<typeof JournalReplication>;
 
 export const JournalDrain = Result.extend({
-  blocked: z
-    .boolean()
-    .describe('The node is marked for draining, but its data cannot move until you act on `message`.'),
+  blockedBy: z
+    .enum(['noOtherNode', 'unreplicatedShards'])
+    .optional()
+    .describe('Present if the node is marked for draining, but its data cannot move yet.'),
 });
 export type JournalDrain = z.infer<typeof JournalDrain>;

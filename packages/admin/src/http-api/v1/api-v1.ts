@@ -11,6 +11,7 @@ import { toV1Error } from './errors.js';
 import { eventsRoute } from './events.js';
 import { liveRoutes } from './live.js';
 import { loginRoutes } from './login.js';
+import { nodeAndBridgeRoutes } from './nodes-and-bridges.js';
 import { overviewRoute } from './overview.js';
 import { retainedRoutes } from './retained.js';
 import { silentTopicRoutes } from './silent-topics.js';
@@ -24,6 +25,7 @@ const ROUTES: readonly Route[] = [
   ...topicRoutes,
   ...traceRoutes,
   ...accessControlRoutes,
+  ...nodeAndBridgeRoutes,
   ...retainedRoutes,
   ...silentTopicRoutes,
 ];

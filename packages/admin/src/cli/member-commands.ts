@@ -1,0 +1,101 @@
+// The `members` commands, and `meta snapshot`.
+
+import { EXIT_CODES } from '@robustmq/node-runtime';
+import type { Member } from '../api-schemas/v2/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, CommandContext, Open } from './command-context.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { asLine, NODE_ARG } from './node-commands.js';
+import { columns } from './text-output.js';
+
+export const MEMBER_GROUP = { members: 'manage the members of the metadata service' };
+
+const ADDRESS_ARGS = {
+  ...NODE_ARG,
+  address: { type: 'string', demandOption: true, describe: 'the host:port at which peers reach its grpc.bind' },
+} as const;
+
+const operations = () => import('../operations/members.js');
+
+export const memberCommands = (open: Open): AdminCommand[] => [
+  command({
+    typed: 'members list',
+    about: 'list the metadata members with the leader, the quorum and their lag; exit code 0 if there is a quorum',
+    args: {},
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'members list', does: 'also works while the quorum is lost' }],
+    run: async (flags) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).listMembers, { limit: 1000 });
+      const table = columns([['NODE', 'ADDRESS', 'ROLE', 'LAG', 'STATUS'], ...output.items.map(cellsOf)]);
+      result(output, [...(output.items.length > 0 ? table : []), output.message]);
+      if (output.quorum === undefined) return EXIT_CODES.usage;
+      return output.quorum.available ? EXIT_CODES.ok : EXIT_CODES.unavailable;
+    },
+  }),
+  command({
+    typed: 'members add <node> <address>',
+    about: 'add a learner, which becomes a voter once it runs with meta.join and has caught up',
+    args: ADDRESS_ARGS,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'members add 4 node4.example.net:1228', does: 'add node 4, and print its settings' }],
+    run: async ({ node: nodeId, address, ...flags }) => {
+      const context = open(flags);
+      return report(context, await context.client.call((await operations()).addMember, { nodeId, address }));
+    },
+  }),
+  command({
+    typed: 'members update <node> <address>',
+    about: 'change the address of a member',
+    args: ADDRESS_ARGS,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'members update 3 10.0.0.13:1228', does: 'move the stopped node 3' }],
+    run: async ({ node: nodeId, address, ...flags }) => {
+      const context = open(flags);
+      return report(context, await context.client.call((await operations()).updateMember, { nodeId, address }));
+    },
+  }),
+  command({
+    typed: 'members remove <node>',
+    about: 'remove a member for good, which also stops its process',
+    args: NODE_ARG,
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    examples: [{ typed: 'members remove 3', does: 'remove node 3, unless that would lose the quorum' }],
+    run: async ({ node: nodeId, ...flags }) => {
+      const context = open(flags);
+      return report(context, await context.client.call((await operations()).removeMember, { nodeId }));
+    },
+  }),
+  command({
+    typed: 'members transfer-leadership [node]',
+    about: 'make another voter the leader',
+    args: { node: { type: 'number', describe: 'the new leader; by default, the healthy voter with the least lag' } },
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'members transfer-leadership 2', does: 'make node 2 the leader' }],
+    run: async ({ node: nodeId, ...flags }) => {
+      const context = open(flags);
+      return report(context, await context.client.call((await operations()).transferLeadership, { nodeId }));
+    },
+  }),
+  command({
+    typed: 'meta snapshot',
+    about: 'save the metadata of a running cluster to a file; unlike a backup, it has no messages',
+    args: {},
+    flags: { ...SERVER_FLAGS, ...YES_FLAG, to: { type: 'string', demandOption: true, describe: 'the file to write' } },
+    examples: [{ typed: 'meta snapshot --to metadata.snapshot', does: 'save a file for `restore --from`' }],
+    run: async (flags) => (await import('./save-snapshot.js')).saveSnapshot(flags.to, open(flags)),
+  }),
+];
+
+const cellsOf = ({ nodeId, address, role, status, lagEntries, error }: Member): string[] => [
+  String(nodeId),
+  address,
+  role,
+  String(lagEntries ?? '-'),
+  error === undefined ? status : `${status}: ${error}`,
+];
+
+function report({ result, warn }: CommandContext, output: { message: string; warnings?: string[] | undefined }) {
+  result(output, asLine(output.message));
+  return warn(output);
+}

@@ -1,0 +1,48 @@
+// `meta snapshot`. The file appears only once it is complete and its checksum is verified.
+
+import { createHash } from 'node:crypto';
+import { open, rename, rm, stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles';
+import { errorMessage } from '@robustmq/stdx/coded-error';
+import { getSnapshot } from '../operations/members.js';
+import type { CommandContext } from './command-context.js';
+
+/** A snapshot ends with the SHA-256 of the bytes before it. */
+const CHECKSUM_BYTES = 32;
+
+export async function saveSnapshot(to: string, { client, confirm, result, stop }: CommandContext): Promise<undefined> {
+  const path = resolve(to);
+  const existing = await stat(path).catch(() => undefined);
+  if (/^(-$|s3:|\w+:\/\/)/.test(to) || existing?.isFile() === false)
+    throw new RuntimeError('USAGE', '--to must name a local file, such as metadata.snapshot');
+  await confirm(() => existing && `${path} would be replaced.`);
+  const temporary = `${path}.${process.pid}.tmp`;
+  const failed = (error: unknown): never => {
+    if (error instanceof RuntimeError) throw error;
+    throw new RuntimeError('BACKUP_FAILED', `cannot save ${path}: ${errorMessage(error)}`, { cause: error });
+  };
+  const file = await open(temporary, 'wx', 0o600).catch(failed); // it contains password hashes
+  const download = async () => {
+    const hash = createHash('sha256');
+    let tail = Buffer.alloc(0);
+    for await (const chunk of (await client.call(getSnapshot, {})).content) {
+      await file.writeFile(chunk);
+      const unhashed = Buffer.concat([tail, chunk]);
+      hash.update(unhashed.subarray(0, -CHECKSUM_BYTES));
+      tail = unhashed.subarray(-CHECKSUM_BYTES);
+    }
+    if (!hash.digest().equals(tail)) throw new Error('the download is incomplete or damaged. Try again');
+    await file.sync();
+    return (await file.stat()).size;
+  };
+  try {
+    const sizeBytes = await unlessInterrupted(stop, NOTHING_CHANGED, download).catch(failed);
+    await rename(temporary, path).catch(failed);
+    return result({ file: path, sizeBytes }, `saved ${path} (${sizeBytes.toLocaleString('en-US')} bytes)`);
+  } finally {
+    await file.close();
+    await rm(temporary, { force: true });
+  }
+}

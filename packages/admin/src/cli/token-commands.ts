@@ -1,0 +1,91 @@
+// The `tokens` commands.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { parseDuration } from '@robustmq/stdx/duration';
+import type { ApiToken } from '../api-schemas/v2/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, Open } from './command-context.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { asLine } from './node-commands.js';
+import { columns } from './text-output.js';
+
+export const TOKEN_GROUP = { tokens: 'manage API tokens, for scripts and for commands with --url' };
+
+const NAME_ARG = { name: { type: 'string', demandOption: true, describe: 'the name of the token' } } as const;
+const LIFETIME_MS_MAX = 100 * 365 * 86_400_000;
+
+const operations = () => import('../operations/tokens.js');
+
+export const tokenCommands = (open: Open): AdminCommand[] => [
+  command({
+    typed: 'tokens create <name>',
+    about: 'create an API token, and print its secret once',
+    args: NAME_ARG,
+    flags: {
+      ...SERVER_FLAGS,
+      role: {
+        type: 'string',
+        choices: ['view', 'read', 'operate', 'admin'] as const,
+        demandOption: true,
+        describe: 'what the token may do, as for a dashboard user',
+      },
+      expires: {
+        type: 'string',
+        describe: 'a duration such as 12h or 90d, or a time such as 2030-01-31T00:00:00Z; never if omitted',
+      },
+    },
+    examples: [{ typed: 'tokens create deploy --role admin --expires 90d', does: 'print a token for 90 days' }],
+    run: async ({ name, role, expires, ...flags }) => {
+      const { client, result, remark } = open(flags);
+      const expiresAt = expires === undefined ? undefined : expiryOf(expires);
+      const output = await client.call((await operations()).createToken, { name, role, expiresAt });
+      result(output, output.token);
+      remark(`store this token now: it cannot be shown again`);
+    },
+  }),
+  command({
+    typed: 'tokens list',
+    about: 'list the API tokens, without their secrets',
+    args: {},
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'tokens list', does: 'show the role and the expiry of each token' }],
+    run: async (flags) => {
+      const { client, result, remark } = open(flags);
+      const output = await client.call((await operations()).listTokens, { limit: 1000 });
+      const rows = output.items.map(cellsOf);
+      result(output, rows.length === 0 ? [] : columns([['NAME', 'ROLE', 'EXPIRES', 'CREATED', 'BY'], ...rows]));
+      if (rows.length === 0) remark('no tokens');
+    },
+  }),
+  command({
+    typed: 'tokens revoke <name>',
+    about: 'revoke an API token on all nodes',
+    args: NAME_ARG,
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    examples: [{ typed: 'tokens revoke deploy', does: 'also closes its event streams' }],
+    run: async ({ name, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).revokeToken, { name });
+      return result(output, asLine(output.message));
+    },
+  }),
+];
+
+/** The operation validates a time. */
+function expiryOf(given: string): string {
+  if (/^\d{4}-/.test(given)) return given;
+  const ms = parseDuration(given) ?? 0;
+  if (ms > 0 && ms <= LIFETIME_MS_MAX) return new Date(systemClock.wallTime() + ms).toISOString();
+  throw new RuntimeError('USAGE', `--expires "${given}" is neither a duration, such as 90d, nor an RFC 3339 time`);
+}
+
+const inSeconds = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
+
+const cellsOf = ({ name, role, createdAt, createdBy, expiresAt, expired }: ApiToken): string[] => [
+  name,
+  role,
+  expiresAt === undefined ? 'never' : `${inSeconds(expiresAt)}${expired ? ' (expired)' : ''}`,
+  inSeconds(createdAt),
+  createdBy,
+];
