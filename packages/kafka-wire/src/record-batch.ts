@@ -66,7 +66,7 @@ export class RecordSetWriter {
   /** The number of records in the open batch. */
   #count = 0;
   #baseOffset = 0;
-  #lastOffset = -1;
+  #lastOffset = Number.NEGATIVE_INFINITY;
   #baseTimeMs = 0;
   #maxTimeMs = 0;
 
@@ -116,6 +116,17 @@ export class RecordSetWriter {
     this.#closeBatch(this.#origin);
     this.add(offset, { ...ABORT, timeMs });
     this.#closeBatch(MARKER);
+  }
+
+  /**
+   * Adds a batch that extends to `last`, as if compaction had removed all its records but one at `first - 1`. A consumer
+   * that has fetched from `first` discards that record.
+   */
+  addCompacted(first: number, last: number, timeMs: number): void {
+    this.#closeBatch(this.#origin);
+    this.add(first - 1, { key: Buffer.alloc(0), value: null, headers: [], timeMs });
+    this.#lastOffset = Math.min(last, first - 1 + OFFSET_DELTA_MAX);
+    this.#closeBatch(this.#origin);
   }
 
   finish(): Buffer {

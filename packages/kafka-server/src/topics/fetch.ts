@@ -3,7 +3,8 @@
 //
 //   - A scan stops as soon as one of its partitions is full. The others then continue from the same offset next time.
 //   - No batch is empty: that makes some clients crash or spin. Skipped offsets at the end get an abort marker instead.
-//   - Clients of version 4 may deliver a marker as data. For them, the connection remembers how far it has scanned.
+//   - Clients of version 4 may deliver a marker as data, so they get a compacted batch. Some of them then advance by
+//     only one offset, so the connection remembers how far it has scanned.
 
 import { setMaxListeners } from 'node:events';
 import { ErrorCode, Fetch, type RequestOf, type ResponseInput } from '@robustmq/kafka-wire';
@@ -125,7 +126,8 @@ class PendingFetch {
           bytesMax: Math.min(partitionMaxBytes, limits.partitionBytesMax),
         });
         const skipped = this.#history.skipped.get(`${topic?.id} ${partition}`);
-        if (skipped?.from === fetchOffset) cursor.position = skipped.to;
+        if (skipped !== undefined && skipped.from <= fetchOffset && fetchOffset < skipped.to)
+          cursor.position = skipped.to;
         if (topic === undefined && hasIds) this.#fail([cursor], ErrorCode.UNKNOWN_TOPIC_ID);
         else if (partition < 0 || partition >= partitions) this.#fail([cursor], ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
         return cursor;
@@ -320,8 +322,9 @@ class PendingFetch {
     const { stats, clock } = this.#deps;
     const partitions = cursors.map((cursor) => {
       const { partition: partitionIndex, errorCode, collectedTo, position } = cursor;
-      if (this.#context.version >= MARKERS_SINCE_VERSION) cursor.markSkipped(clock.wallTime());
-      else if (errorCode === 0)
+      const hasMarkers = this.#context.version >= MARKERS_SINCE_VERSION;
+      cursor.markSkipped(hasMarkers ? 'marker' : 'compacted batch', clock.wallTime());
+      if (!hasMarkers && errorCode === 0)
         this.#history.skipped.set(`${topic?.id} ${partitionIndex}`, { from: collectedTo, to: position });
       const records = cursor.finish();
       stats.fetchedRecords += errorCode === 0 ? cursor.records : 0;

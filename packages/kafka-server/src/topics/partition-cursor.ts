@@ -66,10 +66,11 @@ export class PartitionCursor {
   }
 
   /** Moves the client past the skipped offsets at the end. It would otherwise never reach the end of the partition. */
-  markSkipped(timeMs: number): void {
+  markSkipped(form: 'marker' | 'compacted batch', timeMs: number): void {
     if (this.position <= this.collectedTo) return;
     this.#writer ??= new RecordSetWriter(0);
-    this.#writer.addMarker(this.position - 1, timeMs);
+    if (form === 'marker') this.#writer.addMarker(this.position - 1, timeMs);
+    else if (this.records === 0) this.#writer.addCompacted(this.fetchOffset, this.position - 1, timeMs);
   }
 
   finish(): Buffer {
