@@ -248,9 +248,12 @@ export class NodeDirectory implements ClusterView {
         const { epoch } = this.countOf(stream);
         return { stream, count: wanted.get(stream) ?? 1, epoch: changed.includes(stream) ? epoch + 1 : epoch };
       });
-    const nodes = others.map(({ node }) => node).join(', ');
+    const nodes = others.map(({ node }) => node).join(' and node ');
     if (changed.length === 0) this.#lastWarning = '';
-    else this.#warn(`the partitions of ${changed.join(', ')} change when node ${nodes} has the same kafka.partitions`);
+    else
+      this.#warn(
+        `the partitions of ${changed.join(', ')} stay as they are until all nodes agree: kafka.partitions differs on node ${nodes}`,
+      );
     return undefined;
   }
 

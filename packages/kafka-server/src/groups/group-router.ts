@@ -50,7 +50,7 @@ export function createGroupRouter(deps: GroupRouterDeps): GroupRouter {
       const coordinator = coordinatorOf(request.group);
       const result = await (coordinator.node === node ? local(request) : forwardTo(coordinator, request, deps));
       if (result.error !== 'NOT_COORDINATOR' && result.error !== 'COORDINATOR_NOT_AVAILABLE') return result;
-      await pause(clock, RETRY_INTERVAL_MS, signal);
+      await pause(clock, RETRY_INTERVAL_MS);
     }
     return { error: 'COORDINATOR_NOT_AVAILABLE' };
   };
