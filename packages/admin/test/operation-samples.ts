@@ -189,10 +189,19 @@ const CLUSTER: Samples = {
   },
 };
 
+/** The fixture has no Kafka listener. tests/e2e/test/kafka-cluster.test.ts runs these operations. */
+const KAFKA_GROUPS: Samples = {
+  listKafkaGroups: { input: {} },
+  getKafkaGroup: { input: { groupId: 'a' }, output: { groupId: 'a', state: 'Empty', members: [], partitions: [] } },
+  resetKafkaGroup: { input: { groupId: 'a', to: 'earliest' }, output: { message: 'Done.', changes: [] } },
+  deleteKafkaGroup: { input: { groupId: 'a' }, output: { message: 'Done.' } },
+};
+
 export const SAMPLES: Samples = {
   // one line for each resource
   ...ACCESS_CONTROL,
   ...CLUSTER,
+  ...KAFKA_GROUPS,
   ...RETAINED_MESSAGES,
   ...STORED_MESSAGES,
   ...TRAFFIC,

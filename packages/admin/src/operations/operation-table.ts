@@ -10,6 +10,7 @@ import { lossOperations } from './data-losses.js';
 import { getDiagnosis } from './diagnosis.js';
 import { listEvents } from './events.js';
 import { journalOperations } from './journal.js';
+import { kafkaGroupOperations } from './kafka-groups.js';
 import { memberOperations } from './members.js';
 import { getMessageFlow } from './message-flow.js';
 import { nodeLifecycleOperations } from './node-lifecycle.js';
@@ -50,6 +51,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...lossOperations,
   ...nodeLifecycleOperations,
   ...bridgeOperations,
+  ...kafkaGroupOperations,
   ...nodeOperations,
   ...memberOperations,
   ...journalOperations,

@@ -51,6 +51,11 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
     ...eventHandlers(node),
     ...permissionHandlers(node),
     ...flowHandlers(node),
+    'kafka groups': async ({ method, argument }) => {
+      const admin = node.facts.brokerInstance?.kafkaGroups?.admin;
+      if (admin === undefined) throw new RuntimeError('USAGE', 'it has no Kafka listener');
+      return { outcome: await admin[method](argument as never) }; // validated by the operation that sent it
+    },
     ...inspectionHandlers(node),
   };
   let previous = Promise.resolve();

@@ -199,6 +199,14 @@ export const QUERIES = {
   },
   'silent topics': { input: z.object({ limit: z.number() }), answer: silentTopics },
   ...INSPECTION_QUERIES,
+  /** Calls a method of GroupAdmin (packages/kafka-server) on a node that has a Kafka listener. */
+  'kafka groups': {
+    input: z.object({
+      method: z.enum(['list', 'describe', 'planReset', 'reset', 'planDelete', 'delete']),
+      argument: z.unknown(),
+    }),
+    answer: z.object({ outcome: z.unknown() }),
+  },
   'resume topics': { input: z.object({ filter: z.string() }), answer: z.object({ resumed: z.number() }) },
   'forget topics': { input: z.object({ filter: z.string() }), answer: z.object({ forgotten: z.number() }) },
   /** Rows of the topic tree. */

@@ -1,8 +1,6 @@
 // The schemas of /api/v2. An exported schema has its name in the OpenAPI document. This directory imports no Node.js
 // modules, so that apps/dashboard can use it.
 
-export { Backup, BackupList, BackupProgress, BackupRun, CreatedBackup } from './backups.js';
-export { Bridge, BridgeList, OrphanedBridgeQueue } from './bridges.js';
 export {
   Ban,
   BanList,
@@ -24,6 +22,8 @@ export {
   ReloadResult,
   ShutdownResult,
 } from './administration.js';
+export { Backup, BackupList, BackupProgress, BackupRun, CreatedBackup } from './backups.js';
+export { Bridge, BridgeList, OrphanedBridgeQueue } from './bridges.js';
 export {
   Client,
   ClientList,
@@ -40,6 +40,7 @@ export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-strea
 export { BrokerEvent, EventList, EventType } from './events.js';
 export { API_V2, hasBody, httpRequest, ID_IN_QUERY, type Method } from './http-request.js';
 export { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from './journal.js';
+export { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from './kafka-groups.js';
 export { CurrentUser, LoginRequest } from './login.js';
 export { LeadershipTransfer, Member, MemberList, Quorum } from './members.js';
 export { NodeList, NodeRemoval, Rebalancing, Setting, SettingList } from './nodes.js';
@@ -55,7 +56,6 @@ export {
   Recommendation,
 } from './overview.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
-export { ApiToken, ApiTokenList, CreatedApiToken } from './tokens.js';
 export {
   PendingStreamChange,
   QueuedMessage,
@@ -66,6 +66,7 @@ export {
   StreamMessage,
   StreamMessageList,
 } from './stored-messages.js';
+export { ApiToken, ApiTokenList, CreatedApiToken } from './tokens.js';
 export {
   LiveMessages,
   Message,
