@@ -191,6 +191,36 @@ const MESSAGES = {
     ],
     unreachableNodes: [],
   }),
+  'GET /kafka/groups': checked(api.KafkaGroupList, {
+    enabled: true,
+    items: [
+      {
+        groupId: `<b>clickhouse</b>-${'x'.repeat(60)}`,
+        state: 'Stable',
+        lagSeconds: 0,
+        members: [{ memberId: 'm', clientId: 'ClickHouse', host: '10.0.0.7' }],
+        partitions: [
+          { stream: 'garden', partition: 0, memberId: 'm', committedOffset: 60, endOffset: 60, lagSeconds: 0 },
+        ],
+      },
+      {
+        groupId: 'lake',
+        state: 'Empty',
+        lagSeconds: 754,
+        members: [],
+        partitions: [
+          { stream: 'plant', partition: 0, committedOffset: 12, endOffset: 60, offsetLag: 48, lagSeconds: 754 },
+          { stream: 'plant', partition: 1, endOffset: 60 },
+        ],
+      },
+    ],
+  }),
+  'POST /kafka/groups/{groupId}/reset dryRun': preview(
+    'The group lake would resume at offset 7 of plant (2 partitions).',
+  ),
+  'POST /kafka/groups/{groupId}/reset': DONE,
+  'DELETE /kafka/groups/{groupId} dryRun': preview('The group lake and its 1 committed offset would be deleted.'),
+  'DELETE /kafka/groups/{groupId}': DONE,
   'GET /retained-messages': checked(api.RetainedMessageList, { items: [], total: 812 }),
   'POST /publish': checked(api.PublishResult, {
     message: 'Delivered to 1 client, queued for 1.',

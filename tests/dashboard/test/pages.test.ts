@@ -27,7 +27,7 @@ const VIEWS = [
   ['#/topics?name=plant/line-1/press-1/state', 'changes are underlined'],
   ['#/clients', 'sensor-3'],
   ['#/clients?id=app-9', 'in flight'],
-  ['#/streams', 'More messages'],
+  ['#/streams?group=lake', 'More messages'],
   ['#/events', 'its queue is full'],
   ['#/watch', '1 h 30 min, configured'],
   ['#/why?client=app-9&does=get&topic=garden', 'What to do'],
@@ -286,6 +286,27 @@ inBrowser('the everyday jobs', () => {
     await asRole(page, 'view');
     await page.reload();
     await page.getByText('Viewing messages requires the read role.').waitFor();
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test('a Kafka consumer group shows its lag, and is reset after a preview unless it has members', async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/streams`);
+    await page.getByRole('link', { name: /<b>clickhouse/ }).click();
+    await page.getByText('To reset or delete the group, stop its consumers.').waitFor();
+    await page.getByRole('link', { name: 'lake' }).click();
+    expect(await page.getByRole('row', { name: /^lake/ }).textContent()).toMatch(/plant01\d min/);
+    await page.getByLabel('Reset to').selectOption('offset');
+    await page.getByLabel('New offset').fill('7');
+    await page.getByRole('button', { name: 'Reset…' }).click();
+    await page.getByText('would resume at offset 7').waitFor();
+    const [request] = await Promise.all([
+      page.waitForRequest(/groups\/lake\/reset$/),
+      page.getByRole('button', { name: 'Reset offsets' }).click(),
+    ]);
+    expect(request.postDataJSON()).toEqual({ stream: 'plant', to: 7 });
     expect(faults).toEqual([]);
     await page.context().close();
   });

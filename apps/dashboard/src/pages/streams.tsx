@@ -11,6 +11,7 @@ import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
 import { ago, bytes, describeUnreachable, exactDuration, formatInteger } from '../format.js';
+import { KafkaGroups } from './kafka-groups.js';
 import { StreamBrowser } from './stream-browser.js';
 
 export function Streams(): JSX.Element {
@@ -33,6 +34,7 @@ export function Streams(): JSX.Element {
         <p class="dim after">{describeUnreachable(data.unreachableNodes)}</p>
       )}
       {data && name !== null && !chosen && <p class="after">There is no stream “{name}”.</p>}
+      {hasRole('read') && <KafkaGroups />}
       {chosen &&
         (hasRole('read') ? (
           <StreamBrowser key={chosen.name} stream={chosen} />
