@@ -1,219 +1,192 @@
-// The `clients list` and `clients kick` commands.
+// The `clients` commands.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
-import { BanStore } from '@robustmq/mqtt-broker/access';
-import {
-  type Config,
-  EXIT_CODES,
-  type ExitCode,
-  formatAddress,
-  type LoadedConfig,
-  RuntimeError,
-} from '@robustmq/node-runtime';
-import {
-  CLUSTER_RESPONSE_MS_MAX,
-  fetchJson,
-  fetchStatus,
-  httpAddress,
-  type MissingNode,
-  withMetadata,
-} from '@robustmq/roles';
-import { type Clock, systemClock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
-import { pause } from '@robustmq/stdx/pause';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
+import { RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
+import type { Client, ClientSummary } from '../api-schemas/v2/index.js';
+import { hasCode } from '../client/admin-client.js';
 import type { Reports } from '../http-api/node-reports.js';
-import { KICK_MS, kickBan } from '../operations/temporary-kick-ban.js';
-import type { AccessTerminal } from './access-commands.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
-import { printList } from './print-list.js';
+import { KICK_MS } from '../operations/temporary-kick-ban.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, CommandContext, Open } from './command-context.js';
+import { withV1Fields } from './json-output.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { eventLine } from './text-output.js';
 
 export const CLIENT_GROUP = { clients: 'list, inspect, disconnect and rewind clients' };
 
-export interface ClientFlags {
-  readonly matching?: string | undefined;
-  readonly client?: string | undefined;
-  readonly json?: boolean | undefined;
-}
+const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
 
-/** The poll interval while waiting for a client to be disconnected. */
-const POLL_INTERVAL_MS = 100;
+export const clientCommands = (open: Open, zoneProblem: string | undefined): AdminCommand[] => [
+  command({
+    typed: 'clients list',
+    about: 'list the connected clients of all nodes',
+    args: {},
+    flags: {
+      ...SERVER_FLAGS,
+      matching: { type: 'string', describe: 'only clients whose client id, user name or address contains this text' },
+    },
+    examples: [{ typed: 'clients list --matching press', does: 'list the clients that match "press"' }],
+    run: async (flags) => listClients(flags, open(flags)),
+  }),
+  command({
+    typed: 'clients kick <client>',
+    about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
+    args,
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    examples: [{ typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' }],
+    run: async (flags) => kick(flags.client, open(flags)),
+  }),
+  command({
+    typed: 'clients show <client>',
+    about: 'show the subscriptions, queued messages and events of a client',
+    args,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'clients show press-4', does: 'show a client, connected or offline' }],
+    run: async ({ client: clientId, ...flags }) => {
+      const { client, result, warn } = open(flags);
+      const { getClient } = await import('../operations/clients.js');
+      const { toV1Client } = await import('../http-api/v1/clients.js');
+      const found = await client.call(getClient, { clientId });
+      const v1 = toV1Client(found);
+      result(withV1Fields(found, v1), formatClient(found, v1.say));
+      warn(found);
+    },
+  }),
+  command({
+    typed: 'clients forget <client>',
+    about: 'delete the session of a client, with its subscriptions and queued messages',
+    args,
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    examples: [{ typed: 'clients forget press-4', does: 'delete the session of a decommissioned device' }],
+    run: async ({ client: clientId, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await import('../operations/clients.js')).deleteSession, { clientId });
+      result(output, output.message);
+    },
+  }),
+  rewindCommand(open, zoneProblem),
+];
 
-export interface ClientHandlers {
-  readonly list: (flags: ConfigFlags & ClientFlags) => Promise<ExitCode>;
-  readonly kick: (flags: ConfigFlags & ClientFlags) => Promise<ExitCode>;
-}
-
-export function clientCommands({ list, kick }: ClientHandlers): Command<Promise<ExitCode>>[] {
-  return [
-    command({
-      typed: 'clients list',
-      about: 'list the connected clients of all nodes',
-      args: {},
-      flags: {
-        ...CONFIG_FLAGS,
-        ...JSON_FLAG,
-        matching: { type: 'string', describe: 'only clients whose client id, user name or address contains this text' },
+const rewindCommand = (open: Open, zoneProblem: string | undefined): AdminCommand =>
+  command({
+    typed: 'clients rewind <client>',
+    about: 'deliver past messages of streams to a client again',
+    args,
+    flags: {
+      ...SERVER_FLAGS,
+      from: {
+        type: 'string',
+        demandOption: true,
+        describe: 'the start, in your time zone: 14:00, 2h, yesterday, 2026-11-24T18:00:00Z, earliest or offset-4711',
       },
-      examples: [{ typed: 'clients list --matching press', does: 'list the clients that match "press"' }],
-      run: list,
-    }),
-    command({
-      typed: 'clients kick <client>',
-      about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
-      args: { client: { type: 'string', demandOption: true, describe: 'the client id' } },
-      flags: CONFIG_FLAGS,
-      examples: [
-        { typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' },
-      ],
-      run: kick,
-    }),
-  ];
-}
-
-export async function listClients(
-  loaded: LoadedConfig,
-  { matching = '', json }: ClientFlags,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const { total, clients, missing } = await findClients(loaded, matching);
-  printList(clients, {
-    json,
-    print,
-    format: ({ clientId, username, address: from, mqtt, node }) => {
-      const where = node === undefined ? '' : `, on node ${node}`;
-      return `${clientId}${username === undefined ? '' : ` (${username})`} from ${from}, MQTT ${mqtt}${where}`;
+      stream: { type: 'string', describe: 'rewind only this stream' },
+      'dry-run': { type: 'boolean', describe: 'count the messages, and change nothing' },
+    },
+    examples: [
+      { typed: 'clients rewind billing --from 14:00 --dry-run', does: 'show what it would receive' },
+      { typed: 'clients rewind billing --from 14:00', does: 'deliver the messages since 14:00 again' },
+    ],
+    run: async (flags) => {
+      const { client: clientId, stream, dryRun } = flags;
+      const { client, print, result } = open(flags);
+      const { rewindSession } = await import('../operations/rewind.js');
+      const { toV1Rewind } = await import('../http-api/v1/clients.js');
+      // Resolve the time here, because the server may be in another time zone.
+      const start = parseTime(flags.from, { nowMs: systemClock.wallTime(), zoneProblem });
+      if (start.kind === 'invalid') throw new RuntimeError('USAGE', `--from ${start.why}`);
+      const from = start.kind === 'time' ? formatTime(start.timestampMs) : flags.from.trim();
+      print(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(clientId)} from ${from}`);
+      const input = { clientId, from, stream };
+      const output = await (dryRun ? client.preview(rewindSession, input) : client.callConfirmed(rewindSession, input));
+      const unchanged = output.rewound ? [] : ['Nothing was changed.'];
+      result(withV1Fields(output, toV1Rewind(output)), [output.message, ...output.warnings, ...unchanged]);
     },
   });
+
+/** The list is a report, so that it works without the metadata and without the cluster's secret. */
+async function listClients(
+  { matching = '', json }: { readonly matching?: string | undefined; readonly json?: boolean | undefined },
+  context: CommandContext,
+): Promise<void> {
+  const { client, result, remark, warn } = context;
+  const { total, clients, missing } = await client.report('clients', matching);
+  const details = json && total > 0 ? await detailsOf(matching, clients.length, context).catch(() => undefined) : undefined;
+  result(
+    clients.map((one) => ({ ...details?.get(one.clientId), ...one })),
+    clients.map(({ clientId, username, address, mqtt, node }) => {
+      const where = node === undefined ? '' : `, on node ${node}`;
+      return `${clientId}${username === undefined ? '' : ` (${username})`} from ${address}, MQTT ${mqtt}${where}`;
+    }),
+  );
   if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that responded' : ''}`);
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
-  warnOfMissingNodes(missing, remark);
-  return EXIT_CODES.ok;
+  warn({ unreachableNodes: missing.map(({ node, reason }) => ({ nodeId: node, reason })) });
 }
 
-/** Earlier versions report only their own clients. Errors: RuntimeError if the server does not respond. */
-async function findClients(loaded: LoadedConfig, matching: string): Promise<Reports['clients']> {
-  const address = await httpAddress(loaded);
-  await fetchStatus(address); // verify that it is a RobustMQ server
-  const query = new URLSearchParams({ matching });
-  const url = `http://${formatAddress(address)}/clients?${query}`;
-  // the server was verified above
-  const response = (await fetchJson(url, {
-    token: address.token,
-    atMostMs: CLUSTER_RESPONSE_MS_MAX,
-  })) as Reports['clients'];
-  return { ...response, missing: response.missing ?? [] };
+/** Returns the fields of the API for the first `count` connected clients. */
+async function detailsOf(search: string, count: number, { client }: CommandContext) {
+  const { listClients: operation } = await import('../operations/clients.js');
+  const details = new Map<string, ClientSummary>();
+  let cursor: string | undefined;
+  do {
+    const page = await client.call(operation, { search, connected: true, limit: 1000, cursor });
+    for (const item of page.items) details.set(item.clientId, item);
+    cursor = page.nextCursor;
+  } while (cursor !== undefined && details.size < count);
+  return details;
 }
 
-export function warnOfMissingNodes(missing: readonly MissingNode[], remark: AccessTerminal['remark']): void {
-  for (const { node, reason } of missing) remark(`node ${node} did not respond: ${reason}`);
+/** A client that is not connected is no error. Errors: STILL_CONNECTED if a node did not confirm the disconnect. */
+async function kick(clientId: string, { client, result }: CommandContext): Promise<void> {
+  const { disconnectClient } = await import('../operations/clients.js');
+  const { listBans } = await import('../operations/bans.js');
+  const { items: bans } = await client.call(listBans, { limit: 1_000_000 });
+  const found = await client.report('clients', clientId).catch(() => undefined);
+  const connection = found?.clients.find((one) => one.clientId === clientId);
+  const mayBeConnected = (why: string) =>
+    new RuntimeError(
+      'STILL_CONNECTED',
+      `${clientId} may still be connected: ${why}. Retry when all nodes respond, or use \`bans add client ${clientId}\``,
+    );
+  const output = await client.call(disconnectClient, { clientId }).catch((error: unknown) => {
+    if (hasCode(error, 'NODE_UNAVAILABLE')) throw mayBeConnected(error.message.replace(/\.$/, ''));
+    if (!hasCode(error, 'CLIENT_NOT_FOUND')) throw error;
+    return undefined;
+  });
+  if (connection === undefined && found?.missing.length)
+    throw mayBeConnected(found.missing.map(({ node, reason }) => `node ${node} did not respond (${reason})`).join('; '));
+  const isBanned = bans.some(({ kind, value }) => kind === 'client' && value === clientId);
+  const text = isBanned ? `${clientId} is already banned` : formatKickResult(clientId, found);
+  result(output ?? { message: text }, text);
 }
 
-/** `config` has the address of the running cluster's metadata. */
-export async function kickClient(
-  { loaded, config }: { readonly loaded: LoadedConfig; readonly config: Config },
-  { client = '' }: ClientFlags,
-  { print }: AccessTerminal,
-): Promise<ExitCode> {
-  print(
-    await withMetadata(config, (meta) =>
-      kick(client, { meta, clock: systemClock, find: () => findClients(loaded, client) }),
-    ),
-  );
-  return EXIT_CODES.ok;
+/** If the lookup succeeded, `found` has the clients whose id contains `clientId`. */
+export function formatKickResult(clientId: string, found: Reports['clients'] | undefined): string {
+  const { address, node } = found?.clients.find((one) => one.clientId === clientId) ?? {};
+  if (address !== undefined) return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`} is disconnected`;
+  const isComplete = found !== undefined && found.total === found.clients.length;
+  return isComplete ? `${clientId} was not connected` : `${clientId} is disconnected, if it was connected`;
 }
 
-interface KickDeps {
-  readonly meta: MetaClient;
-  readonly clock: Clock;
-  readonly find: () => Promise<Reports['clients']>;
-}
-
-/**
- * Disconnects a client by banning it briefly, and describes the outcome. The ban needs only the metadata, so it works
- * even if `find` fails. Errors: STILL_CONNECTED if the disconnect is not confirmed before the ban expires; MetaError.
- */
-export async function kick(client: string, { meta, clock, find }: KickDeps): Promise<string> {
-  const store = new BanStore(meta, clock);
-  const ban = (await store.listKept()).find(({ kind, value }) => kind === 'client' && value === client);
-  const isBanned = ban !== undefined && (ban.untilMs ?? Number.POSITIVE_INFINITY) > clock.wallTime();
-  // The metadata is available at this point, so the node can look up its peers.
-  const found = await find().catch(() => undefined);
-  // A ban that has expired by the local clock may still apply on the nodes. If the client is offline, do not replace
-  // that ban with a shorter one.
-  const candidates = isBanned || (ban !== undefined && isOffline(client, found));
-  if (!candidates) await store.add(kickBan(client, clock));
-  const connection = connectionOf(client, found);
-  if (connection !== undefined) await awaitDisconnect(connection, { clock, find });
-  else if (found !== undefined && found.missing.length > 0)
-    throw maybeConnected(client, found.missing.map(describeMissing));
-  return isBanned ? `${client} is already banned` : formatKickResult(client, found);
-}
-
-function stillConnected(connection: Connection): RuntimeError {
-  const why = 'its node cannot reach the metadata, or runs an older version with a clock that is ahead';
-  const advice = `Check that node with \`status\`, or use \`bans add client ${connection.clientId}\``;
-  return new RuntimeError(
-    'STILL_CONNECTED',
-    `${formatConnection(connection)} is still connected after ${KICK_MS / 1000} s: ${why}. ${advice}`,
-  );
-}
-
-function maybeConnected(client: string, why: readonly string[]): RuntimeError {
-  const advice = `Retry when all nodes respond, or use \`bans add client ${client}\``;
-  return new RuntimeError('STILL_CONNECTED', `${client} may still be connected: ${why.join('; ')}. ${advice}`);
-}
-
-const describeMissing = ({ node, reason }: MissingNode): string => `node ${node} did not respond (${reason})`;
-
-type Connection = Reports['clients']['clients'][number];
-
-const connectionOf = (client: string, found: Reports['clients'] | undefined): Connection | undefined =>
-  found?.clients.find(({ clientId }) => clientId === client);
-
-function formatConnection({ clientId, address, node }: Connection): string {
-  return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`}`;
-}
-
-/** Polls for the duration of the ban. Errors: STILL_CONNECTED. */
-async function awaitDisconnect(
-  connection: Connection,
-  { clock, find }: Pick<KickDeps, 'clock' | 'find'>,
-): Promise<void> {
-  const untilMs = clock.now() + KICK_MS;
-  for (;;) {
-    const seen = await findConnection(connection, find);
-    if (seen === 'gone') return;
-    if (clock.now() >= untilMs)
-      throw seen === 'there' ? stillConnected(connection) : maybeConnected(connection.clientId, [seen.unknown]);
-    await pause(clock, POLL_INTERVAL_MS);
-  }
-}
-
-async function findConnection(
-  { clientId, address, node }: Connection,
-  find: KickDeps['find'],
-): Promise<'there' | 'gone' | { readonly unknown: string }> {
-  try {
-    const found = await find();
-    const now = connectionOf(clientId, found);
-    if (now !== undefined) return now.address === address ? 'there' : 'gone'; // it reconnected
-    const missing = found.missing.find((one) => one.node === node);
-    return missing === undefined ? 'gone' : { unknown: describeMissing(missing) };
-  } catch (error) {
-    return { unknown: errorMessage(error) };
-  }
-}
-
-/** Formats the outcome of a kick. If the lookup succeeded, `found` has the clients whose id contains `client`. */
-export function formatKickResult(client: string, found: Reports['clients'] | undefined): string {
-  const it = connectionOf(client, found);
-  if (it !== undefined) return `${formatConnection(it)} is disconnected`;
-  return isOffline(client, found) ? `${client} was not connected` : `${client} is disconnected, if it was connected`;
-}
-
-/** Whether the client is certainly offline, which requires complete responses from all nodes. */
-function isOffline(client: string, found: Reports['clients'] | undefined): boolean {
-  if (found === undefined || found.missing.length > 0 || found.total > found.clients.length) return false;
-  return connectionOf(client, found) === undefined;
+function formatClient(client: Client, state = `connected to node ${client.nodeId}`): string[] {
+  const { protocolVersion, keepAliveSeconds, queuedMessages, oldestQueuedAt, sessionExpirySeconds: expiry } = client;
+  const oldest = oldestQueuedAt ? `, the oldest since ${new Date(oldestQueuedAt).toLocaleString('en-GB')}` : '';
+  const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;
+  const will = client.willMessage;
+  const facts: readonly (readonly [string, string | undefined])[] = [
+    ['State', state],
+    ['User', client.username],
+    ['Address', client.remoteAddress],
+    ['MQTT', protocolVersion && `${protocolVersion}${keepAliveSeconds ? `, keep alive ${keepAliveSeconds} s` : ''}`],
+    ['Queued', queuedMessages === 0 ? 'none' : `${queuedMessages} messages${oldest}`],
+    ['Session', expiry === null ? 'never expires' : session],
+    ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
+  ];
+  return [
+    client.clientId,
+    ...facts.flatMap(([name, value]) => (value === undefined ? [] : [`  ${name.padEnd(8)} ${value}`])),
+    ...client.subscriptions.map(({ topicFilter, qos }) => `  subscribed to ${topicFilter}, QoS ${qos}`),
+    ...client.recentEvents.toReversed().map((event) => `  ${eventLine(event)}`),
+  ];
 }

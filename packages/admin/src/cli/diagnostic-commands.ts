@@ -1,18 +1,15 @@
 // The `why`, `publish` and `events` commands. They print the same explanations as the dashboard.
 
-import { EXIT_CODES, type ExitCode, type LoadedConfig } from '@robustmq/node-runtime';
-import type { Events, Published, PublishRequest, Why, WhyRequest } from '../api-schemas/index.js';
-import { type Command, command } from '../cli-parser/command-table-parser.js';
-import type { AccessTerminal } from './access-commands.js';
-import { callApi } from './api-client.js';
-import { warnOfMissingNodes } from './client-commands.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG } from './config-flags.js';
+import type { Diagnosis } from '../api-schemas/v2/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, Open } from './command-context.js';
+import { withV1Fields } from './json-output.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { eventLine, timeOf } from './text-output.js';
 
-type Run = <Flags extends ConfigFlags>(
-  work: (loaded: LoadedConfig, flags: Flags, terminal: AccessTerminal) => Promise<ExitCode>,
-) => (flags: Flags) => Promise<ExitCode>;
+const EVENTS_MAX = 100;
 
-export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
+export function diagnosticCommands(open: Open): AdminCommand[] {
   return [
     command({
       typed: 'why <client> <does> [topic]',
@@ -26,12 +23,19 @@ export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
         },
         topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
       },
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      flags: SERVER_FLAGS,
       examples: [
         { typed: 'why app-9 get garden/valve', does: 'show why app-9 does not receive these messages' },
         { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
       ],
-      run: run(diagnose),
+      run: async ({ client: clientId, does, topic, ...flags }) => {
+const { client, result, warn } = open(flags);
+const { getDiagnosis } = await import('../operations/diagnosis.js');
+const { toV1Why } = await import('../http-api/v1/clients.js');
+const diagnosis = await client.call(getDiagnosis, { clientId, action: does === 'get' ? 'receive' : does, topic });
+result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis));
+warn(diagnosis);
+},
     }),
     command({
       typed: 'publish <topic> [text]',
@@ -41,8 +45,8 @@ export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
         text: { type: 'string', describe: 'the payload; empty if omitted' },
       },
       flags: {
-        ...CONFIG_FLAGS,
-        ...JSON_FLAG,
+        ...SERVER_FLAGS,
+        ...YES_FLAG,
         qos: { choices: [0, 1, 2] as const, default: 1 as const, describe: 'the QoS level' },
         retain: {
           type: 'boolean',
@@ -50,96 +54,51 @@ export function diagnosticCommands(run: Run): Command<Promise<ExitCode>>[] {
         },
       },
       examples: [{ typed: "publish hello/world 'it works'", does: 'publish to all subscribers' }],
-      run: run(publish),
+      run: async ({ topic, text: payload, qos, retain, ...flags }) => {
+const { client, result, warn } = open(flags);
+const { publish } = await import('../operations/publish.js');
+const { toV1Published } = await import('../http-api/v1/topics.js');
+const input = { topic, payload, qos, retain };
+const output = await (retain && !payload ? client.call(publish, input) : client.callConfirmed(publish, input));
+const lines = output.subscribers.map(({ clientId, sharedSubscription, outcome, reason }) =>
+`  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${reason ? `: ${reason}` : ''}`);
+result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
+warn(output);
+},
     }),
     command({
       typed: 'events [client]',
       about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
       args: { client: { type: 'string', describe: 'only events of this client id' } },
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+      flags: SERVER_FLAGS,
       examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
-      run: run(listEvents),
+      run: async ({ client: clientId, ...flags }) => {
+const { client, result, remark, warn } = open(flags);
+const { listEvents } = await import('../operations/events.js');
+const { toV1Event } = await import('../http-api/v1/events.js');
+const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
+const { items, completeSince } = page;
+result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
+const since = completeSince === undefined ? '' : ` since ${new Date(completeSince).toLocaleString('en-GB')}`;
+if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
+for (const { nodeId, startedAt } of page.recentlyStartedNodes)
+remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);
+warn(page);
+},
     }),
   ];
 }
 
-interface DiagnosticFlags extends ConfigFlags {
-  readonly json?: boolean | undefined;
-}
+const MARKS = { passed: '+', pending: '~', failed: '-' } as const;
+const OUTCOMES = { delivered: 'delivered', queued: 'queued', dropped: 'not delivered' } as const;
 
-async function diagnose(
-  loaded: LoadedConfig,
-  { client, does, topic, json }: DiagnosticFlags & WhyRequest,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const body: WhyRequest = { client, does, ...(topic === undefined ? {} : { topic }) };
-  const response = await callApi<Why>(loaded, { method: 'POST', path: '/why', body });
-  if (json) print(JSON.stringify(response, undefined, 2));
-  else for (const line of formatDiagnosis(response)) print(line);
-  warnOfMissingNodes(response.missing, remark);
-  return EXIT_CODES.ok;
-}
-
-const MARKS = { yes: '+', waits: '~', no: '-' } as const;
-
-export function formatDiagnosis({ say, happened, steps, todo }: Omit<Why, 'missing'>): string[] {
-  const part = (title: string, lines: readonly string[]) => (lines.length === 0 ? [] : ['', title, ...lines]);
+export function formatDiagnosis({ message, recentEvents, checks, recommendations }: Diagnosis): string[] {
+  const part = (title: string, lines: readonly string[]) =>
+    lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
-    say,
-    ...part(
-      'Recent events',
-      [...happened].reverse().map((event) => `  ${timeOf(event.atMs)}  ${event.say}`),
-    ),
-    ...part(
-      'Current checks',
-      steps.map((step) => `  ${MARKS[step.outcome]} ${step.what}: ${step.say}`),
-    ),
-    ...part(
-      'What to do',
-      todo.flatMap((one) => [`  ${one.say}`, ...(one.command ? [`    ${one.command}`] : [])]),
-    ),
+    message,
+    ...part('Recent events', recentEvents.toReversed().map(eventLine)),
+    ...part('Current checks', checks.map((check) => `${MARKS[check.result]} ${check.name}: ${check.message}`)),
+    ...part('What to do', recommendations.flatMap((one) => [one.message, ...(one.command ? [`  ${one.command}`] : [])])),
   ];
 }
-
-async function publish(
-  loaded: LoadedConfig,
-  { topic, text = '', qos, retain = false, json }: DiagnosticFlags & PublishRequest,
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const response = await callApi<Published>(loaded, {
-    method: 'POST',
-    path: '/publish',
-    body: { topic, text, qos, retain },
-  });
-  if (json) print(JSON.stringify(response, undefined, 2));
-  else {
-    print(response.say);
-    for (const { client, outcome, reason } of response.receivers)
-      print(
-        `  ${client} ${{ got: 'delivered', will: 'queued', not: 'not delivered' }[outcome]}${reason ? `: ${reason}` : ''}`,
-      );
-  }
-  warnOfMissingNodes(response.missing, remark);
-  return EXIT_CODES.ok;
-}
-
-async function listEvents(
-  loaded: LoadedConfig,
-  { client, json }: DiagnosticFlags & { readonly client?: string | undefined },
-  { print, remark }: AccessTerminal,
-): Promise<ExitCode> {
-  const query = new URLSearchParams(client === undefined ? {} : { client });
-  const response = await callApi<Events>(loaded, { method: 'GET', path: `/events?${query}` });
-  const { items, begins = [], missing, completeSinceMs } = response;
-  if (json) print(JSON.stringify(items, undefined, 2));
-  else for (const event of [...items].reverse()) print(`${timeOf(event.atMs)}  ${event.say}`);
-  const since = completeSinceMs === undefined ? '' : ` since ${new Date(completeSinceMs).toLocaleString('en-GB')}`;
-  if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
-  for (const { node, atMs } of begins)
-    remark(`node ${node} started at ${timeOf(atMs)}: its earlier events are not available`);
-  warnOfMissingNodes(missing, remark);
-  return EXIT_CODES.ok;
-}
-
-/** Formats a time in the local time zone. */
-export const timeOf = (atMs: number): string => new Date(atMs).toLocaleTimeString('en-GB');

@@ -1,4 +1,4 @@
-import type { Payload } from '../api-schemas/v2/index.js';
+import type { BrokerEvent, Payload } from '../api-schemas/v2/index.js';
 
 export const payloadText = ({ data, encoding, truncated }: Payload): string =>
   `${encoding === 'utf8' ? data : `0x${Buffer.from(data, 'base64').toString('hex')}`}${truncated ? '…' : ''}`;
@@ -14,3 +14,8 @@ export function columns(rows: readonly (readonly string[])[]): string[] {
       .trimEnd(),
   );
 }
+
+/** Formats an RFC 3339 time in the local time zone. */
+export const timeOf = (time: string): string => new Date(time).toLocaleTimeString('en-GB');
+
+export const eventLine = ({ firstOccurredAt, message }: BrokerEvent): string => `${timeOf(firstOccurredAt)}  ${message}`;

@@ -37,6 +37,8 @@ export function localTransport(options: LocalOptions): Transport {
   const { loaded, caller } = options;
   const hasHttp = loaded.config.http.bind !== 'off';
   let ask: Promise<Ask> | undefined;
+  // A command that polls stays with its first choice, and so ends when its node stops.
+  let [hasResponded, isBypassed] = [false, false];
   const askNode: Ask = async (request, timeoutMs) => {
     ask ??= connect(loaded);
     return (await ask)(request, timeoutMs);
@@ -46,13 +48,17 @@ export function localTransport(options: LocalOptions): Transport {
   return {
     run: async (operation, input, dryRun) => {
       if (operation.needs === 'metadata') return runInCommand({ operation, input, dryRun }, options);
-      try {
-        if (operation.needs === 'cluster') await askNode({ ping: true }, PING_MS_MAX);
-        return await askNode({ operation: operation.name, input, dryRun, caller }, timeoutOf(operation));
-      } catch (error) {
-        if (!(error instanceof NotDelivered) || operation.needs === 'node') throw error;
-        return runInCommand({ operation, input, dryRun }, options);
-      }
+      if (!isBypassed || operation.needs === 'node')
+        try {
+          if (operation.needs === 'cluster' && !hasResponded) await askNode({ ping: true }, PING_MS_MAX);
+          const output = await askNode({ operation: operation.name, input, dryRun, caller }, timeoutOf(operation));
+          hasResponded = true;
+          return output;
+        } catch (error) {
+          if (!(error instanceof NotDelivered) || operation.needs === 'node' || hasResponded) throw error;
+          isBypassed = true;
+        }
+      return runInCommand({ operation, input, dryRun }, options);
     },
     report: async (name, matching) => {
       if (!(await overHttp())) return askNode({ report: name, matching }, CLUSTER_RESPONSE_MS_MAX);
