@@ -1,0 +1,219 @@
+// Runs the commands against a real node in this process, locally and with --url.
+
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { tmpdir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { loadConfig, readEnvironment } from '@robustmq/node-runtime';
+import {
+  addressesOf,
+  type Node,
+  runNode,
+  STEPS,
+  serveClients,
+  startGrpc,
+  startJournalRole,
+  startMetaRole,
+  startRegistration,
+} from '@robustmq/roles';
+import { AdminClient } from '../src/client/admin-client.js';
+import { answerQueries, startHttp } from '../src/http-api/http-server.js';
+import { commandTable, type RunOptions, runCommand } from './command-runner.js';
+
+let directory: string;
+let node: Node;
+let running: Promise<unknown>;
+const shutdown = new AbortController();
+const targets = { local: [] as string[], remote: [] as string[] };
+
+/** Resolves when the node serves clients. */
+function startNode(): Promise<Node> {
+  const ports = ['grpc', 'http', 'mqtt.listeners.tcp', 'mqtt.cluster'].map((name) => `${name}.bind=127.0.0.1:0`);
+  const set = [...ports, 'mqtt.listeners.ws.bind=off', 'log.level=error', 'mqtt.streams=["orders orders/#"]'];
+  const load = () => loadConfig({ dataPath: join(directory, 'data'), set: [...set, 'mqtt.topics.watch=["orders/# 1h"]'] });
+  return new Promise((resolve, reject) => {
+    const serve = async (started: Node) => {
+      const { steps } = started;
+      const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(started, answerQueries(started)));
+      await steps.step(STEPS.http, {}, () => startHttp(started));
+      const meta = await steps.step(STEPS.meta, {}, (signal) => startMetaRole(started, rpc, signal));
+      const journal = await steps.step(STEPS.journal, {}, () => startJournalRole(started, meta, rpc));
+      const registration = await steps.step(STEPS.registration, {}, (signal) =>
+        startRegistration(started, meta.client, { signal, journal }),
+      );
+      await serveClients(started, { meta, registration, journal });
+      resolve(started);
+    };
+    const context = {
+      environment: readEnvironment({}),
+      stopSignal: shutdown.signal,
+      shutdownRequested: () => once(shutdown.signal, 'abort').then(() => shutdown.signal.reason),
+      onHangUp: () => {},
+      fail: reject,
+      adopt: () => {},
+    };
+    running = runNode({ app: { name: 'robust-server', version: '1.2.3', serve }, context, loaded: load(), load });
+    running.catch(reject);
+  });
+}
+
+const run = (line: string, options?: RunOptions, target = targets.local) =>
+  runCommand([...line.split(' '), ...target], options);
+
+async function json(line: string, options?: RunOptions, target = targets.local) {
+  return JSON.parse((await run(`${line} --json`, options, target)).lines.join('\n'));
+}
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'robustmq-commands-'));
+  node = await startNode();
+  targets.local = ['--data-path', join(directory, 'data')];
+  const tokenFile = join(directory, 'token');
+  await writeFile(tokenFile, `${(await json('tokens create deploy --role admin')).token}\n`);
+  targets.remote = ['--url', `http://${node.addresses.get('http')}/`, '--token-file', tokenFile];
+}, 60_000);
+
+afterEach(() => void jest.restoreAllMocks());
+
+afterAll(async () => {
+  shutdown.abort({ kind: 'signal', signal: 'SIGTERM' });
+  await running;
+  await rm(directory, { recursive: true });
+}, 60_000);
+
+/** Connects a persistent MQTT 3.1.1 session that subscribes to orders/# and acknowledges nothing. */
+async function subscriber(id: string) {
+  const text = (value: string) => [0, value.length, ...Buffer.from(value)];
+  const packet = (type: number, body: number[]) => Buffer.from([type, body.length, ...body]);
+  const socket = connect(Number(addressesOf(node).get('mqtt')?.split(':')[1]), '127.0.0.1').on('error', () => {});
+  for (const sent of [packet(0x10, [...text('MQTT'), 4, 0, 0, 0, ...text(id)]), packet(0x82, [0, 1, ...text('orders/#'), 1])]) {
+    socket.write(sent);
+    await once(socket, 'data');
+  }
+  return socket;
+}
+
+const { commands } = commandTable();
+const nameOf = ({ typed }: { readonly typed: string }) => typed.replace(/ [<[].*/, '');
+
+/** In an order in which each succeeds. ID is a connected client. */
+const LINES = [
+  ...['status', 'reload', 'users add ann', 'users list', 'users remove ann', 'bans add client x', 'bans list'],
+  ...['bans remove client x', 'acl try open', 'acl set open RULE', 'acl list', 'acl remove open', 'audit'],
+  ...['losses list', 'losses confirm', 'publish orders/1 new --retain', 'retained list', 'topics orders/#'],
+  ...['retained remove # --yes', 'why ID get orders/1', 'events', 'clients list', 'clients show ID', 'silent list'],
+  ...['silent forget orders/#', 'silent resume orders/#', 'clients rewind ID --from earliest --dry-run'],
+  ...['clients kick ID', 'clients forget ID', 'tokens create other --role view', 'tokens list', 'tokens revoke other'],
+  ...['members list', 'journal nodes', 'brokers list', 'bridges list', 'brokers balance'],
+];
+
+it('every command with a result has --json, and every other server command is run below or needs a cluster', () => {
+  expect(commands.filter(({ flags }) => !('json' in flags)).map(nameOf)).toEqual(['start']);
+  const untested = commands
+    .filter(({ flags }) => 'url' in flags)
+    .map(nameOf)
+    .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
+  expect(untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup) /.test(name)).sort()).toEqual([
+    'stop',
+    'subscribe',
+    'trace',
+  ]);
+});
+
+describe.each([
+  { target: 'local', user: 'alice' },
+  { target: 'remote', user: 'token:deploy' },
+] as const)('a $target command', ({ target, user }) => {
+  const options = { input: 'secret\n', variables: { SUDO_USER: 'alice' } };
+  beforeAll(async () => void (await subscriber(target)));
+
+  // `topics` samples for three seconds.
+  it.each(LINES.filter((line) => target === 'local' || !line.startsWith('topics')))(
+    '%s prints the fields of its operation, and is audited if it changes anything',
+    async (line) => {
+      const argv = line.split(' ').map((word) => ({ ID: target, RULE: 'allow all #' })[word] ?? word);
+      const [before] = await json('audit');
+      const calls = jest.spyOn(AdminClient.prototype, 'callConfirmed');
+      const { lines } = await runCommand([...argv, '--json', ...targets[target]], options);
+      const printed = JSON.parse(lines.join('\n'));
+      const [operation] = calls.mock.calls.at(-1) ?? [];
+      const output = (await calls.mock.results.at(-1)?.value) as { items?: object[] } | undefined;
+      const [expected, actual] = Array.isArray(printed) ? [output?.items?.[0], printed[0]] : [output, printed];
+      const fields = Object.keys(JSON.parse(JSON.stringify(expected ?? {})));
+      expect(Object.keys(actual ?? {})).toEqual(expect.arrayContaining(fields));
+
+      const { flags = {} } = commands.find((command) => `${line} `.startsWith(`${nameOf(command)} `)) ?? {};
+      if (operation?.preview !== undefined && operation.method === 'DELETE') expect(flags).toHaveProperty('yes');
+      const isChange = operation?.audit !== undefined && !/^(losses confirm|brokers balance)/.test(line); // no-ops here
+      const [latest] = await json('audit');
+      if (isChange) expect([latest.id === before.id, latest.who]).toEqual([false, user]);
+      else expect(latest).toEqual(before);
+    },
+    30_000,
+  );
+
+  it('asks on a terminal before it deletes queued messages', async () => {
+    const id = `${target}-reader`;
+    await once((await subscriber(id)).end().resume(), 'close');
+    await run('publish orders/2 new');
+    const forget = (flags: string, input: string) => run(`clients forget ${id}${flags}`, { isTerminal: true, input }, targets[target]);
+    await expect(forget('', 'n\n')).rejects.toMatchObject({ code: 'DECLINED' });
+    expect(await json(`clients show ${id}`)).toMatchObject({ id, waiting: 1, queuedMessages: 1 });
+    const { lines } = await (target === 'local' ? forget('', 'y\n') : forget(' --yes', ''));
+    expect(lines.at(-1)).toBe(`${id} was offline. Its session and queued messages are deleted.`);
+    expect(/1 queued message/.test(lines.join())).toBe(target === 'local');
+  });
+
+  it('subscribe prints one JSON line for each message', async () => {
+    const onRemark = () => void run('publish news/1 hello');
+    const { lines } = await run('subscribe news/# --count 1 --json', { onRemark }, targets[target]);
+    expect(lines.map((line) => JSON.parse(line))).toMatchObject([{ topic: 'news/1', payload: { text: 'hello', data: 'hello' } }]);
+  });
+});
+
+it('Ctrl-C ends trace with success, but not a subscribe that waits for more messages', async () => {
+  const interrupt = (line: string) => {
+    const stop = new AbortController();
+    return run(line, { stop: stop.signal, onRemark: () => stop.abort() });
+  };
+  expect((await interrupt('trace pump')).exitCode).toBe(0);
+  expect((await json('audit'))[0]).toMatchObject({ who: userInfo().username, what: 'stopped the trace of the client pump' });
+  await expect(interrupt('subscribe a --count 2')).rejects.toThrow('interrupted; 0 of 2 messages were received');
+});
+
+it('existing JSON keeps its fields', async () => {
+  await run('users add bob --role view', { input: 'secret\n' });
+  expect(await json('users list')).toMatchObject([{ name: 'bob', scram: 'kept', role: 'view' }]);
+  await run('bans add user eve --for 1h');
+  expect((await json('bans list')).at(-1)).toMatchObject({ kind: 'user', value: 'eve', untilMs: expect.any(Number) });
+  expect(await json('publish a b')).toMatchObject({ say: expect.any(String), got: 0, will: 0, not: 0, missing: [] });
+});
+
+it('a token has only its role, and a wrong target is refused', async () => {
+  const { token } = await json('tokens create viewer --role view');
+  const url = targets.remote.slice(0, 2);
+  const variables = { ROBUSTMQ_TOKEN: token };
+  expect((await run('events', { variables }, url)).exitCode).toBe(0);
+  await expect(run('users list', { variables }, url)).rejects.toMatchObject({ code: 'ACCESS_DENIED' });
+  await expect(run('users list', {}, url)).rejects.toThrow('Give an API token');
+  await expect(run('users list --token x')).rejects.toThrow('require --url');
+  await expect(run('users list', {}, [...url, ...targets.local])).rejects.toThrow('cannot be combined');
+  await expect(run('users list --url node1:8080', {}, [])).rejects.toThrow('--url must be the HTTP address');
+});
+
+it('a client on a node that does not respond is banned, and not reported as disconnected', async () => {
+  const nodes = node.facts.nodes;
+  if (nodes === undefined) throw new RangeError('the node is registered');
+  jest.spyOn(nodes, 'ask').mockRejectedValue(new Error('no response'));
+  await expect(run('clients kick pump')).rejects.toMatchObject({ code: 'STILL_CONNECTED' });
+  expect(await json('bans list')).toContainEqual(expect.objectContaining({ kind: 'client', value: 'pump' }));
+});
+
+it('stop with --url is audited before the node is signalled', async () => {
+  const kill = jest.spyOn(process, 'kill').mockReturnValue(true);
+  expect(await json('stop --when-safe', {}, targets.remote)).toMatchObject({ stopped: true, nodeId: 1 });
+  expect(kill).toHaveBeenCalledWith(process.pid, 'SIGTERM');
+  expect((await json('audit'))[0]).toMatchObject({ who: 'token:deploy', what: 'stopped node 1' });
+});
