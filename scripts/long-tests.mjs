@@ -114,6 +114,7 @@ const LONG_TESTS = {
     'test/dashboard-rewind',
     'test/dashboard-openapi',
     'test/access-commands',
+    'test/command-table',
     'test/dashboard-clients',
     'test/node-removal',
     'test/api-tokens',

@@ -32,7 +32,7 @@ const targets = { local: [] as string[], remote: [] as string[] };
 function startNode(): Promise<Node> {
   const ports = ['grpc', 'http', 'mqtt.listeners.tcp', 'mqtt.cluster'].map((name) => `${name}.bind=127.0.0.1:0`);
   const set = [...ports, 'mqtt.listeners.ws.bind=off', 'log.level=error', 'mqtt.streams=["orders orders/#"]'];
-  const load = () => loadConfig({ dataPath: join(directory, 'data'), set: [...set, 'mqtt.topics.watch=["orders/# 1h"]'] });
+  const load = () => loadConfig({ dataPath: join(directory, 'data'), set: [...set, 'mqtt.topics.watch=["orders/# silent=1h"]'] });
   return new Promise((resolve, reject) => {
     const serve = async (started: Node) => {
       const { steps } = started;

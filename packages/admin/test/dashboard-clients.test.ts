@@ -2,6 +2,7 @@ import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
 import { runAsPlugin } from '@robustmq/mqtt-broker';
 import { formatDiagnosis } from '../src/cli/diagnostic-commands.js';
+import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 const KEPT = { properties: { sessionExpiryInterval: 3600 }, cleanStart: false } as const;
@@ -145,7 +146,8 @@ it('the "why" route names the reason and a remedy', async () => {
   expect((await api.ask('/why', { body: { does: 'get' } })).body.fields).toEqual([
     { field: 'topic', say: 'the topic is required' },
   ]);
-  expect(formatDiagnosis(denied).slice(0, 4)).toEqual([
+  const { body: diagnosis } = await api.call(getDiagnosis, { action: 'publish', clientId: 'sensor', topic: 'x/y' });
+  expect(formatDiagnosis(diagnosis).slice(0, 4)).toEqual([
     'sensor may not publish to x/y.',
     '',
     'Current checks',

@@ -160,7 +160,7 @@ const earlier = launcherOf('200089a2');
       (await rewind(cluster.pathOf(node), ['billing-1', '--from', '1h'])).stderr;
     expect(await refusalOf(1)).toContain('"billing-1" is on node 3, whose version cannot rewind a client.');
     expect(await runCommand(['events', '--data-path', cluster.pathOf(3)])).toMatchObject({ code: 0, stderr: '' });
-    expect(await refusalOf(3)).toContain('the running server is too old for this command');
+    expect(await refusalOf(3)).toContain('whose version cannot rewind a client');
   },
   180_000,
 );

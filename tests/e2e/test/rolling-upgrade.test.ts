@@ -5,6 +5,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
@@ -42,11 +43,27 @@ afterEach(cleanUp);
       }
     };
 
+    /** Node 1 is upgraded, and the others are not. Each finds the clients of the other version. */
+    const administerMixedCluster = async () => {
+      const run = (node: number, ...args: string[]) => runCommand([...args, '--data-path', cluster.pathOf(node)]);
+      for (const node of [1, 2]) await connect(cluster.urlOf(node), { clientId: `pump-${node}`, reconnectPeriod: 0 });
+      const pumps = { clients: [1, 2].map((node) => ({ clientId: `pump-${node}`, node })), missing: [] };
+      for (const node of [1, 2])
+        expect(await (await fetch(`http://${cluster.http.get(node)}/clients?matching=pump`)).json()).toMatchObject(pumps);
+      expect((await run(1, 'clients', 'kick', 'pump-2')).stdout).toMatch(/on node 2 is disconnected/);
+      expect((await run(2, 'clients', 'kick', 'pump-1')).stdout).toMatch(/on node 1 is disconnected/);
+      expect((await run(2, 'reload')).stderr).toContain('runs an older version: restart it');
+    };
+
     await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
     await untilReplicated(cluster.http.values());
     await publishAtEachNode();
     for (const node of NODES) {
       await load.allGoOn();
+      if (node === 2) {
+        await administerMixedCluster();
+        expect(await runCommand(['stop', '--data-path', cluster.pathOf(node)])).toMatchObject({ code: 0, stderr: '' });
+      }
       expect(await cluster.end(node, 'SIGTERM')).toBe(0);
       await cluster.run(node, SETTINGS);
       await untilUpdated(cluster.http.get(node) ?? '', cluster.http.values());

@@ -141,7 +141,13 @@ export const clientOperations = [listClients, getClient, disconnectClient, delet
 /** Errors: CLIENT_NOT_FOUND, NODE_UNAVAILABLE. */
 async function endClient(id: string, what: 'connection' | 'session', context: Context<'cluster'>): Promise<Result> {
   const { cluster, clock, meta } = context;
-  const { client, node: owner } = await requireClient(cluster, id);
+  const found = await findClient(cluster, id);
+  // A ban also reaches a node that follows the metadata but does not respond. A standby has no clients.
+  if (!found.client && what === 'connection' && found.missing.some(({ reason }) => !reason.includes('not serving'))) {
+    await addKickBan(id, await meta(), clock);
+    await context.audit(`tried to disconnect the client ${id}, which no responding node has`);
+  }
+  const { client, node: owner } = assertFound(id, found);
   const isOffline = client.state === 'away';
   if (!isOffline) await addKickBan(id, await meta(), clock); // otherwise most clients reconnect at once
   const { missing } = await cluster.query('end client', { id, session: what === 'session' });
@@ -170,7 +176,10 @@ export async function findClient(
 
 /** Errors: CLIENT_NOT_FOUND. */
 export async function requireClient(cluster: ClusterQueries, id: string) {
-  const { client, node, missing } = await findClient(cluster, id);
+  return assertFound(id, await findClient(cluster, id));
+}
+
+function assertFound(id: string, { client, node, missing }: Awaited<ReturnType<typeof findClient>>) {
   if (client !== undefined && node !== undefined) return { client, node, missing };
   const nodes = missing.map((one) => `node ${one.node}`).join(', ');
   const unless = nodes === '' ? '' : `, unless it is on ${nodes}, which did not respond`;

@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 /** The duration of a ban that disconnects a client but allows it to reconnect. */
 export const KICK_MS = 3_000;
 
-export const kickBan = (client: string, clock: Clock): Ban => ({
+const kickBan = (client: string, clock: Clock): Ban => ({
   kind: 'client',
   value: client,
   reason: 'disconnected by an operator',
