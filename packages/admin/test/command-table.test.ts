@@ -20,6 +20,7 @@ import {
 } from '@robustmq/roles';
 import { AdminClient } from '../src/client/admin-client.js';
 import { answerQueries, startHttp } from '../src/http-api/http-server.js';
+import { AuditLog } from '../src/operations/audit-log.js';
 import { commandTable, type RunOptions, runCommand } from './command-runner.js';
 
 let directory: string;
@@ -31,8 +32,8 @@ const targets = { local: [] as string[], remote: [] as string[] };
 /** Resolves when the node serves clients. */
 function startNode(): Promise<Node> {
   const ports = ['grpc', 'http', 'mqtt.listeners.tcp', 'mqtt.cluster'].map((name) => `${name}.bind=127.0.0.1:0`);
-  const set = [...ports, 'mqtt.listeners.ws.bind=off', 'log.level=error', 'mqtt.streams=["orders orders/#"]'];
-  const load = () => loadConfig({ dataPath: join(directory, 'data'), set: [...set, 'mqtt.topics.watch=["orders/# silent=1h"]'] });
+  const set = [...ports, 'mqtt.listeners.ws.bind=off', 'log.level=error', 'mqtt.topics.streams=["orders orders/#"]'];
+  const load = () => loadConfig({ dataPath: join(directory, 'data'), set: [...set, 'mqtt.topics.watch=["orders/#"]'] });
   return new Promise((resolve, reject) => {
     const serve = async (started: Node) => {
       const { steps } = started;
@@ -66,6 +67,8 @@ async function json(line: string, options?: RunOptions, target = targets.local) 
   return JSON.parse((await run(`${line} --json`, options, target)).lines.join('\n'));
 }
 
+const latestEntry = async () => node.facts.meta && (await new AuditLog(node.facts.meta, node.clock).newest(1))[0];
+
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'robustmq-commands-'));
   node = await startNode();
@@ -88,7 +91,10 @@ async function subscriber(id: string) {
   const text = (value: string) => [0, value.length, ...Buffer.from(value)];
   const packet = (type: number, body: number[]) => Buffer.from([type, body.length, ...body]);
   const socket = connect(Number(addressesOf(node).get('mqtt')?.split(':')[1]), '127.0.0.1').on('error', () => {});
-  for (const sent of [packet(0x10, [...text('MQTT'), 4, 0, 0, 0, ...text(id)]), packet(0x82, [0, 1, ...text('orders/#'), 1])]) {
+  for (const sent of [
+    packet(0x10, [...text('MQTT'), 4, 0, 0, 0, ...text(id)]),
+    packet(0x82, [0, 1, ...text('orders/#'), 1]),
+  ]) {
     socket.write(sent);
     await once(socket, 'data');
   }
@@ -134,7 +140,7 @@ describe.each([
     '%s prints the fields of its operation, and is audited if it changes anything',
     async (line) => {
       const argv = line.split(' ').map((word) => ({ ID: target, RULE: 'allow all #' })[word] ?? word);
-      const [before] = await json('audit');
+      const before = await latestEntry();
       const calls = jest.spyOn(AdminClient.prototype, 'callConfirmed');
       const { lines } = await runCommand([...argv, '--json', ...targets[target]], options);
       const printed = JSON.parse(lines.join('\n'));
@@ -142,13 +148,16 @@ describe.each([
       const output = (await calls.mock.results.at(-1)?.value) as { items?: object[] } | undefined;
       const [expected, actual] = Array.isArray(printed) ? [output?.items?.[0], printed[0]] : [output, printed];
       const fields = Object.keys(JSON.parse(JSON.stringify(expected ?? {})));
-      expect(Object.keys(actual ?? {})).toEqual(expect.arrayContaining(fields));
+      // `acl list` has one item for each rule, not for each set.
+      expect(Object.keys(actual ?? {})).toEqual(
+        expect.arrayContaining(line === 'acl list' ? ['name', 'rule'] : fields),
+      );
 
       const { flags = {} } = commands.find((command) => `${line} `.startsWith(`${nameOf(command)} `)) ?? {};
       if (operation?.preview !== undefined && operation.method === 'DELETE') expect(flags).toHaveProperty('yes');
       const isChange = operation?.audit !== undefined && !/^(losses confirm|brokers balance)/.test(line); // no-ops here
-      const [latest] = await json('audit');
-      if (isChange) expect([latest.id === before.id, latest.who]).toEqual([false, user]);
+      const latest = await latestEntry();
+      if (isChange) expect([latest?.id === before?.id, latest?.who]).toEqual([false, user]);
       else expect(latest).toEqual(before);
     },
     30_000,
@@ -158,7 +167,8 @@ describe.each([
     const id = `${target}-reader`;
     await once((await subscriber(id)).end().resume(), 'close');
     await run('publish orders/2 new');
-    const forget = (flags: string, input: string) => run(`clients forget ${id}${flags}`, { isTerminal: true, input }, targets[target]);
+    const forget = (flags: string, input: string) =>
+      run(`clients forget ${id}${flags}`, { isTerminal: true, input }, targets[target]);
     await expect(forget('', 'n\n')).rejects.toMatchObject({ code: 'DECLINED' });
     expect(await json(`clients show ${id}`)).toMatchObject({ id, waiting: 1, queuedMessages: 1 });
     const { lines } = await (target === 'local' ? forget('', 'y\n') : forget(' --yes', ''));
@@ -169,7 +179,9 @@ describe.each([
   it('subscribe prints one JSON line for each message', async () => {
     const onRemark = () => void run('publish news/1 hello');
     const { lines } = await run('subscribe news/# --count 1 --json', { onRemark }, targets[target]);
-    expect(lines.map((line) => JSON.parse(line))).toMatchObject([{ topic: 'news/1', payload: { text: 'hello', data: 'hello' } }]);
+    expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+      { topic: 'news/1', payload: { text: 'hello', data: 'hello' } },
+    ]);
   });
 });
 
@@ -179,7 +191,10 @@ it('Ctrl-C ends trace with success, but not a subscribe that waits for more mess
     return run(line, { stop: stop.signal, onRemark: () => stop.abort() });
   };
   expect((await interrupt('trace pump')).exitCode).toBe(0);
-  expect((await json('audit'))[0]).toMatchObject({ who: userInfo().username, what: 'stopped the trace of the client pump' });
+  expect(await latestEntry()).toMatchObject({
+    who: userInfo().username,
+    what: 'stopped the trace of the client pump',
+  });
   await expect(interrupt('subscribe a --count 2')).rejects.toThrow('interrupted; 0 of 2 messages were received');
 });
 
@@ -215,5 +230,5 @@ it('stop with --url is audited before the node is signalled', async () => {
   const kill = jest.spyOn(process, 'kill').mockReturnValue(true);
   expect(await json('stop --when-safe', {}, targets.remote)).toMatchObject({ stopped: true, nodeId: 1 });
   expect(kill).toHaveBeenCalledWith(process.pid, 'SIGTERM');
-  expect((await json('audit'))[0]).toMatchObject({ who: 'token:deploy', what: 'stopped node 1' });
+  expect(await latestEntry()).toMatchObject({ who: 'token:deploy', what: 'stopped node 1' });
 });

@@ -49,7 +49,9 @@ afterEach(cleanUp);
       for (const node of [1, 2]) await connect(cluster.urlOf(node), { clientId: `pump-${node}`, reconnectPeriod: 0 });
       const pumps = { clients: [1, 2].map((node) => ({ clientId: `pump-${node}`, node })), missing: [] };
       for (const node of [1, 2])
-        expect(await (await fetch(`http://${cluster.http.get(node)}/clients?matching=pump`)).json()).toMatchObject(pumps);
+        expect(await (await fetch(`http://${cluster.http.get(node)}/clients?matching=pump`)).json()).toMatchObject(
+          pumps,
+        );
       expect((await run(1, 'clients', 'kick', 'pump-2')).stdout).toMatch(/on node 2 is disconnected/);
       expect((await run(2, 'clients', 'kick', 'pump-1')).stdout).toMatch(/on node 1 is disconnected/);
       expect((await run(2, 'reload')).stderr).toContain('runs an older version: restart it');

@@ -12,9 +12,6 @@ import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { readPassword } from './password-input.js';
 
-/** Kept for the commands that do not use CommandContext yet. */
-export type AccessTerminal = Pick<CommandContext, 'print' | 'remark' | 'input'>;
-
 export const ACCESS_GROUPS = {
   users: 'manage the users of a running cluster',
   acl: 'manage the access rules of a running cluster',

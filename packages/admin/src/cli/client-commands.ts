@@ -4,13 +4,13 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
 import type { Client, ClientSummary } from '../api-schemas/v2/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
 import { hasCode } from '../client/admin-client.js';
 import type { Reports } from '../http-api/node-reports.js';
 import { KICK_MS } from '../operations/temporary-kick-ban.js';
-import { command } from '../cli-parser/command-table-parser.js';
 import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { withV1Fields } from './json-output.js';
 import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { withV1Fields } from './json-output.js';
 import { eventLine } from './text-output.js';
 
 export const CLIENT_GROUP = { clients: 'list, inspect, disconnect and rewind clients' };
@@ -34,7 +34,9 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
     about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
     args,
     flags: { ...SERVER_FLAGS, ...YES_FLAG },
-    examples: [{ typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' }],
+    examples: [
+      { typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' },
+    ],
     run: async (flags) => kick(flags.client, open(flags)),
   }),
   command({
@@ -111,7 +113,8 @@ async function listClients(
 ): Promise<void> {
   const { client, result, remark, warn } = context;
   const { total, clients, missing } = await client.report('clients', matching);
-  const details = json && total > 0 ? await detailsOf(matching, clients.length, context).catch(() => undefined) : undefined;
+  const details =
+    json && total > 0 ? await detailsOf(matching, clients.length, context).catch(() => undefined) : undefined;
   result(
     clients.map((one) => ({ ...details?.get(one.clientId), ...one })),
     clients.map(({ clientId, username, address, mqtt, node }) => {
@@ -155,7 +158,9 @@ async function kick(clientId: string, { client, result }: CommandContext): Promi
     return undefined;
   });
   if (connection === undefined && found?.missing.length)
-    throw mayBeConnected(found.missing.map(({ node, reason }) => `node ${node} did not respond (${reason})`).join('; '));
+    throw mayBeConnected(
+      found.missing.map(({ node, reason }) => `node ${node} did not respond (${reason})`).join('; '),
+    );
   const isBanned = bans.some(({ kind, value }) => kind === 'client' && value === clientId);
   const text = isBanned ? `${clientId} is already banned` : formatKickResult(clientId, found);
   result(output ?? { message: text }, text);
@@ -164,7 +169,8 @@ async function kick(clientId: string, { client, result }: CommandContext): Promi
 /** If the lookup succeeded, `found` has the clients whose id contains `clientId`. */
 export function formatKickResult(clientId: string, found: Reports['clients'] | undefined): string {
   const { address, node } = found?.clients.find((one) => one.clientId === clientId) ?? {};
-  if (address !== undefined) return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`} is disconnected`;
+  if (address !== undefined)
+    return `${clientId} from ${address}${node === undefined ? '' : ` on node ${node}`} is disconnected`;
   const isComplete = found !== undefined && found.total === found.clients.length;
   return isComplete ? `${clientId} was not connected` : `${clientId} is disconnected, if it was connected`;
 }

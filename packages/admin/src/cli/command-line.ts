@@ -13,7 +13,7 @@ import {
   runMain,
   withVisibleMarks,
 } from '@robustmq/node-runtime';
-import { commandOf, createTerminal, withRunningAddresses } from '@robustmq/roles';
+import { commandOf, createTerminal } from '@robustmq/roles';
 import { command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
 import { ACCESS_GROUPS, accessCommands } from './access-commands.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
@@ -21,7 +21,7 @@ import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
 import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
 import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
 import { cancellable } from './cancellation.js';
-import { CLIENT_GROUP, clientCommands, kickClient, listClients } from './client-commands.js';
+import { CLIENT_GROUP, clientCommands } from './client-commands.js';
 import { type AdminCommand, commandContext, localUser, type Open } from './command-context.js';
 import { sectionsOf } from './command-sections.js';
 import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, SERVER_FLAGS, START_FLAGS } from './config-flags.js';
@@ -36,9 +36,7 @@ import { MEMBER_GROUP, memberCommands } from './member-commands.js';
 import { withErrorLines } from './node-commands.js';
 import { META_GROUP, recoveryCommands } from './recovery-commands.js';
 import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
-import { rewindCommand } from './rewind-command.js';
 import type { App } from './server-app-interface.js';
-import { sessionCommands } from './session-commands.js';
 import { SILENT_GROUP, silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
 import { TOKEN_GROUP, tokenCommands } from './token-commands.js';
@@ -84,13 +82,7 @@ const GROUPS = {
 };
 
 export function programOf(app: App, context: Required<RunContext>, streams = processStreams()): Program<Outcome> {
-  const load = (flags: ConfigFlags) => loadFor(app, context, flags);
-  /** Loads the configuration for commands that connect to a running cluster. */
-  const running = (flags: ConfigFlags) => withRunningAddresses(load(flags));
   const open = opener(app, context, streams);
-  const remark = (text: string) => process.stderr.write(`${asText(text)}\n`);
-  const terminal = { print: (line: string) => print(commandOf(app.name, line)), remark, input: process.stdin };
-  const stoppable = { ...terminal, stop: context.stopSignal };
   return {
     name: app.name,
     about: app.summary,
@@ -102,17 +94,12 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
       ...statusCommands(opener(app, context, streams, loadToFind)),
       dashboardCommand(open),
       ...auditReloadCommands(open),
-      ...diagnosticCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      ...watchCommands((work) => async (flags) => work(load(flags), flags, stoppable)),
+      ...diagnosticCommands(open),
+      ...watchCommands(open),
       ...retainedCommands(open),
       ...silentCommands(open),
       ...configCommands(app, context, open),
-      ...clientCommands({
-        list: async (flags) => listClients(load(flags), flags, terminal),
-        kick: async (flags) => kickClient({ loaded: load(flags), config: await running(flags) }, flags, terminal),
-      }),
-      ...sessionCommands((work) => async (flags) => work(load(flags), flags, terminal)),
-      rewindCommand(load, terminal, context.environment.zoneProblem),
+      ...clientCommands(open, context.environment.zoneProblem),
       ...withErrorLines(brokerCommands(open)),
       ...memberCommands(open),
       ...bridgeCommands(open),

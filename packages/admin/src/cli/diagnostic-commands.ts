@@ -3,8 +3,8 @@
 import type { Diagnosis } from '../api-schemas/v2/index.js';
 import { command } from '../cli-parser/command-table-parser.js';
 import type { AdminCommand, Open } from './command-context.js';
-import { withV1Fields } from './json-output.js';
 import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { withV1Fields } from './json-output.js';
 import { eventLine, timeOf } from './text-output.js';
 
 const EVENTS_MAX = 100;
@@ -29,13 +29,17 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
         { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
       ],
       run: async ({ client: clientId, does, topic, ...flags }) => {
-const { client, result, warn } = open(flags);
-const { getDiagnosis } = await import('../operations/diagnosis.js');
-const { toV1Why } = await import('../http-api/v1/clients.js');
-const diagnosis = await client.call(getDiagnosis, { clientId, action: does === 'get' ? 'receive' : does, topic });
-result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis));
-warn(diagnosis);
-},
+        const { client, result, warn } = open(flags);
+        const { getDiagnosis } = await import('../operations/diagnosis.js');
+        const { toV1Why } = await import('../http-api/v1/clients.js');
+        const diagnosis = await client.call(getDiagnosis, {
+          clientId,
+          action: does === 'get' ? 'receive' : does,
+          topic,
+        });
+        result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis));
+        warn(diagnosis);
+      },
     }),
     command({
       typed: 'publish <topic> [text]',
@@ -55,16 +59,18 @@ warn(diagnosis);
       },
       examples: [{ typed: "publish hello/world 'it works'", does: 'publish to all subscribers' }],
       run: async ({ topic, text: payload, qos, retain, ...flags }) => {
-const { client, result, warn } = open(flags);
-const { publish } = await import('../operations/publish.js');
-const { toV1Published } = await import('../http-api/v1/topics.js');
-const input = { topic, payload, qos, retain };
-const output = await (retain && !payload ? client.call(publish, input) : client.callConfirmed(publish, input));
-const lines = output.subscribers.map(({ clientId, sharedSubscription, outcome, reason }) =>
-`  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${reason ? `: ${reason}` : ''}`);
-result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
-warn(output);
-},
+        const { client, result, warn } = open(flags);
+        const { publish } = await import('../operations/publish.js');
+        const { toV1Published } = await import('../http-api/v1/topics.js');
+        const input = { topic, payload, qos, retain };
+        const output = await (retain && !payload ? client.call(publish, input) : client.callConfirmed(publish, input));
+        const lines = output.subscribers.map(
+          ({ clientId, sharedSubscription, outcome, reason }) =>
+            `  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${reason ? `: ${reason}` : ''}`,
+        );
+        result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
+        warn(output);
+      },
     }),
     command({
       typed: 'events [client]',
@@ -73,18 +79,18 @@ warn(output);
       flags: SERVER_FLAGS,
       examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
       run: async ({ client: clientId, ...flags }) => {
-const { client, result, remark, warn } = open(flags);
-const { listEvents } = await import('../operations/events.js');
-const { toV1Event } = await import('../http-api/v1/events.js');
-const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
-const { items, completeSince } = page;
-result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
-const since = completeSince === undefined ? '' : ` since ${new Date(completeSince).toLocaleString('en-GB')}`;
-if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
-for (const { nodeId, startedAt } of page.recentlyStartedNodes)
-remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);
-warn(page);
-},
+        const { client, result, remark, warn } = open(flags);
+        const { listEvents } = await import('../operations/events.js');
+        const { toV1Event } = await import('../http-api/v1/events.js');
+        const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
+        const { items, completeSince } = page;
+        result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
+        const since = completeSince === undefined ? '' : ` since ${new Date(completeSince).toLocaleString('en-GB')}`;
+        if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
+        for (const { nodeId, startedAt } of page.recentlyStartedNodes)
+          remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);
+        warn(page);
+      },
     }),
   ];
 }
@@ -98,7 +104,13 @@ export function formatDiagnosis({ message, recentEvents, checks, recommendations
   return [
     message,
     ...part('Recent events', recentEvents.toReversed().map(eventLine)),
-    ...part('Current checks', checks.map((check) => `${MARKS[check.result]} ${check.name}: ${check.message}`)),
-    ...part('What to do', recommendations.flatMap((one) => [one.message, ...(one.command ? [`  ${one.command}`] : [])])),
+    ...part(
+      'Current checks',
+      checks.map((check) => `${MARKS[check.result]} ${check.name}: ${check.message}`),
+    ),
+    ...part(
+      'What to do',
+      recommendations.flatMap((one) => [one.message, ...(one.command ? [`  ${one.command}`] : [])]),
+    ),
   ];
 }

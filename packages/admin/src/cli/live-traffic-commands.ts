@@ -4,11 +4,11 @@ import { interrupted, NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { Trace, TraceEntry } from '../api-schemas/v2/index.js';
-import { hasCode } from '../client/admin-client.js';
 import { command } from '../cli-parser/command-table-parser.js';
+import { hasCode } from '../client/admin-client.js';
 import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { withV1Fields } from './json-output.js';
 import { SERVER_FLAGS } from './config-flags.js';
+import { withV1Fields } from './json-output.js';
 import { payloadText, timeOf } from './text-output.js';
 
 const POLL_INTERVAL_MS = 250;
@@ -129,7 +129,11 @@ async function trace(
   const { listTraceEntries, startTrace, stopTrace } = await import('../operations/traces.js');
   const { toV1TraceEntry } = await import('../http-api/v1/traces.js');
   const start = () => client.call(startTrace, { type, value, includePayloads });
-  const { id: traceId, expiresAt } = await unlessInterrupted(stop, 'a trace that has started ends within an hour', start);
+  const { id: traceId, expiresAt } = await unlessInterrupted(
+    stop,
+    'a trace that has started ends within an hour',
+    start,
+  );
   remark(`waiting for packets of the ${type} ${value}; press Ctrl-C to stop`);
   let cursor: string | undefined;
   while (systemClock.wallTime() < Date.parse(expiresAt)) {

@@ -18,4 +18,5 @@ export function columns(rows: readonly (readonly string[])[]): string[] {
 /** Formats an RFC 3339 time in the local time zone. */
 export const timeOf = (time: string): string => new Date(time).toLocaleTimeString('en-GB');
 
-export const eventLine = ({ firstOccurredAt, message }: BrokerEvent): string => `${timeOf(firstOccurredAt)}  ${message}`;
+export const eventLine = ({ firstOccurredAt, message }: BrokerEvent): string =>
+  `${timeOf(firstOccurredAt)}  ${message}`;
