@@ -22,6 +22,7 @@ const SECTIONS = {
   journal: 4,
   meta: 4,
   bridges: 4,
+  kafka: 3,
   cores: 3,
   load: 3,
   tarball: 3,

@@ -39,8 +39,9 @@ USER 1000:1000
 WORKDIR /data
 VOLUME /data
 ENV ROBUSTMQ_DATA_PATH=/data
-# MQTT, and MQTT over WebSocket. HTTP and gRPC are reachable once http.bind and grpc.bind are set to 0.0.0.0.
-EXPOSE 1883 8083 8080 1228
+# MQTT, and MQTT over WebSocket. HTTP and gRPC are reachable once http.bind and grpc.bind are set to 0.0.0.0,
+# and Kafka once kafka.bind and kafka.advertise are set.
+EXPOSE 1883 8083 8080 1228 9092
 # `status` finds the server at any http.bind, and also succeeds on a standby. The start period is long because Swarm
 # kills an unhealthy container, and recovering a large log takes time.
 HEALTHCHECK --interval=30s --timeout=10s --start-period=30m CMD ["robust-server", "status"]

@@ -107,7 +107,7 @@ describe('authentication', () => {
       await removed.logIn('removed', 'password'),
       await expiring.logIn('a', 'right'),
     ]).toEqual([0, 0, 0]);
-    const closed = async () => (await server.mqtt.idle(), [banned, removed, expiring].map(({ isClosed }) => isClosed));
+    const closed = () => server.mqtt.idle().then(() => [banned, removed, expiring].map(({ isClosed }) => isClosed));
     await new BanStore(meta, clock).add({ kind: 'user', value: 'banned', untilMs: undefined, reason: '' });
     expect(await closed()).toEqual([true, false, false]);
     expect(await server.connect().logIn('banned', 'right')).toBe(58);
@@ -134,7 +134,7 @@ describe('authorization', () => {
     await using server = await startMemoryServer({ hooks: users() });
     const store = new AccessStore(server.mqtt.meta);
     await server.publish(['sensors/a', 'sensors/b', 'secret/a']);
-    await store.setRules('all', ['allow subscribe sensors/${username}']);
+    await store.setRules('all', ['allow subscribe user=b sensors/b']);
     await server.mqtt.idle();
     const client = server.connect();
     await client.logIn('b', 'right');

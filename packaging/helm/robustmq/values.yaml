@@ -37,6 +37,7 @@ service:
   ports:
     mqtt: 1883
     ws: 8083
+    # kafka: 9092 # with settings.kafka.bind; clients outside Kubernetes also need settings.kafka.advertise
 
 resources:
   requests: { cpu: 500m, memory: 1Gi }

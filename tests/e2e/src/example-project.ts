@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { freePort, repositoryRoot } from './server-process.js';
 
 const EXAMPLES = join(repositoryRoot, 'examples');
-const FIXED_PORT = /\b(3000|18[89]3|7[0-2]0\d)\b/g;
+const FIXED_PORT = /\b(3000|9092|18[89]3|7[0-2]0\d)\b/g;
 
 export class ExampleProject {
   readonly #directory: string;

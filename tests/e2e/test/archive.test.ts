@@ -184,10 +184,11 @@ describe('the archive', () => {
       60_000,
     );
 
-    withClients(
-      'plugin',
-      async () => {
-        await using example = await project.start('plugin', {
+    const hasKcat = spawnSync('kcat', ['-V']).error === undefined;
+    withClients.each(hasKcat ? ['plugin', 'kafka-consumer'] : ['plugin'])(
+      '%s',
+      async (name) => {
+        await using example = await project.start(name, {
           ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `127.0.0.1:${await project.portFor('1883')}`,
           ROBUSTMQ_MQTT__LISTENERS__WS__BIND: 'off',
           ROBUSTMQ_HTTP__BIND: '127.0.0.1:0',

@@ -86,7 +86,8 @@ describe('Dockerfile', () => {
       config.grpc.bind,
     ];
     const exposed = /^EXPOSE (.*)$/m.exec(dockerfile)?.[1]?.split(' ');
-    expect(exposed).toEqual(binds.map((bind) => bind.split(':').at(-1)));
+    const kafkaPort = '9092'; // off by default
+    expect(exposed).toEqual([...binds.map((bind) => bind.split(':').at(-1)), kafkaPort]);
   });
 });
 
