@@ -109,7 +109,7 @@ describe('stop --when-safe', () => {
 });
 
 /** With `--json`, progress goes to standard error, where `stopAt` interrupts the command. */
-const type = (line: string, { stopAt = /replicas remaining$|does not respond/, input = '' } = {}) =>
+const type = (line: string, { stopAt = /replicas remaining$|does not respond:/, input = '' } = {}) =>
   runCommand(
     [...line.split(' '), '--json', '--data-path', loaded.config.data_path, '--set', `meta.peers.1=${address}`],
     {

@@ -21,7 +21,7 @@ import { openSnapshotFile } from './storage/snapshot-file.js';
 import { decodeStateStream } from './storage/snapshot-stream-codec.js';
 
 export interface RestoreOptions {
-  /** A snapshot file written by `etcdctl snapshot save`. */
+  /** A snapshot file from fetchSnapshot() or `etcdctl snapshot save`. */
   readonly file: string;
   /** The new node's metadata directory. It must be empty or missing. */
   readonly directory: string;

@@ -57,8 +57,8 @@ const RESTORE_FLAGS = {
 } as const;
 
 const CLUSTER_RESTORE_FLAGS = {
-  ...JSON_FLAG,
   ...CONFIG_FLAGS,
+  ...JSON_FLAG,
   from: {
     type: 'string',
     demandOption: true,

@@ -41,7 +41,7 @@ export const tokenCommands = (open: Open): AdminCommand[] => [
       const expiresAt = expires === undefined ? undefined : expiryOf(expires);
       const output = await client.call((await operations()).createToken, { name, role, expiresAt });
       result(output, output.token);
-      remark(`store this token now: it cannot be shown again`);
+      remark('store this token now: it cannot be shown again');
     },
   }),
   command({

@@ -14,7 +14,6 @@ import {
 } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import { describeQuorum, quorumOf } from '@robustmq/roles';
-import { pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { LeadershipTransfer, type Member, MemberList, Result } from '../api-schemas/v2/index.js';
@@ -28,12 +27,9 @@ import {
   readMembership,
 } from './membership.js';
 import { type Context, Download, defineOperation } from './operation.js';
-import { invalidField, OperationError, unavailable } from './operation-error.js';
+import { invalidField, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import * as quorum from './quorum-checks.js';
-
-/** How long the other members may take to learn of a new leader. */
-const ELECTION = { polls: 20, everyMs: 100 } as const;
 
 const MemberAddress = z.strictObject({
   nodeId: nodeId.min(1),
@@ -209,22 +205,13 @@ export const transferLeadership = defineOperation({
       return { message: `Node ${target.id} is already the leader.`, leaderId: target.id, changed: false };
     assertAllowed(quorum.checkTransfer(status, target));
     await moveLeader(target.id, leader, context).catch(asRefusal);
-    const leaderId = await electedLeader(context);
+    const { leader: leaderId = target.id } = (await membershipWithLeader(context)).status;
     const warnings = leaderId === target.id ? [] : [`Node ${target.id} did not win the election.`];
     return { message: `Node ${leaderId} is the leader.`, warnings, leaderId, changed: true };
   },
   audit: (_, { leaderId, changed }) =>
     changed ? `transferred the leadership of the metadata to node ${leaderId}` : undefined,
 });
-
-async function electedLeader(context: Context<'metadata'>): Promise<number> {
-  for (let poll = 0; poll < ELECTION.polls; poll++) {
-    const { leader } = (await readMembership(context)).status;
-    if (leader !== undefined) return leader;
-    await pause(context.clock, ELECTION.everyMs);
-  }
-  throw unavailable('The leader has stepped down, but no successor is elected yet.', 'See `members list`.');
-}
 
 export const getSnapshot = defineOperation({
   name: 'getSnapshot',

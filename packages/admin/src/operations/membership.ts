@@ -5,9 +5,13 @@ import { type AskedNode, fetchMembership, type MemberStatus, type MembershipStat
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { metaEndpoints, readKnownMembers } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { pause } from '@robustmq/stdx/pause';
 import type { Services } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
-import { checkLeader, type Refusal } from './quorum-checks.js';
+import { checkLeader, isElecting, type Refusal } from './quorum-checks.js';
+
+const ELECTION_MS_MAX = 10_000;
+const POLL_INTERVAL_MS = 250;
 
 export const IN_ETCD =
   'The metadata is in an external etcd (meta.backend), so no node is a metadata member. Manage and back up etcd with its own tools.';
@@ -32,11 +36,16 @@ export async function readMembership({ config, clock }: Services<'metadata'>): P
   return { status, at: (address) => ({ address, secret, credentials }) };
 }
 
-/** Errors: UNAVAILABLE without a leader, and those of readMembership(). */
+/** Waits for an election. Errors: UNAVAILABLE without a leader, and those of readMembership(). */
 export async function membershipWithLeader(
   services: Services<'metadata'>,
 ): Promise<Membership & { readonly leader: AskedNode }> {
-  const { status, at } = await readMembership(services);
+  const deadlineMs = services.clock.now() + ELECTION_MS_MAX;
+  let { status, at } = await readMembership(services);
+  while (isElecting(status) && services.clock.now() < deadlineMs) {
+    await pause(services.clock, POLL_INTERVAL_MS);
+    ({ status, at } = await readMembership(services));
+  }
   const refusal = checkLeader(status);
   if (refusal) throw unavailable(refusal.reason, refusal.advice);
   const endpoint = status.members.find(({ id }) => id === status.leader)?.progress?.endpoint;

@@ -33,13 +33,19 @@ export function failureTolerance(status: MembershipStatus, voters = votersOf(sta
   return voters.filter((voter) => stateOf(voter, status) === 'healthy').length - quorumOf(voters.length);
 }
 
+/** Whether there is no leader, although enough voters are running to elect one. */
+export function isElecting(status: MembershipStatus): boolean {
+  const voters = votersOf(status);
+  return status.leader === undefined && voters.filter(({ progress }) => progress).length >= quorumOf(voters.length);
+}
+
 /** Every change needs a leader. */
 export function checkLeader(status: MembershipStatus): Refusal | undefined {
   if (status.leader !== undefined) return undefined;
   const voters = votersOf(status);
   const down = voters.filter(({ progress }) => progress === undefined);
   const [responding, quorum] = [voters.length - down.length, quorumOf(voters.length)];
-  if (responding >= quorum)
+  if (isElecting(status))
     return {
       reason: 'The metadata has no leader, although enough voters are running.',
       advice: 'An election takes a few seconds. If this persists, check the network between the nodes.',

@@ -79,7 +79,8 @@ export async function fetchMembership(query: MembershipQuery, deps: Deps): Promi
     return all.filter(({ clusterId }) => clusterId === all[0]?.clusterId);
   };
   const first = await probeAll(query.endpoints);
-  const responding = await probeAll(first.flatMap(({ members }) => members.map(addressOf)));
+  const absent = first.flatMap(({ members }) => members).filter(({ ID }) => first.every(({ id }) => id !== Number(ID)));
+  const responding = await probeAll(absent.map(addressOf));
   const applied = ({ groups }: Responding) => groups[0]?.raftAppliedIndex ?? 0;
   const [leader] = responding.filter((one) => one.leader === one.id).sort((a, b) => b.term - a.term);
   const newest = leader ?? responding.toSorted((a, b) => applied(b) - applied(a))[0];
