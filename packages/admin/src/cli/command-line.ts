@@ -30,6 +30,7 @@ import { LOSS_GROUP, lossCommands } from './data-loss-commands.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
 import { importCommand } from './import-command-line.js';
 import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
+import { KAFKA_GROUP, kafkaCommand } from './kafka-commands.js';
 import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster-config.js';
 import { MEMBER_GROUP, memberCommands } from './member-commands.js';
@@ -72,6 +73,7 @@ const GROUPS = {
   ...SILENT_GROUP,
   ...BROKER_GROUP,
   ...BRIDGE_GROUP,
+  ...KAFKA_GROUP,
   ...ACCESS_GROUPS,
   ...LOSS_GROUP,
   ...TOKEN_GROUP,
@@ -103,6 +105,7 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
       ...withErrorLines(brokerCommands(open)),
       ...memberCommands(open),
       ...bridgeCommands(open),
+      kafkaCommand(open, context.environment.zoneProblem),
       importCommand(app, open),
       ...accessCommands(open),
       ...tokenCommands(open),

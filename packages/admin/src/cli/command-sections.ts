@@ -10,7 +10,7 @@ const SERVER = {
 const ACCESS = { title: 'Control access', words: ['users', 'acl', 'bans', 'tokens', 'audit'] };
 const MESSAGES = {
   title: 'Work with messages and clients',
-  words: ['publish', 'subscribe', 'clients', 'topics', 'retained', 'bridges'],
+  words: ['publish', 'subscribe', 'clients', 'topics', 'retained', 'bridges', 'kafka'],
 };
 const DIAGNOSIS = { title: 'Troubleshoot', words: ['why', 'events', 'trace', 'silent', 'losses'] };
 const CLUSTER = { title: 'Manage the cluster', words: ['members', 'meta', 'brokers', 'journal'] };

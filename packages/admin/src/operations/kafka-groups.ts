@@ -3,9 +3,9 @@
 import { listNodes } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import * as z from 'zod';
-import { PAGE, Result, timeInput } from '../api-schemas/v2/common-fields.js';
+import { PAGE, Result } from '../api-schemas/v2/common-fields.js';
 import { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from '../api-schemas/v2/index.js';
-import { int, plural, sentence } from '../peer-queries/status-descriptions.js';
+import { plural, sentence } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
@@ -86,12 +86,15 @@ export const getKafkaGroup = defineOperation({
   run: async (input, context) => toKafkaGroup(await call('describe', input.groupId, context)),
 });
 
+const TARGETS = 'must be earliest, latest, an offset, or an RFC 3339 time such as 2026-11-24T18:00:00Z';
+
 const ResetInput = z.strictObject({
   groupId,
   to: z
-    .union([z.enum(['earliest', 'latest']), z.number().int().min(0), timeInput], {
-      error: 'must be earliest, latest, an offset, or an RFC 3339 time',
-    })
+    .union(
+      [z.enum(['earliest', 'latest']), z.number().int().min(0), z.iso.datetime({ offset: true, error: TARGETS })],
+      { error: TARGETS },
+    )
     .describe('`earliest`, `latest`, an offset as a number, or an RFC 3339 time.'),
   stream: z
     .string()
@@ -109,11 +112,9 @@ function resetRequest({ groupId: group, to, stream, partition }: z.output<typeof
 /** Describes the new position in each stream, and what the move means for the consumers. */
 function describeReset(changes: Accepted<'reset'>): { readonly target: string; readonly warnings: string[] } {
   const targets = new Set(changes.map(({ stream, to }) => `offset ${to} of ${stream}`));
-  const skipped = Math.max(0, ...changes.map(({ from, to }) => to - (from ?? to)));
-  const repeated = Math.max(0, ...changes.map(({ from, to }) => (from ?? to) - to));
   const warnings = [
-    ...(skipped > 0 ? [`The group skips unread messages: at most ${int(skipped)} in a stream.`] : []),
-    ...(repeated > 0 ? [`The group receives messages again: at most ${int(repeated)} in a stream.`] : []),
+    ...(changes.some(({ from, to }) => to > (from ?? to)) ? ['The group skips the unread messages before that.'] : []),
+    ...(changes.some(({ from, to }) => to < (from ?? to)) ? ['The group receives some messages again.'] : []),
   ];
   return { target: `${[...targets].join(' and ')} (${plural(changes.length, 'partition')})`, warnings };
 }

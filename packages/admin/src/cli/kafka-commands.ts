@@ -1,0 +1,115 @@
+// The `kafka groups` commands.
+
+import { RuntimeError } from '@robustmq/node-runtime';
+import { formatDuration } from '@robustmq/roles';
+import { systemClock } from '@robustmq/stdx/clock';
+import { parseTime } from '@robustmq/stdx/time-parser';
+import type { KafkaGroup } from '../api-schemas/v2/index.js';
+import { command } from '../cli-parser/command-table-parser.js';
+import type { AdminCommand, CommandContext, Open } from './command-context.js';
+import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { columns } from './text-output.js';
+
+export const KAFKA_GROUP = { kafka: 'list, reset or delete Kafka consumer groups' };
+
+const RESET_FLAGS = {
+  to: {
+    type: 'string',
+    describe: 'reset: earliest, latest, offset-4711, or a time in your time zone, such as 14:00, 2h or yesterday',
+  },
+  stream: { type: 'string', describe: 'reset: only this stream' },
+  partition: { type: 'number', describe: 'reset: only this partition' },
+} as const;
+
+export const kafkaCommand = (open: Open, zoneProblem: string | undefined): AdminCommand =>
+  command({
+    typed: 'kafka groups [action] [group]',
+    about: 'list consumer groups with their lag, or describe, reset or delete one',
+    args: {
+      action: { type: 'string', choices: ['list', 'describe', 'reset', 'delete'], describe: 'default: list' },
+      group: { type: 'string', describe: 'the group.id of the consumers' },
+    },
+    flags: {
+      ...SERVER_FLAGS,
+      ...YES_FLAG,
+      ...RESET_FLAGS,
+      'dry-run': { type: 'boolean', describe: 'reset and delete: show the effect, and change nothing' },
+    },
+    examples: [
+      { typed: 'kafka groups describe lake', does: 'show the member and lag of each partition' },
+      { typed: 'kafka groups reset lake --to 2h', does: 'read the last two hours again' },
+      { typed: 'kafka groups delete lake', does: 'forget the group and its offsets' },
+    ],
+    run: async ({ action = 'list', group: groupId, to, stream, partition, dryRun, ...flags }) => {
+      if (action !== 'reset' && (to ?? stream ?? partition) !== undefined)
+        throw usage('--to, --stream and --partition apply only to kafka groups reset');
+      if (action === 'list' && groupId !== undefined) throw usage('to show one group, use kafka groups describe');
+      if (action === 'list') return await listGroups(open(flags));
+      if (groupId === undefined) throw usage(`name the group: kafka groups ${action} GROUP`);
+      const { client, result, warn } = open(flags);
+      const { deleteKafkaGroup, getKafkaGroup, resetKafkaGroup } = await import('../operations/kafka-groups.js');
+      if (action === 'describe') {
+        const group = await client.call(getKafkaGroup, { groupId });
+        return result(group, formatGroup(group));
+      }
+      const [operation, input] =
+        action === 'reset'
+          ? [resetKafkaGroup, { groupId, stream, partition, to: parseTarget(to, zoneProblem) }]
+          : [deleteKafkaGroup, { groupId }];
+      const output = await (dryRun ? client.preview(operation, input) : client.call(operation, input));
+      result(output, output.message);
+      return warn(output);
+    },
+  });
+
+const usage = (message: string): RuntimeError => new RuntimeError('USAGE', message);
+
+/** Resolves a time here, because the server may be in another time zone. */
+function parseTarget(text: string | undefined, zoneProblem: string | undefined): string | number {
+  if (text === undefined) throw usage('give the new position: --to earliest, latest, offset-4711 or a time');
+  if (text === 'latest') return text;
+  const target = parseTime(text, { nowMs: systemClock.wallTime(), zoneProblem });
+  if (target.kind === 'invalid') throw usage(`--to ${target.why}`);
+  if (target.kind === 'time') return new Date(target.timestampMs).toISOString();
+  return target.kind === 'offset' ? target.offset : target.kind;
+}
+
+async function listGroups({ client, result, remark }: CommandContext): Promise<undefined> {
+  const { listKafkaGroups } = await import('../operations/kafka-groups.js');
+  const { items, enabled } = await client.call(listKafkaGroups, { limit: 1000 });
+  const rows = items.flatMap(({ groupId, members, partitions }) => {
+    const streams = [...new Set(partitions.map(({ stream }) => stream))];
+    return (streams.length === 0 ? ['-'] : streams).map((stream) => {
+      const own = partitions.filter((partition) => partition.stream === stream);
+      return [groupId, stream, String(members.length), ...positionCells(own)];
+    });
+  });
+  result(items, rows.length === 0 ? [] : columns([['GROUP', 'STREAM', 'MEMBERS', ...POSITION_HEADS], ...rows]));
+  if (rows.length === 0) remark(enabled ? 'no consumer groups' : 'no running node has a Kafka listener (kafka.bind)');
+}
+
+function formatGroup({ groupId, state, members, partitions }: KafkaGroup): string[] {
+  const names = new Map(members.map((one) => [one.memberId, `${one.instanceId ?? one.clientId} at ${one.host}`]));
+  const rows = partitions.map((one) => [
+    one.stream,
+    String(one.partition),
+    ...positionCells([one]),
+    names.get(one.memberId ?? '') ?? '-',
+  ]);
+  const title = `${groupId}: ${state}, ${members.length} ${members.length === 1 ? 'member' : 'members'}`;
+  return [title, ...columns([['STREAM', 'PARTITION', ...POSITION_HEADS, 'MEMBER'], ...rows])];
+}
+
+const POSITION_HEADS = ['OFFSET', 'LAG', 'OLDEST UNREAD'];
+
+/** All partitions of a stream share its offsets, so their lags overlap instead of adding up. */
+function positionCells(partitions: KafkaGroup['partitions']): string[] {
+  const offsets = partitions.flatMap(({ committedOffset }) => committedOffset ?? []);
+  const lags = partitions.flatMap(({ offsetLag }) => offsetLag ?? []);
+  const seconds = Math.max(0, ...partitions.map(({ lagSeconds }) => lagSeconds ?? 0));
+  return [
+    offsets.length === 0 ? '-' : String(Math.min(...offsets)),
+    lags.length === 0 ? '-' : String(Math.max(...lags)),
+    seconds === 0 ? '-' : formatDuration(seconds * 1000),
+  ];
+}
