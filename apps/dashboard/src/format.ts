@@ -89,6 +89,9 @@ export function describeClientState({
   return queuedMessages > 0 ? `${state}, ${formatInteger(queuedMessages)} queued` : state;
 }
 
+/** The server words a warning for a terminal, in lower case and without a full stop. */
+export const asWarning = (text: string): string => `Warning: ${text}${text.endsWith('.') ? '' : '.'}`;
+
 export const describeUnreachable = (nodes: readonly UnreachableNode[]): string =>
   nodes.length === 0 ? '' : `No response from ${nodes.map(({ nodeId }) => `node ${nodeId}`).join(', ')}.`;
 

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { dryRun } from '../data/api-client.js';
 import type { Method, RuleSet, RuleSetPreview } from '../data/api-types.js';
 import { describeUnreachable } from '../format.js';
+import { Warnings } from './error-text.js';
 
 /** The number of changes that are listed. The rest are only counted. */
 const SHOWN_MAX = 8;
@@ -20,11 +21,14 @@ export function RulePreview(set: RuleSet): JSX.Element {
   }, [JSON.stringify(set)]);
   if (error) return <p class="lost-t">{error}</p>;
   if (!preview) return <p class="dim">Checking the affected clients …</p>;
-  const { permissionChanges: items, omittedCount, warnings = [], unreachableNodes } = preview;
+  const { permissionChanges: items, omittedCount, warnings, unreachableNodes } = preview;
   const beyond = omittedCount + items.length - Math.min(items.length, SHOWN_MAX);
   return (
     <div role="status">
-      <p>{[preview.message, ...warnings, describeUnreachable(unreachableNodes)].join(' ')}</p>
+      <Warnings warnings={warnings} />
+      <p>
+        {preview.message} {describeUnreachable(unreachableNodes)}
+      </p>
       {items.length > 0 && (
         <ul class="tried">
           {items.slice(0, SHOWN_MAX).map(({ change, message }) => (

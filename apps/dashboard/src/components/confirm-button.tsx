@@ -1,7 +1,7 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Preview } from '../data/api-types.js';
-import { ErrorText } from './error-text.js';
+import { ErrorText, Warnings } from './error-text.js';
 import { useResult } from './use-action-result.js';
 
 interface ConfirmProps {
@@ -79,7 +79,10 @@ function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Eleme
       <div aria-live="polite">
         {isPending && !error && <p class="dim">Checking the consequences …</p>}
         <ErrorText error={error} />
-        {[preview?.message, ...(preview?.warnings ?? []), question].map((text) => text && <p key={text}>{text}</p>)}
+        <p>
+          {preview?.message} {question}
+        </p>
+        <Warnings warnings={preview?.warnings} />
       </div>
       {more}
       <div class="row">

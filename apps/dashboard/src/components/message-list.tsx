@@ -39,8 +39,10 @@ const EMPTY_PAGES_MAX = 10;
 
 async function fetchPage<Item>(path: string, input: object, signal: AbortSignal): Promise<MessagePage<Item>> {
   let page = await get<MessagePage<Item>>(path, input, signal);
-  for (let left = EMPTY_PAGES_MAX; left > 0 && page.items.length === 0 && page.nextCursor !== undefined; left--)
-    page = await get<MessagePage<Item>>(path, { ...input, cursor: page.nextCursor }, signal);
+  for (let left = EMPTY_PAGES_MAX; left > 0 && page.items.length === 0 && page.nextCursor !== undefined; left--) {
+    const next = await get<MessagePage<Item>>(path, { ...input, cursor: page.nextCursor }, signal);
+    page = { ...next, warnings: [...page.warnings, ...next.warnings] };
+  }
   return page;
 }
 

@@ -1,5 +1,6 @@
 // The client for the server's HTTP API. A path segment such as `{clientId}` is filled from the input.
 import { httpRequest } from '@robustmq/admin/api/v2/http-request';
+import { asWarning } from '../format.js';
 import type { ErrorCode, Method, Preview, ProblemDetails, Result } from './api-types.js';
 
 /** A failed request. `message` is suitable for display. `status` is 0 if the server did not respond. */
@@ -28,7 +29,7 @@ export const post = <Body = Result>(path: string, input: object = {}): Promise<B
 /** Makes a change. Resolves to its result and warnings, for display. */
 export async function change(method: Method, path: string, input: object = {}): Promise<string> {
   const { message, warnings = [] } = await requestJson<Result>(method, path, input);
-  return [message, ...warnings].join(' ');
+  return [message, ...warnings.map(asWarning)].join(' ');
 }
 
 /** Asks what a change would do. */

@@ -78,8 +78,8 @@ const JOURNAL_COLUMNS: readonly Column<JournalNode>[] = [
   { name: 'Journal node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
   { name: 'State', cell: (node) => <JournalState node={node} /> },
   { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicas) },
-  { name: 'Shards it writes', isNumeric: true, cell: (node) => formatInteger(node.writtenShards) },
-  { name: 'Shards only here', isNumeric: true, cell: (node) => formatInteger(node.unreplicatedShards) },
+  { name: 'Shards written', isNumeric: true, cell: (node) => formatInteger(node.writtenShards) },
+  { name: 'Unreplicated shards', isNumeric: true, cell: (node) => formatInteger(node.unreplicatedShards) },
 ];
 
 /** Renders nothing if no node runs the journal. */

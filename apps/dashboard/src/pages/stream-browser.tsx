@@ -1,5 +1,5 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { MessageList } from '../components/message-list.js';
 import { fieldValue } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
@@ -30,10 +30,16 @@ export function StreamBrowser({ stream }: { stream: Stream }): JSX.Element {
     if (found?.offset !== message.offset) throw new RangeError('Retention has deleted this message.');
     return found.payload;
   };
+  const title = useRef<HTMLDivElement>(null);
+  // With many streams, or on a phone, the browser of the chosen stream starts below the window.
+  useEffect(() => {
+    const isBelow = (title.current?.getBoundingClientRect().top ?? 0) > 0.7 * innerHeight;
+    if (isBelow && route.value.query.has('name')) title.current?.scrollIntoView();
+  }, []);
   const key = JSON.stringify(input);
   return (
     <section>
-      <div class="title">
+      <div class="title" ref={title}>
         <h2>Messages in {name}</h2>
         {messageCount > 0 && (
           <span class="dim">

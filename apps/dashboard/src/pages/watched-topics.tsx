@@ -58,7 +58,7 @@ export function WatchedTopics(): JSX.Element {
     <section class="watched">
       <div class="title">
         <h2>Watched topics</h2>
-        {data && <span class="dim">{plural(data.total, 'topic')}</span>}
+        {data && <span class="dim">{plural(data.total, 'topic')} found</span>}
       </div>
       <div class="row">
         <input
