@@ -4,27 +4,36 @@ const HEAD = `# HTTP API
 
 <!-- Written from the OpenAPI document by scripts/reference.mjs. Do not edit. -->
 
-All paths are relative to \`/api/v1\`. See [authentication](../dashboard.md#http-api). \`GET /openapi.json\` describes the responses.
+All paths are relative to \`/api/v2\`. See the [conventions](../http-api.md). \`GET /openapi.json\` describes the responses.
 
-\`GET\` and \`DELETE\` take query parameters, and \`POST\` takes a JSON body. Fields marked \`?\` are optional.`;
+\`GET\` and \`DELETE\` take their fields in the query, and the other methods in a JSON body. \`dryRun\` is always in the query. Fields marked \`?\` are optional.`;
+
+const V1 = `## /api/v1
+
+The previous version keeps working, and gets no new routes. It runs the same operations, with ids in the query and other field names.
+\`GET /api/v1/openapi.json\` describes it.`;
+
+/** The conventions describe these. */
+const COMMON_FIELDS = new Set(['limit', 'cursor', 'dryRun']);
 
 export function apiReference({ paths, components }) {
   const resolve = (schema) =>
     schema.$ref === undefined ? schema : { ...components.schemas[schema.$ref.split('/').at(-1)], ...schema };
-  const rows = Object.entries(paths).flatMap(([path, operations]) =>
-    Object.entries(operations).map(([method, { summary, security, parameters, requestBody }]) => {
-      const fields = requestBody ? fieldsOf(requestBody.content['application/json'].schema, resolve) : parameters;
-      const described = fields.map((field) => describeField(field, resolve(field.schema)));
-      return [`\`${method.toUpperCase()} ${path}\``, security[0]?.password[0] ?? '', summary, described.join('<br>')];
-    }),
-  );
-  rows.sort(([one], [other]) => (pathOf(one) < pathOf(other) ? -1 : 1));
+  const rows = Object.keys(paths)
+    .sort()
+    .flatMap((path) =>
+      Object.entries(paths[path]).map(([method, { summary, security, parameters, requestBody }]) => {
+        const body = requestBody ? fieldsOf(requestBody.content['application/json'].schema, resolve) : [];
+        const fields = [...body, ...parameters].filter(({ name }) => !path.includes(`{${name}}`));
+        const described = fields.map((field) => describeField(field, resolve(field.schema)));
+        return [`\`${method.toUpperCase()} ${path}\``, security[0]?.password[0] ?? '', summary, described.join('<br>')];
+      }),
+    );
   const line = (cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
   const table = [line(['route', 'role', 'description', 'fields']), '|---|---|---|---|', ...rows.map(line)];
-  return `${HEAD}\n\n${table.join('\n')}\n`;
+  const codes = components.schemas.ProblemDetails.properties.code.enum.map((code) => `\`${code}\``).join(', ');
+  return `${HEAD}\n\n${table.join('\n')}\n\n## Error codes\n\n${codes}.\n\n${V1}\n`;
 }
-
-const pathOf = (route) => route.split(' ').reverse().join(' ');
 
 /** Returns the fields of a request body in the form of parameters; for a union, the fields of every variant. */
 function fieldsOf(body, resolve) {
@@ -36,6 +45,7 @@ function fieldsOf(body, resolve) {
 }
 
 function describeField({ name, required }, schema) {
-  const text = schema.description ?? schema.enum?.map((choice) => `\`${choice}\``).join(', ');
-  return `\`${name}${required ? '' : '?'}\`${text === undefined ? '' : `: ${text}`}`;
+  const choices = schema.enum?.map((choice) => `\`${choice}\``).join(', ');
+  const text = COMMON_FIELDS.has(name) ? '' : [choices, schema.description].filter(Boolean).join('. ');
+  return `\`${name}${required ? '' : '?'}\`${text === '' ? '' : `: ${text}`}`;
 }

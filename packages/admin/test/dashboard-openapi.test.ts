@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { Role } from '../src/api-schemas/index.js';
 import { DashboardFixture } from './dashboard-fixture.js';
@@ -7,34 +7,39 @@ import { DashboardFixture } from './dashboard-fixture.js';
  * The API of the last release, with one line per route and schema. Regenerate the file for a release: RELEASE=1 node
  * ../../scripts/jest.mjs test/dashboard-openapi.test.ts
  */
-const RELEASED = new URL('./released-api.txt', import.meta.url);
+const RELEASED = { v1: 'released-api.txt', v2: 'released-api-v2.txt' };
 
-it('the OpenAPI document is public, and still has everything from the last release', async () => {
-  await using api = await DashboardFixture.start();
-  const { status, body: page } = await api.ask('/openapi.json');
-  expect(status).toBe(200);
-  expect(page).toMatchObject({ openapi: '3.1.0', info: { version: '1.2.3' }, servers: [{ url: '/api/v1' }] });
-  const now = outlineOf(page);
-  if (process.env['RELEASE'])
-    writeFileSync(RELEASED, [...now].map(([name, has]) => `${name}: ${has.join(', ')}\n`).join(''));
-  const released = new Map(
-    readFileSync(RELEASED, 'utf8')
-      .trim()
-      .split('\n')
-      .map((line) => line.split(/: |, /))
-      .map(([name = '', ...parts]) => [name, parts]),
-  );
-  expect(released.size).toBeGreaterThan(50);
-  const lost = [...released].flatMap(([name, parts]) =>
-    without(parts, now.get(name)?.flatMap(withHigherRoles)).map((part) => `${name}: ${part}`),
-  );
-  const demanded = [...released].flatMap(([name, parts]) => {
-    const isBody = [...now.values()].some((others) => others.includes(`takes ${name}`));
-    const isDemanded = (part: string) => part.startsWith('needs ') || (isBody && !part.includes('?'));
-    return without(now.get(name) ?? [], parts).filter(isDemanded);
-  });
-  expect({ lost, demanded }).toEqual({ lost: [], demanded: [] });
-});
+it.each(['v1', 'v2'] as const)(
+  'the OpenAPI document of %s is public, and has all that was released',
+  async (version) => {
+    const file = new URL(RELEASED[version], import.meta.url);
+    await using api = await DashboardFixture.start();
+    const { status, body: page } = await api.ask(`/../${version}/openapi.json`);
+    expect(status).toBe(200);
+    expect(page).toMatchObject({ openapi: '3.1.0', info: { version: '1.2.3' }, servers: [{ url: `/api/${version}` }] });
+    const now = outlineOf(page);
+    if (process.env['RELEASE'])
+      writeFileSync(file, [...now].map(([name, has]) => `${name}: ${has.join(', ')}\n`).join(''));
+    if (version === 'v2' && !existsSync(file)) return; // until its first release
+    const released = new Map(
+      readFileSync(file, 'utf8')
+        .trim()
+        .split('\n')
+        .map((line) => line.split(/: |, /))
+        .map(([name = '', ...parts]) => [name, parts]),
+    );
+    expect(released.size).toBeGreaterThan(50);
+    const lost = [...released].flatMap(([name, parts]) =>
+      without(parts, now.get(name)?.flatMap(withHigherRoles)).map((part) => `${name}: ${part}`),
+    );
+    const demanded = [...released].flatMap(([name, parts]) => {
+      const isBody = [...now.values()].some((others) => others.includes(`takes ${name}`));
+      const isDemanded = (part: string) => part.startsWith('needs ') || (isBody && !part.includes('?'));
+      return without(now.get(name) ?? [], parts).filter(isDemanded);
+    });
+    expect({ lost, demanded }).toEqual({ lost: [], demanded: [] });
+  },
+);
 
 it('each route accepts its documented role, and no lower one', async () => {
   await using api = await DashboardFixture.start();
@@ -89,7 +94,9 @@ interface Route {
   readonly security: readonly object[];
   readonly parameters?: readonly { readonly name: string; readonly required: boolean; readonly schema: Schema }[];
   readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> };
-  readonly responses: { readonly 200: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> } };
+  readonly responses: Readonly<
+    Record<string, { readonly content?: Readonly<Record<string, { readonly schema?: Schema }>> }>
+  >;
 }
 
 interface Page {
@@ -109,7 +116,9 @@ function outlineOf({ paths, components }: Page): Map<string, string[]> {
           partsOf(schema, `${required ? 'needs' : 'takes'} ${name}`),
         ),
         ...Object.values(requestBody?.content ?? {}).map(({ schema }) => `takes ${typeOf(schema)}`),
-        ...Object.values(responses[200].content).map(({ schema }) => `answers ${typeOf(schema)}`),
+        ...Object.values(responses)
+          .flatMap(({ content = {} }) => Object.values(content))
+          .map(({ schema = {} }) => `answers ${typeOf(schema)}`),
       ]);
     }
   for (const [name, schema] of Object.entries(components.schemas)) outline.set(name, partsOf(schema, ''));

@@ -242,7 +242,7 @@ it('Rewind: a preview, a rewind, and the HTTP API', async () => {
   await reader.type(page, rewind, { own });
   await run(`${billing} -C 1`).until(/an order/);
   await run('echo PASSWORD | robust-server users add ann --role operate').ended;
-  expect(await reader.type(page, 'curl', { own })).toContain('"messages":1');
+  expect(await reader.type(page, 'curl', { own })).toContain('"messageCount":1');
 }, 60_000);
 
 it('Disks and benchmarks: losses, a load, and a repair', async () => {
@@ -263,11 +263,12 @@ it('Dashboard: a link, a query, and the HTTP API', async () => {
   await run('exec robust-server start').until(READY);
   expect(await reader.type(page, 'robust-server dashboard')).toMatch(/^http:.*#in=/);
   expect(await reader.type(page, 'robust-server why')).toContain('What to do');
-  await run('echo PASSWORD | robust-server users add ann --role operate').ended;
-  const own = { '127.0.0.1:8080': `127.0.0.1:${ports.http}`, 'curl -u ann': 'curl -u ann:PASSWORD' };
-  const answers = { "curl -u ann 'http": '"items":', 'curl -u ann -H': 'Not delivered' };
-  for (const [command, answer] of Object.entries(answers))
-    expect(await reader.type(page, command, { own })).toContain(answer);
+  const token = run('robust-server tokens create script --role operate 2>/dev/null');
+  await token.ended;
+  const own = { '127.0.0.1:8080': `127.0.0.1:${ports.http}`, $TOKEN: token.output.trim() };
+  const [list = '', publish = ''] = commandsIn(root, 'docs/http-api.md');
+  expect(await reader.type('docs/http-api.md', list, { own })).toContain('"items":');
+  expect(await reader.type('docs/http-api.md', publish, { own })).toContain('Not delivered');
 }, 60_000);
 
 /** Private loopback addresses. On Linux, all of 127.0.0.0/8 is local. */

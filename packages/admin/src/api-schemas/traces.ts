@@ -25,6 +25,7 @@ export const Trace = z.object({
   of: TraceOf,
   value: z.string(),
   payloads: z.boolean(),
+  forMs: z.number().optional().describe('The duration of the trace.'),
   untilMs: atMs.describe('The time at which the trace expires.'),
 });
 export type Trace = z.infer<typeof Trace>;

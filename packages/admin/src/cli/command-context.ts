@@ -21,6 +21,8 @@ import type { ConfigFlags, RemoteFlags } from './config-flags.js';
 
 export interface CommandContext extends Terminal {
   readonly client: AdminClient;
+  /** The system user, for the audit log. */
+  readonly userName: string;
   /** Prints warnings, and the nodes that did not respond. */
   readonly warn: (output: Warnings) => undefined;
   /** Loads the configuration. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
@@ -70,6 +72,7 @@ export function commandContext(flags: ConfigFlags & RemoteFlags, parts: ContextP
   return {
     ...terminal,
     client: new AdminClient(connect, terminal),
+    userName: user.who,
     warn: ({ warnings = [], unreachableNodes = [] }) => {
       for (const warning of warnings) terminal.remark(`warning: ${warning}`);
       for (const { nodeId, reason } of unreachableNodes) terminal.remark(`node ${nodeId} did not respond: ${reason}`);

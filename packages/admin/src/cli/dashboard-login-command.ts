@@ -12,13 +12,14 @@ export function dashboardCommand(open: Open): AdminCommand {
     flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
     examples: [{ typed: 'dashboard --data-path /var/lib/robustmq', does: 'use the server with this data directory' }],
     run: async (flags) => {
-      const { load, result } = open(flags);
+      const { load, result, userName } = open(flags);
       const loaded = load();
       if (loaded.config.http.login === 'off')
         throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');
       const address = await httpAddress(loaded);
       const { loginUrl, newCode } = await import('../http-api/login-sessions.js');
-      const url = loginUrl(formatAddress(address), await withMetadata(await withRunningAddresses(loaded), newCode));
+      const code = await withMetadata(await withRunningAddresses(loaded), (meta) => newCode(meta, userName));
+      const url = loginUrl(formatAddress(address), code);
       return result({ url }, url);
     },
   });

@@ -7,7 +7,8 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { Download, type Services } from '../operations/operation.js';
 import { asOperationError, OperationError, unavailable } from '../operations/operation-error.js';
-import { checkRole, parseInput, previewOperation, runOperation, writeAuditEntry } from '../operations/run-operation.js';
+import { checkRole, parseInput, previewOperation, runOperation } from '../operations/run-operation.js';
+import { checkPathIsIntact } from './decoded-path.js';
 import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
 import { checkHost, checkOrigin } from './request-validation.js';
@@ -53,16 +54,17 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
       throw unavailable('The metadata has no quorum, so API tokens have only the role view.', 'See `members list`.');
     if (route.role !== undefined) checkRole(route.role, identity);
     if (route.isEventStream) endOnRevocation(response, identity);
+    await checkPathIsIntact(request, { route, segments }, { routes: version.routes, cluster: services.cluster });
     const { input, isDryRun } = await version.readInput(route, segments, request);
     const caller = { ...(identity ?? ANONYMOUS), address };
+    const invocation = { services, caller: { ...caller, name: identity?.issuer ?? caller.name } };
     const exchange: Exchange = {
       request,
       response,
       caller,
       isDryRun,
-      run: (operation, given) => runOperation(operation, given, { services, caller }),
-      preview: (operation, given) => previewOperation(operation, given, { services, caller }),
-      audit: (what) => writeAuditEntry(what, { services, caller }),
+      run: (operation, given) => runOperation(operation, given, invocation),
+      preview: (operation, given) => previewOperation(operation, given, invocation),
     };
     await nextTurn(services.clock); // yield, so that a burst of requests does not delay MQTT clients
     const body = await route.handle(parseInput(route.input, input) as never, exchange); // parsed by its own schema

@@ -25,6 +25,8 @@ const LETTERS = '23456789ABCDEFGHJKLMNPQRSTUVWXYZ';
 export interface Identity {
   readonly name: string;
   readonly role: Role;
+  /** The system user who printed the login link. The audit log names that user. */
+  readonly issuer?: string | undefined;
   /** Set if a token could not be checked with a quorum. Its role is then reduced to `view`. */
   readonly isUnconfirmed?: true;
   /** Set for a token. Resolves when it is revoked or the signal aborts. Errors: MetaError. */
@@ -37,7 +39,12 @@ export interface Identity {
  */
 export type Signed = Identity | Pick<Identity, 'name'>;
 
-const signedIdentity = z.object({ name: z.string(), role: Role.optional(), untilMs: z.number() });
+const signedIdentity = z.object({
+  name: z.string(),
+  role: Role.optional(),
+  issuer: z.string().optional(),
+  untilMs: z.number(),
+});
 
 const keyOfCode = (code: string): string => {
   const typed = code.toUpperCase().replace(/[^A-Z0-9]/g, '');
@@ -45,11 +52,11 @@ const keyOfCode = (code: string): string => {
 };
 
 /** Creates a one-time login code that is valid on any node for an hour. Errors: MetaError. */
-export async function newCode(meta: MetaClient): Promise<string> {
+export async function newCode(meta: MetaClient, issuer?: string): Promise<string> {
   const letters = Array.from({ length: 8 }, () => LETTERS[randomInt(LETTERS.length)]).join('');
   const code = `${letters.slice(0, 4)}-${letters.slice(4)}`;
   const { id: lease } = await meta.grantLease(CODE_MS);
-  await meta.put(keyOfCode(code), Buffer.from('{}'), { lease });
+  await meta.put(keyOfCode(code), Buffer.from(JSON.stringify({ issuer })), { lease });
   return code;
 }
 
@@ -72,11 +79,14 @@ export class LoginSessions {
   /** Consumes a login code. Returns undefined if it is wrong, expired or already used. Errors: MetaError. */
   async redeemCode(code: string): Promise<Identity | undefined> {
     const key = keyOfCode(code);
-    const { succeeded } = await this.#meta.transact({
+    const { succeeded, results } = await this.#meta.transact({
       when: [{ key, target: 'version', is: 'greater', than: 0 }],
-      then: [{ delete: { key } }],
+      then: [{ get: { key } }, { delete: { key } }],
     });
-    return succeeded ? { name: 'admin', role: 'admin' } : undefined;
+    const [stored] = results.flatMap((result) => ('get' in result ? result.get.kvs : []));
+    if (!succeeded || stored === undefined) return undefined;
+    const { issuer } = signedIdentity.pick({ issuer: true }).parse(JSON.parse(stored.value.toString()));
+    return { name: 'admin', role: 'admin', issuer };
   }
 
   /** Returns the user, or undefined if the name or password is wrong. Errors: ROLE_REQUIRED; MetaError. */
@@ -133,10 +143,10 @@ export class LoginSessions {
     const [text = '', signature = ''] = value.split('.');
     const [given, right] = [Buffer.from(signature), Buffer.from(await this.#signatureOf(text))];
     if (given.length !== right.length || !timingSafeEqual(given, right)) return undefined;
-    const { name, role, untilMs } = signedIdentity.parse(JSON.parse(Buffer.from(text, 'base64url').toString()));
+    const { name, role, issuer, untilMs } = signedIdentity.parse(JSON.parse(Buffer.from(text, 'base64url').toString()));
     if (untilMs <= this.#clock.wallTime()) return undefined;
     const current = role ?? (await this.#users.roleOf(name));
-    return current && { name, role: current };
+    return current && { name, role: current, issuer };
   }
 
   async #signatureOf(text: string): Promise<string> {

@@ -18,7 +18,6 @@ export interface Exchange {
     operation: Of,
     input: z.input<Of['input']>,
   ) => Promise<z.output<Of['previewOutput']>>;
-  readonly audit: (what: string) => Promise<void>;
 }
 
 export interface Route {

@@ -50,7 +50,7 @@ const contextOf = (invocation: Invocation<Needs>): Context<Needs> => ({
 });
 
 /** Errors: UNAVAILABLE; MetaError. */
-export async function writeAuditEntry(
+async function writeAuditEntry(
   what: string,
   { services, caller }: { readonly services: Services<'metadata'>; readonly caller: Caller },
 ): Promise<void> {

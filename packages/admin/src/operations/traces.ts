@@ -12,6 +12,23 @@ import { fromPeerPayload } from './payloads.js';
 
 const DIRECTIONS = { in: 'inbound', out: 'outbound', broker: 'internal' } as const;
 
+/** The outcomes in an entry such as "for pump (got), valve (away)", by the name that nodes exchange. */
+export const OUTCOME_NAMES: ReadonlyMap<string, string> = new Map([
+  ['got', 'delivered'],
+  ['behind', 'queued'],
+  ['away', 'queued: offline'],
+  ['not kept', 'dropped: offline'],
+  ['slow', 'dropped: slow'],
+  ['queue full', 'dropped: queue full'],
+  ['too large', 'dropped: too large'],
+  ['no local', 'dropped: No Local'],
+  ['revoked', 'dropped: not authorized'],
+  ['nobody', 'dropped: no member connected'],
+]);
+
+export const renameOutcomes = (message: string, names: ReadonlyMap<string, string>): string =>
+  message.replace(/(?<= \()[\w: ]+(?=\)(?:, |$))/gs, (name) => names.get(name) ?? name);
+
 const traceId = z.string().describe('The `id` of the trace.');
 
 export const listTraces = defineOperation({
@@ -63,7 +80,7 @@ export const startTrace = defineOperation({
         hint: 'Stop a trace first.',
       });
     }
-    return { id, type, value, includePayloads, expiresAt: toTimestamp(clock.wallTime() + forMs) };
+    return { id, type, value, includePayloads, durationSeconds, expiresAt: toTimestamp(clock.wallTime() + forMs) };
   },
   audit: ({ type, value }) => `started a trace of the ${type} ${value}`,
 });
@@ -118,7 +135,7 @@ export const listTraceEntries = defineOperation({
         nodeId: first.node,
         direction: DIRECTIONS[entry.way],
         clientId: entry.client,
-        message: entry.say,
+        message: entry.way === 'broker' ? renameOutcomes(entry.say, OUTCOME_NAMES) : entry.say,
         topic: entry.topic,
         payload: entry.payload && fromPeerPayload(entry.payload),
       });
@@ -134,11 +151,12 @@ async function runningTraces(cluster: ClusterQueries) {
   const byId = new Map(answers.flatMap(({ traces }) => traces).map((trace) => [trace.id, trace]));
   const traces = Array.from(
     byId.values(),
-    ({ id, of, value, payloads, untilMs }): Trace => ({
+    ({ id, of, value, payloads, forMs, untilMs }): Trace => ({
       id,
       type: of,
       value,
       includePayloads: payloads,
+      durationSeconds: forMs && forMs / 1000,
       expiresAt: toTimestamp(untilMs),
     }),
   );

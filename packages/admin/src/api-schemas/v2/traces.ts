@@ -6,6 +6,7 @@ export const Trace = z.object({
   type: z.enum(['client', 'user', 'address', 'topic']),
   value: z.string().describe('The client id, user name, address or topic filter.'),
   includePayloads: z.boolean(),
+  durationSeconds: z.number().optional(),
   expiresAt: timestamp,
 });
 export type Trace = z.infer<typeof Trace>;

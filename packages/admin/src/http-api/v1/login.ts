@@ -11,7 +11,10 @@ export const loginRoutes = ({ logIn, logOut }: LoginApi, version: string) => [
     summary: 'Logs in and sets a cookie that is valid for 12 hours',
     input: LoginRequest,
     output: Login,
-    handle: async (given, exchange) => ({ ...(await logIn(given, exchange)), version }),
+    handle: async (given, exchange) => {
+      const { name, role } = await logIn(given, exchange);
+      return { name, role, version };
+    },
   }),
   v1Route({
     method: 'GET',

@@ -2,16 +2,25 @@ import * as z from 'zod';
 import * as v1 from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
 import { asOperationError } from '../../operations/operation-error.js';
-import { listTraceEntries, listTraces, startTrace, stopTrace } from '../../operations/traces.js';
+import {
+  listTraceEntries,
+  listTraces,
+  OUTCOME_NAMES,
+  renameOutcomes,
+  startTrace,
+  stopTrace,
+} from '../../operations/traces.js';
 import { toCursor, toMissing, toNext, toV1Payload, v1Route } from './adapter.js';
 
 const WAYS = { inbound: 'in', outbound: 'out', internal: 'broker' } as const;
+const OUTCOMES = new Map(Array.from(OUTCOME_NAMES, ([v1Name, name]) => [name, v1Name]));
 
-const toV1Trace = ({ id, type, value, includePayloads, expiresAt }: v2.Trace): v1.Trace => ({
+const toV1Trace = ({ id, type, value, includePayloads, durationSeconds, expiresAt }: v2.Trace): v1.Trace => ({
   id,
   of: type,
   value,
   payloads: includePayloads,
+  forMs: durationSeconds && durationSeconds * 1000,
   untilMs: Date.parse(expiresAt),
 });
 
@@ -21,7 +30,7 @@ export const toV1TraceEntry = (entry: v2.TraceEntry): v1.TraceEntry => ({
   node: entry.nodeId,
   way: WAYS[entry.direction],
   client: entry.clientId,
-  say: entry.message,
+  say: entry.direction === 'internal' ? renameOutcomes(entry.message, OUTCOMES) : entry.message,
   topic: entry.topic,
   payload: entry.payload && toV1Payload(entry.payload),
 });

@@ -1,0 +1,122 @@
+// What /api/v2 adds to the operations. The tests of /api/v1 cover their effects.
+
+import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
+import { newCode } from '../src/http-api/login-sessions.js';
+import { AuditLog } from '../src/operations/audit-log.js';
+import { DashboardFixture } from './dashboard-fixture.js';
+
+const PERSISTENT = { properties: { sessionExpiryInterval: 86_400 }, cleanStart: false } as const;
+const IDS = ['a/b', '%2F', 'ü 🌡', '.', '..', '-', 'plain'];
+
+let api: DashboardFixture;
+
+beforeAll(async () => {
+  api = await DashboardFixture.start({ nodes: 2 });
+  await api.logIn();
+  for (const [index, clientId] of IDS.entries()) {
+    const client = await (api.brokers[index % 2] ?? api.broker).connect({ clientId, ...PERSISTENT });
+    for (const filter of ['all/#', `own/${index}`]) await client.subscribe(filter, { qos: 1 });
+  }
+});
+beforeEach(() => api.broker.clock.advance('1s')); // the rate limit
+afterAll(() => api[Symbol.asyncDispose]());
+
+const get = async (path: string, input: object = {}) => (await api.call({ method: 'GET', path }, input)).body;
+const raw = (path: string, init: RequestInit = {}) =>
+  fetch(api.url(`/../v2${path}`), {
+    ...init,
+    headers: { cookie: api.cookie ?? '', 'content-type': 'application/json' },
+  });
+
+/** Reads a list in pages of two. */
+async function pages(path: string, input: object = {}) {
+  const items = [];
+  for (let cursor: string | undefined; ; ) {
+    const page = await get(path, { ...input, limit: 2, cursor });
+    items.push(...page.items);
+    cursor = page.nextCursor;
+    if (cursor === undefined || page.items.length === 0) return items;
+  }
+}
+
+it.each(IDS)('finds the client %s', async (clientId) => {
+  expect(await get('/clients/{clientId}', { clientId })).toMatchObject({
+    clientId,
+    connected: true,
+    connectedAt: expect.stringMatching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/),
+  });
+});
+
+it.each<[string, RequestInit, string]>([
+  ['/clients/100%', {}, 'clientId: is not percent-encoded UTF-8: write % as %25'],
+  ['/clients/a?clientId=b', {}, 'clientId: is in both the path and the query: write - in the path'],
+  ['/clients?limit=ten', {}, 'limit: Invalid input: expected number, received string'],
+  ['/clients?cursor=plain', {}, 'cursor: must be the nextCursor of a previous response'],
+  ['/clients?connected=true&state=offline', {}, 'state: contradicts connected=true'],
+  ['/sessions/plain?dryRun=yes', { method: 'DELETE' }, 'dryRun: must be true or false'],
+  ['/sessions/plain?dryrun=true', { method: 'DELETE' }, 'dryrun: unknown field'],
+  ['/sessions/plain', { method: 'DELETE', body: '{"dryRun":true}' }, 'dryRun: DELETE takes its fields in the query'],
+  ['/publish?retain=true', { method: 'POST', body: '{"topic":"a"}' }, 'retain: POST takes its fields in the body'],
+  ['/publish', { method: 'POST', body: '[]' }, 'The body must be a JSON object.'],
+])('refuses %s %j', async (path, init, detail) => {
+  const response = await raw(path, init);
+  expect(response.headers.get('content-type')).toMatch(/^application\/problem\+json/);
+  expect(await response.json()).toMatchObject({ type: 'urn:robustmq:error:INVALID_REQUEST', status: 400, detail });
+});
+
+it('pages through the clients, subscriptions and events of all nodes', async () => {
+  const sorted = IDS.toSorted();
+  expect((await pages('/clients', { connected: true })).map((one) => one.clientId)).toEqual(sorted);
+  expect(await pages('/clients', { connected: false })).toEqual([]);
+  expect((await pages('/subscriptions')).map((one) => one.clientId)).toEqual(sorted.flatMap((id) => [id, id]));
+  expect(await pages('/subscriptions', { topicFilter: 'own/1' })).toMatchObject([{ clientId: '%2F', nodeId: 2 }]);
+  expect(await pages('/subscriptions', { matchTopic: 'all/1', clientId: '..' })).toMatchObject([
+    { topicFilter: 'all/#' },
+  ]);
+  // These events have the same time.
+  expect((await pages('/events', { type: 'connected' })).map((one) => one.clientId).sort()).toEqual(sorted);
+});
+
+it('pages through a trace, which names deliveries in the words of the API', async () => {
+  const { body: trace } = await api.call({ method: 'POST', path: '/traces' }, { type: 'topic', value: 'own/#' });
+  for (const [index, broker] of api.brokers.entries()) {
+    const publisher = await broker.connect({ clientId: `publisher-${index}` });
+    publisher.publish({ topicName: `own/${index}`, payload: '1', qos: 0 });
+    await broker.idle();
+  }
+  const entries = await pages('/traces/{traceId}/entries', { traceId: trace.id });
+  expect(entries.map((one) => one.id).sort()).toEqual(['1-1', '1-2', '1-3', '2-1', '2-2', '2-3']);
+  expect(entries.map((one) => one.message)).toContain('for a/b (delivered)');
+});
+
+it('previews the loss of a session and of a retained message, and deletes neither', async () => {
+  const client = await api.broker.connect({ clientId: 'offline', ...PERSISTENT });
+  await client.subscribe('orders', { qos: 1 });
+  await api.call({ method: 'DELETE', path: '/clients/offline' });
+  const publish = { method: 'POST', path: '/publish' } as const;
+  const { body } = await api.call(publish, {
+    topic: 'orders',
+    payload: '/w==',
+    payloadEncoding: 'base64',
+    retain: true,
+  });
+  expect(body).toMatchObject({ delivered: 0, queued: 1, subscribers: [{ clientId: 'offline', outcome: 'queued' }] });
+  await api.broker.idle();
+
+  expect((await api.call({ method: 'DELETE', path: '/sessions/offline' }, {}, { dryRun: true })).body).toEqual({
+    dryRun: true,
+    message: 'The session of offline would be deleted, with 1 subscription and 1 queued message.',
+    wouldDelete: { sessions: 1, subscriptions: 1, queuedMessages: 1 },
+  });
+  const deletion = await api.call(publish, { topic: 'orders', retain: true }, { dryRun: true });
+  expect(deletion.body.wouldDelete).toEqual({ retainedMessages: 1 });
+  expect(await get('/clients/offline')).toMatchObject({ state: 'offline', queuedMessages: 1 });
+  expect((await get('/retained-messages/orders')).payload).toMatchObject({ data: '/w==', encoding: 'base64' });
+});
+
+it('after a login by link, the audit log names the user who printed the link', async () => {
+  const login = await api.call({ method: 'POST', path: '/login' }, { code: await newCode(api.meta, 'ann') });
+  const cookie = login.headers.get('set-cookie')?.split(';')[0];
+  await api.call({ method: 'POST', path: '/traces' }, { type: 'client', value: 'a' }, { cookie });
+  expect(await new AuditLog(api.meta, api.broker.clock).newest(1)).toMatchObject([{ who: 'ann' }]);
+});
