@@ -14,6 +14,8 @@ export const LAUNCHER = resolve('apps/robust-server/dist/bin/robust-server');
 export interface BrokerKind {
   readonly name: string;
   readonly env?: NodeJS.ProcessEnv;
+  /** Native code needs no warm-up. */
+  readonly isNative?: boolean;
   command(port: number, directory: string): Promise<readonly string[]>;
 }
 
@@ -82,6 +84,7 @@ export function builds(): BrokerKind[] {
 export function mosquitto(settings: readonly string[]): BrokerKind[] {
   return findPeer('Mosquitto').map(({ name, program }) => ({
     name,
+    isNative: true,
     command: async (port, directory) => {
       const lines = [
         `listener ${port} 127.0.0.1`,
@@ -102,6 +105,7 @@ export function mosquitto(settings: readonly string[]): BrokerKind[] {
 export function flashmq(): BrokerKind[] {
   return findPeer('FlashMQ').map(({ name, program }) => ({
     name,
+    isNative: true,
     command: async (port, directory) => {
       const lines = [
         'allow_anonymous true',
@@ -126,6 +130,24 @@ export const aedes: BrokerKind = {
   name: `aedes ${JSON.parse(readFileSync('benches/node_modules/aedes/package.json', 'utf8')).version}`,
   command: async (port) => [process.execPath, resolve('benches/aedes-server.mjs'), String(port)],
 };
+
+/** Our server and aedes, each with a plug-in module that has this source. */
+export function withPlugin(source: string): readonly [ours: BrokerKind, aedes: BrokerKind] {
+  const loading = (kind: BrokerKind, args: (module: string, directory: string) => string[]): BrokerKind => ({
+    name: kind.name,
+    command: async (port, directory) => {
+      const module = join(directory, 'plugin.mjs');
+      writeFileSync(module, source);
+      return [...(await kind.command(port, join(directory, 'data'))), ...args(module, directory)];
+    },
+  });
+  const config = (module: string, directory: string) => {
+    const file = join(directory, 'robust-server.toml');
+    writeFileSync(file, `mqtt.plugins = [${JSON.stringify(module)}]\n`);
+    return ['--config', file];
+  };
+  return [loading(robustmq(), config), loading(aedes, (module) => [module])];
+}
 
 /** Returns one of three NATS nodes, which serve MQTT from streams with three replicas. */
 export function natsNode(program: string, routePorts: readonly number[], index: number): BrokerKind {

@@ -1,4 +1,5 @@
 // Measures three nodes that run all roles, beside three NATS nodes: messages, sessions, idle cost and failover.
+// A single node runs the same durable workloads.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Broker, type BrokerKind, natsNode, robustmq } from './brokers.js';
@@ -21,10 +22,15 @@ const TAKEOVERS = 50;
 const RECONNECT_DELAY_MS = 50;
 const CONCURRENCY = 32;
 /** V8 collects the garbage of the startup during the first half minute. */
-const IDLE = { settleMs: 45_000, measureMs: 5000 };
+const IDLE = { settleMs: 45_000, measureMs: 10_000 };
+/** Separates the SIGSTOP failovers of the rounds, which otherwise only wait for timeouts at the same time. */
+const STAGGER_MS = 2000;
+
+const DURABLE = ['durable-single', 'durable-latency'] as const;
 
 const ROWS = {
   ...DURABLE_ROWS,
+  online: { title: '`durable-online`, CPU µs' },
   create: { title: 'Creating a session, CPU µs' },
   resume: { title: 'Resuming a session, CPU µs' },
   move: { title: 'Resuming a session on another node, CPU µs' },
@@ -52,21 +58,32 @@ export async function run(context: BenchContext): Promise<Report> {
   const { quick, rounds } = context;
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
+  const alone = new Samples(DURABLE_ROWS, rounds);
   const earlier = process.env['BENCH_EARLIER_SERVER'];
   const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : []), ...nats()];
-  const idling: { readonly nodes: Nodes; readonly record: Recorder }[] = [];
+  const idling: { readonly name: string; readonly nodes: Nodes; readonly record: Recorder }[] = [];
   pinToClientCore();
 
-  for (const [contender, round] of interleave(contenders, rounds))
+  for (const [contender, round] of interleave(contenders, rounds)) {
     await attempt(`${contender.name}, messages and sessions`, async () => {
       const record = samples.recorder(contender.name, round);
       const nodes = await startCluster(contender);
-      const local = { port: nodes[0].port, pids: nodes.map(({ process }) => process.pid) };
-      for (const name of ['durable-single', 'durable-latency'] as const)
-        recordDurable(record, name, await generator.measure(name, local));
+      const pids = nodes.map(({ process }) => process.pid);
+      const [port, subscriberPort] = [portOf(nodes, round), portOf(nodes, round + 1)];
+      for (const name of DURABLE) recordDurable(record, name, await generator.measure(name, { port, pids }));
+      record('online', (await generator.measure('durable-online', { port, subscriberPort, pids })).cpuUs);
       await measureSessions(nodes, quick ? 20 : contender.sessions, record);
       await removeCluster(nodes);
     });
+    if (contender.name === OURS)
+      await attempt('one node', async () => {
+        const node = await Broker.start(robustmq());
+        const target = { port: node.port, pids: [node.process.pid] };
+        for (const name of DURABLE)
+          recordDurable(alone.recorder(OURS, round), name, await generator.measure(name, target));
+        await node.remove();
+      });
+  }
 
   for (let round = 0; round < rounds; round++)
     await attempt('forwarding and kill -9', async () => {
@@ -86,22 +103,28 @@ export async function run(context: BenchContext): Promise<Report> {
   // The clusters of all rounds run at the same time, so that their idle periods overlap.
   for (const [contender, round] of interleave(contenders, rounds)) {
     const nodes = await attempt(`${contender.name}, startup`, () => startCluster(contender));
-    if (nodes !== undefined) idling.push({ nodes, record: samples.recorder(contender.name, round) });
+    if (nodes !== undefined)
+      idling.push({ name: contender.name, nodes, record: samples.recorder(contender.name, round) });
   }
   await sleep(quick ? 0 : IDLE.settleMs);
-  for (const { nodes, record } of idling) {
-    const durationMs = quick ? 100 : IDLE.measureMs;
-    record('idle', (await clusterCpuUs(nodes, () => sleep(durationMs))) / durationMs);
-  }
-  for (const { nodes } of idling) await removeCluster(nodes);
+  const idleMs = quick ? 100 : IDLE.measureMs;
+  await Promise.all(
+    idling.map(({ name, nodes, record }) =>
+      attempt(`${name}, idle`, async () => record('idle', (await clusterCpuUs(nodes, () => sleep(idleMs))) / idleMs)),
+    ),
+  );
+  for (const { name, nodes } of idling) if (name !== OURS) await removeCluster(nodes);
 
-  for (let round = 0; round < rounds; round++)
-    await attempt('SIGSTOP', async () => {
-      const nodes = await startCluster(build(OURS));
-      samples.recorder(OURS, round)('SIGSTOP', await failoverMs(nodes, 'SIGSTOP'));
+  const ours = idling.filter(({ name }) => name === OURS);
+  await Promise.all(
+    ours.map(async ({ nodes, record }, index) => {
+      await sleep(index * STAGGER_MS);
+      await attempt('SIGSTOP', async () => record('SIGSTOP', await failoverMs(nodes, 'SIGSTOP')));
       await removeCluster(nodes);
-    });
-  return { markdown: samples.byRow(), comparison: samples.comparison() };
+    }),
+  );
+  const markdown = `One node:\n\n${alone.byRow()}\n\nThree nodes:\n\n${samples.byRow()}`;
+  return { markdown, comparison: samples.comparison() };
 }
 
 function build(name: string, launcher?: string): Contender {
@@ -135,6 +158,8 @@ async function startCluster({ node }: Contender): Promise<Nodes> {
   return await Promise.all([start(0), start(1), start(2)]);
 }
 
+const portOf = (nodes: Nodes, index: number): number => (nodes[index % nodes.length] ?? nodes[0]).port;
+
 const removeCluster = (nodes: Nodes): Promise<unknown> => Promise.all(nodes.map((node) => node.remove()));
 
 const clusterCpuUs = (nodes: Nodes, work: () => Promise<unknown>): Promise<number> =>
@@ -145,13 +170,12 @@ const clusterCpuUs = (nodes: Nodes, work: () => Promise<unknown>): Promise<numbe
 
 /** The clients are spread over the nodes, so the position of the leader does not decide the result. */
 async function measureSessions(nodes: Nodes, count: number, record: Recorder): Promise<void> {
-  const portOf = (i: number) => (nodes[i % nodes.length] ?? nodes[0]).port;
   const cpuUsEach = async (client: (i: number) => Promise<void>) =>
     (await clusterCpuUs(nodes, () => concurrently(count, CONCURRENCY, client))) / count;
-  await cpuUsEach((i) => createSession(portOf(i), `warmup${i}`, `warmup/${i}`));
-  record('create', await cpuUsEach((i) => createSession(portOf(i), `device${i}`, `device/${i}`)));
-  record('resume', await cpuUsEach((i) => runClient(portOf(i), [connectPacket(`device${i}`)])));
-  record('move', await cpuUsEach((i) => runClient(portOf(i + 1), [connectPacket(`device${i}`)])));
+  await cpuUsEach((i) => createSession(portOf(nodes, i), `warmup${i}`, `warmup/${i}`));
+  record('create', await cpuUsEach((i) => createSession(portOf(nodes, i), `device${i}`, `device/${i}`)));
+  record('resume', await cpuUsEach((i) => runClient(portOf(nodes, i), [connectPacket(`device${i}`)])));
+  record('move', await cpuUsEach((i) => runClient(portOf(nodes, i + 1), [connectPacket(`device${i}`)])));
 }
 
 /** Returns the median time to the CONNACK for a client that is still connected to the other node. */

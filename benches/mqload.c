@@ -7,6 +7,7 @@
  *   --connect N   Opens N connections, with at most 64 handshakes in flight.
  *   --persistent  Creates persistent sessions, disconnects them and measures the publishing of --count messages at
  *                 QoS 1. The sessions then reconnect and must receive every message, unless --no-drain is given.
+ *                 With --online, the sessions stay connected, and the measurement includes the delivery.
  *
  * Options
  *   --port N, --sub-port N   Port of the publishers, and of the subscribers if it differs.
@@ -56,7 +57,7 @@ static struct {
   const char *prefix;
   int port, sub_port, pubs, subs, qos, size, keepalive, inflight, e2e, batch, connect, count;
   int pids[PIDS_MAX], pid_count;
-  bool pairwise, persistent, no_drain;
+  bool pairwise, persistent, no_drain, online;
   double rate, duration, warmup;
 } options = {.prefix = "bench",
              .port = 1883,
@@ -469,13 +470,14 @@ static uint64_t run_connect(void) {
 
 static uint64_t run_persistent(void) {
   connect_clients(clients, options.subs);
-  disconnect_all();
+  if (!options.online) disconnect_all();
   connect_clients(publishers, options.pubs);
   started_at = now();
   toggle_measurement();
   for (uint64_t wait = 0; acknowledged < (uint64_t)options.count; poll_once(wait)) wait = publish();
+  if (options.online) await_deliveries();
   toggle_measurement();
-  if (!options.no_drain) {
+  if (!options.no_drain && !options.online) {
     connect_clients(clients, options.subs);
     await_deliveries();
   }
@@ -489,7 +491,8 @@ static void parse_options(int argc, char **argv) {
                                         {"keepalive", 1, 0, 'k'}, {"inflight", 1, 0, 'f'}, {"e2e", 1, 0, 'e'},
                                         {"batch", 1, 0, 'b'},     {"rate", 1, 0, 'r'},     {"duration", 1, 0, 'd'},
                                         {"warmup", 1, 0, 'w'},    {"connect", 1, 0, 'c'},  {"persistent", 0, 0, 'D'},
-                                        {"count", 1, 0, 'n'},     {"no-drain", 0, 0, 'N'}, {0, 0, 0, 0}};
+                                        {"count", 1, 0, 'n'},     {"no-drain", 0, 0, 'N'}, {"online", 0, 0, 'O'},
+                                        {0, 0, 0, 0}};
   for (int key; (key = getopt_long(argc, argv, "", known, NULL)) != -1;) {
     switch (key) {
     case 'p': options.port = atoi(optarg); break;
@@ -510,6 +513,7 @@ static void parse_options(int argc, char **argv) {
     case 'n': options.count = atoi(optarg); break;
     case 'D': options.persistent = true; break;
     case 'N': options.no_drain = true; break;
+    case 'O': options.online = true; break;
     case 't':
       options.pairwise = !strcmp(optarg, "pairwise");
       if (!options.pairwise && strcmp(optarg, "fanin") && strcmp(optarg, "fanout"))

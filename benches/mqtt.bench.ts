@@ -1,7 +1,9 @@
-// Compares the broker's CPU time and latency with Mosquitto, FlashMQ, aedes and a bare Node forwarder.
+// Compares the broker's CPU time and latency with Mosquitto, FlashMQ, aedes and a bare Node forwarder, and
+// measures the cost of plug-ins.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { aedes, Broker, bareForwarder, builds, flashmq, mosquitto } from './brokers.js';
+import { measurePlugins } from './plugins.js';
 import { pinToClientCore } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
@@ -26,7 +28,8 @@ const ROWS = {
 
 export async function run(context: BenchContext): Promise<Report> {
   const { rounds, scenarios } = context;
-  const all = Object.keys(WORKLOADS) as WorkloadName[]; // the keys of a constant; `storm` is first, on a new broker
+  // The keys of a constant. `storm` is first, on a new broker.
+  const all = (Object.keys(WORKLOADS) as WorkloadName[]).filter((name) => name !== 'durable-online');
   const workloads = all.filter((name) => scenarios?.includes(name) ?? true);
   if (scenarios && workloads.length < scenarios.length) throw new Error(`--scenarios accepts: ${all.join(', ')}`);
   const generator = new LoadGenerator(context);
@@ -42,7 +45,7 @@ export async function run(context: BenchContext): Promise<Report> {
         await sleep(SETTLE_MS);
       }
       if (broker === undefined) break;
-      const target = { port: broker.port, pids: [broker.process.pid] };
+      const target = { port: broker.port, pids: [broker.process.pid], code: kind.isNative ? 'warm' : 'cold' } as const;
       const result = await attempt(`${kind.name}, ${name}`, () => generator.measure(name, target));
       if (result === undefined) {
         // The broker may have crashed or hung, so the next workload gets a new one.
@@ -56,5 +59,6 @@ export async function run(context: BenchContext): Promise<Report> {
     }
     await broker?.remove();
   }
-  return { markdown: samples.byRow(), comparison: samples.comparison() };
+  const plugins = await measurePlugins(generator, workloads, rounds);
+  return { markdown: `${samples.byRow()}\n\n${plugins}`, comparison: samples.comparison() };
 }

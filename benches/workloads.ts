@@ -17,7 +17,7 @@ interface Workload {
 
 /** The counts stay below 65,535, which is the longest queue that FlashMQ allows. */
 export const WORKLOADS = {
-  storm: { flags: '--connect', count: 15_000 },
+  storm: { flags: '--connect', count: 10_000 },
   single0: { flags: '--pubs 200 --subs 200 --qos 0 --e2e 1 --batch 1' },
   single1: { flags: '--pubs 200 --subs 200 --qos 1 --inflight 1 --e2e 1 --batch 1' },
   latency1: { flags: '--pubs 10 --subs 10 --qos 1 --rate 2000', seconds: 2 },
@@ -27,8 +27,13 @@ export const WORKLOADS = {
   fanin0: { flags: '--topology fanin --pubs 200 --subs 1 --qos 0 --e2e 50' },
   'durable-single': {
     flags: '--persistent --pubs 200 --inflight 1 --batch 1 --count',
-    count: 50_000,
+    count: 30_000,
     warmupCount: 20_000,
+  },
+  'durable-online': {
+    flags: '--persistent --online --pubs 200 --inflight 1 --batch 1 --count',
+    count: 20_000,
+    warmupCount: 10_000,
   },
   'durable-batch': { flags: '--persistent --pubs 10 --inflight 100 --count', count: 60_000, warmupCount: 30_000 },
   'durable-latency': { flags: '--persistent --pubs 1 --inflight 1 --batch 1 --count', count: 1500, warmupCount: 3000 },
@@ -56,8 +61,8 @@ export function recordDurable(
   record(`${name} ack`, p50Us);
 }
 
-const WARMUP_SECONDS = 0.6;
-const MEASURED_SECONDS = 1;
+const WARMUP_SECONDS = { cold: 0.6, warm: 0.1 };
+const MEASURED_SECONDS = 0.7;
 const TIMEOUT_MS = 60_000;
 
 export interface Target {
@@ -65,6 +70,8 @@ export interface Target {
   /** The port of the subscribers, if they connect to another node. */
   readonly subscriberPort?: number;
   readonly pids: readonly (number | undefined)[];
+  /** A `warm` broker needs no warm-up, because it is native code or has run the workload before. Default: `cold`. */
+  readonly code?: 'cold' | 'warm';
 }
 
 export interface Measurement {
@@ -96,8 +103,9 @@ export class LoadGenerator {
     const { flags, count, warmupCount, seconds = MEASURED_SECONDS }: Workload = WORKLOADS[name];
     const run = (size: string | number) => this.run(`--prefix ${name} ${flags} ${size}`, target);
     if (this.#quick) return await run(count === undefined ? '--warmup 0.1 --duration 0.3' : count / 50);
-    if (warmupCount !== undefined) await run(warmupCount);
-    return await run(count ?? `--warmup ${WARMUP_SECONDS} --duration ${seconds}`);
+    const { code = 'cold' } = target;
+    if (warmupCount !== undefined && code === 'cold') await run(warmupCount);
+    return await run(count ?? `--warmup ${WARMUP_SECONDS[code]} --duration ${seconds}`);
   }
 
   /** Runs the generator on the client core. Rejects if a message is lost. */

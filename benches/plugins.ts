@@ -1,0 +1,78 @@
+// The plug-in table of the `mqtt` section: the cost of a plug-in on our server, and on aedes with the same module.
+
+import { Broker, type BrokerKind, robustmq, withPlugin } from './brokers.js';
+import { OURS, type Row, Samples } from './samples.js';
+import { attempt, interleave } from './section.js';
+import type { LoadGenerator, WorkloadName } from './workloads.js';
+
+const NONE = 'no plug-in';
+/** The body of each plug-in's default export. */
+const PLUGINS = {
+  'an empty plug-in': '',
+  '`authenticate`': 'aedes.authenticate = (client, username, password, done) => done(null, true);',
+  '`authorizePublish`': 'aedes.authorizePublish = (client, packet, done) => done(null);',
+};
+
+interface Trial {
+  readonly name: string;
+  readonly plugin: string;
+  readonly broker: Broker;
+}
+
+/** Returns the table, which is empty unless `selected` has `pair0` or `pair1`. */
+export async function measurePlugins(
+  generator: LoadGenerator,
+  selected: readonly WorkloadName[],
+  rounds: number,
+): Promise<string> {
+  const workloads = selected.filter((name) => name === 'pair0' || name === 'pair1');
+  if (workloads.length === 0) return '';
+  const cpuRow = (workload: string, plugin: string) => `\`${workload}\` with ${plugin}, CPU µs`;
+  const ratioRow = (workload: string, plugin: string) => `\`${workload}\` with ${plugin}, relative to none`;
+  const titles = workloads.flatMap((workload) => [
+    cpuRow(workload, NONE),
+    ...Object.keys(PLUGINS).flatMap((plugin) => [cpuRow(workload, plugin), ratioRow(workload, plugin)]),
+  ]);
+  const samples = new Samples<string>(
+    Object.fromEntries(titles.map((title): [string, Row] => [title, { title }])),
+    rounds,
+  );
+  const trials = await startTrials();
+  for (const workload of workloads) {
+    const measure = ({ name, plugin, broker }: Trial, code: 'cold' | 'warm') =>
+      attempt(`${name}, ${workload} with ${plugin}`, () =>
+        generator.measure(workload, { port: broker.port, pids: [broker.process.pid], code }),
+      );
+    for (const trial of trials) await measure(trial, 'cold');
+    const ours = Array.from({ length: rounds }, () => new Map<string, number>());
+    for (const [trial, round] of interleave(trials, rounds)) {
+      const result = await measure(trial, 'warm');
+      if (result === undefined) continue;
+      samples.recorder(trial.name, round)(cpuRow(workload, trial.plugin), result.cpuUs);
+      if (trial.name === OURS) ours[round]?.set(trial.plugin, result.cpuUs);
+    }
+    for (const [round, cpuUs] of ours.entries())
+      for (const [plugin, us] of cpuUs)
+        if (plugin !== NONE)
+          samples.recorder(OURS, round)(ratioRow(workload, plugin), (cpuUs.get(NONE) ?? Number.NaN) / us);
+  }
+  for (const { broker } of trials) await broker.remove();
+  return samples.byRow();
+}
+
+/** The brokers serve all rounds. Ours are adjacent, because their ratios are close to 1. */
+async function startTrials(): Promise<Trial[]> {
+  const ours: [string, BrokerKind][] = [[NONE, robustmq()]];
+  const peers: [string, BrokerKind][] = [];
+  for (const [plugin, body] of Object.entries(PLUGINS)) {
+    const [server, aedes] = withPlugin(`export default function (aedes) { ${body} }`);
+    ours.push([plugin, server]);
+    peers.push([plugin, aedes]);
+  }
+  const trials: Trial[] = [];
+  for (const [plugin, kind] of [...ours, ...peers]) {
+    const broker = await attempt(`${kind.name} with ${plugin}, startup`, () => Broker.start(kind));
+    if (broker !== undefined) trials.push({ name: kind.name, plugin, broker });
+  }
+  return trials;
+}
