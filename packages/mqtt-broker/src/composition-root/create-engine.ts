@@ -163,7 +163,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const { ids, streams, retired } = shards;
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
   // It has no close(): lifecycle.close() awaits the last record writes.
-  const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, { clock, logger });
+  const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
+    clock,
+    logger,
+    lingers: cluster.admitsPeers,
+  });
   const sessionLogManager = new SessionLogManager({
     storage,
     logger,

@@ -1,6 +1,9 @@
 // Batches concurrent writes of many sessions into one metadata transaction. That costs at most a quarter as much as
 // separate transactions. This matters when a fleet reconnects and writes one small record per client.
 //
+// A replicated transaction costs about the same for one write as for ten. In a cluster, the next transaction therefore
+// waits briefly for as many writes as were pending when the last one ended. A client that is alone never waits.
+//
 // If any condition fails, the batch has no effect and each write is retried individually. A batch with an unknown
 // outcome is not retried here. If the batch was applied, the conditions of a retry would fail, as if a peer had changed
 // the records. Each caller rereads its record instead.
@@ -15,7 +18,7 @@ import {
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { MqttError } from '../protocol/errors.js';
 import { closedBecause } from '../transport/connection-closed-error.js';
@@ -31,6 +34,11 @@ assert(
 );
 /** Limit on in-flight transactions. Further writes are batched meanwhile. */
 const IN_FLIGHT_MAX = 1;
+/**
+ * The wait for further writes lasts as long as the previous transaction took, but at most `msMax`. There is none after
+ * a transaction that was faster than a timer or very slow, or if `writes` are queued.
+ */
+const LINGER = { msMin: 1, msMax: 10, slowMs: 50, writes: 32 };
 
 export interface SessionWrite {
   /**
@@ -59,6 +67,7 @@ type Outcome = Pick<TransactionResult, 'succeeded' | 'revision'>;
 /** Sends the session record writes of one broker. */
 export class MetaWriteBatcher {
   readonly #clock: Clock;
+  readonly #lingers: boolean;
   readonly #transact: (transaction: Transaction) => Promise<TransactionResult>;
   /** Returns whether an error means that the metadata service is unavailable, so that queued writes should fail too. */
   readonly #isUnavailable: (error: unknown) => boolean;
@@ -68,13 +77,16 @@ export class MetaWriteBatcher {
   /** When the oldest write of the in-flight transaction was submitted. */
   #inFlightSinceMs = 0;
   #state: 'idle' | 'gathering' = 'idle';
+  /** Set while the next transaction waits for this many writes. */
+  #linger: { readonly writes: number; readonly timer: Timer } | undefined;
 
   constructor(
-    clock: Clock,
+    { clock, lingers = false }: { readonly clock: Clock; readonly lingers?: boolean },
     transact: (transaction: Transaction) => Promise<TransactionResult>,
     isUnavailable: (error: unknown) => boolean,
   ) {
     this.#clock = clock;
+    this.#lingers = lingers;
     this.#transact = transact;
     this.#isUnavailable = isUnavailable;
   }
@@ -99,17 +111,31 @@ export class MetaWriteBatcher {
   }
 
   #send(): void {
+    if (this.#waiting.length < (this.#linger?.writes ?? 0)) return;
+    this.#linger?.timer.cancel();
+    this.#linger = undefined;
     while (this.#inFlight < IN_FLIGHT_MAX) {
       const group = this.#takeBatch();
       if (group.length === 0) return;
       this.#inFlight++;
       this.#inFlightSinceMs = at(group, 0).sinceMs;
+      const sentMs = this.#clock.now();
       void this.#run(group).finally(() => {
         this.#inFlight--;
         assert(this.#inFlight >= 0, 'a transaction must end only once');
+        this.#startLinger(group.length + this.#waiting.length, this.#clock.now() - sentMs);
         this.#send();
       });
     }
+  }
+
+  #startLinger(pending: number, tookMs: number): void {
+    if (!this.#lingers || pending < 2 || tookMs < LINGER.msMin || tookMs > LINGER.slowMs) return;
+    const timer = this.#clock.setTimer(Math.min(tookMs, LINGER.msMax), () => {
+      this.#linger = undefined;
+      this.#send();
+    });
+    this.#linger = { writes: Math.min(pending, LINGER.writes), timer };
   }
 
   /** Dequeues the next batch, which is empty if no queued write is still needed. */

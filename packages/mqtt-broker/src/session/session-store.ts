@@ -106,6 +106,8 @@ export const NO_REVISION = 0;
 export interface SessionStoreDeps {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Whether a transaction may wait briefly for further writes, which pays if the metadata is replicated. */
+  readonly lingers?: boolean;
 }
 
 interface QueuedCall {
@@ -168,7 +170,7 @@ export class SessionStore {
     this.#subscriptionsPrefix = `mqtt/${tenant}/subs/`;
     this.#lossesPrefix = lossesPrefix(tenant);
     const transact = (transaction: Transaction) => this.#limited(() => meta.transact(transaction));
-    this.#writes = new MetaWriteBatcher(deps.clock, transact, isUnavailable);
+    this.#writes = new MetaWriteBatcher(deps, transact, isUnavailable);
   }
 
   /**
