@@ -3,7 +3,7 @@
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { RequestLimits } from './client/call-to-command-mapping.js';
 import { DEFAULT_REQUEST_LIMITS, milliseconds, REQUEST_TIMEOUT_MS } from './client/connect-options.js';
-import type { RaftConfig } from './core/config.js';
+import { idleHeartbeatTicksOf, type RaftConfig } from './core/config.js';
 import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupName, isGroupName } from './driver/group-id.js';
 import type { GroupLimits } from './driver/raft-group.js';
@@ -68,7 +68,7 @@ export interface MetaOptions {
 
 /**
  *   tickMs          50: the resolution of all timers, half a heartbeat interval
- *   heartbeatTicks  2 (100 ms), as in etcd. An election waits for several heartbeats, so that one may be lost
+ *   heartbeatTicks  2 (100 ms), as in etcd; 3 while idle. An election waits for several heartbeats, so that one may be lost
  *   electionTicks   12 (randomized to 600 to 1,200 ms): above the pauses of a busy process (garbage collection
  *                   stretched a 50 ms interval to 1.1 s at worst), and below a noticeable outage
  */
@@ -197,6 +197,7 @@ export function resolveMetaOptions(given: MetaOptions): ResolvedMetaOptions {
     core: {
       ...CORE_LIMITS,
       heartbeatTicks: ticks('heartbeatTicks', heartbeatTicks),
+      idleHeartbeatTicks: idleHeartbeatTicksOf(heartbeatTicks, electionTicks),
       electionTicks: ticks('electionTicks', electionTicks),
     },
     group: { ...GROUP_LIMITS, callTimeoutMs: requestTimeoutMs },

@@ -69,6 +69,7 @@ export class ServedGroup {
       prng: prng.fork('access'),
       logger,
       requestTimeoutMs: options.requestTimeoutMs,
+      heartbeatMs: options.tickMs * options.core.heartbeatTicks,
       metrics,
     });
     closing.push(`state access of ${name}`, () => this.access.close());

@@ -35,10 +35,15 @@ it('the heartbeats of all groups share one frame per peer, and the ticks between
     };
   };
   const turns = new Map([1, 2].map((node) => [node, 0]));
+  const timers = new Map<number, number>();
   const clockOf = (node: number): Clock => ({
     now: () => clock.now(),
     wallTime: () => clock.wallTime(),
-    setTimer: (delayMs, fire) => clock.setTimer(delayMs, fire),
+    setTimer: (delayMs, fire) =>
+      clock.setTimer(delayMs, () => {
+        timers.set(node, (timers.get(node) ?? 0) + 1);
+        fire();
+      }),
     setImmediate: (fire) => {
       turns.set(node, (turns.get(node) ?? 0) + 1);
       clock.setImmediate(fire);
@@ -66,12 +71,16 @@ it('the heartbeats of all groups share one frame per peer, and the ticks between
 
   frames.length = 0;
   turns.clear();
-  await clock.advanceAndSettle(1_000);
+  timers.clear();
+  await clock.advanceAndSettle(1_500);
   const beats = frames.filter(({ messages }) => messages.some(({ message }) => message.type === 'heartbeat'));
-  expect(beats).toHaveLength(10); // one in 100 ms
+  expect(beats).toHaveLength(10); // one in 150 ms, because the groups are idle
   const leader = beats[0]?.from ?? 0;
   // to send and to receive; none for the ticks in between
   expect([turns.get(leader), turns.get(3 - leader)]).toEqual([20, 10]);
+  // The leader has a timer for each heartbeat, and both nodes check their disks.
+  expect(timers.get(leader)).toBeLessThanOrEqual(15);
+  expect(timers.get(3 - leader) ?? 0).toBeLessThanOrEqual(2);
   for (const { messages } of beats) expect(messages.map(({ group }) => group).sort()).toEqual([1, 2, 3]);
   await settled(clock, Promise.all(started.map((service) => service.close())));
 });

@@ -13,6 +13,9 @@ function stallable() {
     tick: () => {
       ticks++;
     },
+    deferredTick: () => {
+      ticks++;
+    },
     stalled: (gapMs) => gaps.push(gapMs),
   });
   return { clock, ticker, ticks: () => ticks, gaps };
@@ -36,6 +39,7 @@ describe('the ticker', () => {
       clock,
       tickMs: 50,
       tick: () => order.push(`tick at ${clock.now()}`),
+      deferredTick: () => {},
       stalled: (gapMs) => order.push(`stalled for ${gapMs}`),
     });
     clock.fireAt(50);
@@ -66,6 +70,31 @@ describe('the ticker', () => {
     clock.advance(1);
     expect(ticks()).toBe(3);
     expect(gaps).toEqual([]);
+  });
+
+  it('has no timer for deferred ticks, and delivers each of them once', () => {
+    const { clock, ticker, ticks, gaps } = stallable();
+    ticker.defer(4);
+    expect(clock.nextDueMs).toBe(250);
+    clock.advance(120);
+    expect(ticks()).toBe(0);
+    ticker.catchUp();
+    expect(ticks()).toBe(2);
+    ticker.defer(4);
+    expect(clock.nextDueMs).toBe(350);
+    clock.advance(230);
+    expect([ticks(), clock.nextDueMs, gaps]).toEqual([7, 400, []]);
+  });
+
+  it('moves its timer forward at any time, and back only once per tick', () => {
+    const { clock, ticker } = stallable();
+    ticker.defer(4);
+    ticker.defer(0);
+    ticker.defer(4);
+    expect(clock.nextDueMs).toBe(50);
+    clock.advance(50);
+    ticker.defer(1);
+    expect(clock.nextDueMs).toBe(150);
   });
 
   it('stops', () => {

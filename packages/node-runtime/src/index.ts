@@ -24,7 +24,7 @@ export { loadHttpTls } from './http-tls.js';
 export { bindFlag, listenError } from './listen-error.js';
 export { createLogger, type NodeLogger, type RuntimeLogger } from './logger.js';
 export { createMetrics, type NodeMetrics, type PrometheusMetrics } from './metrics.js';
-export { listNodes, type NodeRecord } from './node-registration-record.js';
+export { listNodes, NODE_KEY_PREFIX, type NodeRecord } from './node-registration-record.js';
 export { type NodeRegistration, registerNode } from './register-node.js';
 export { PeerLiveness, type PeerState } from './rpc-peer-liveness.js';
 export { type RpcServer, startRpcServer } from './rpc-server.js';

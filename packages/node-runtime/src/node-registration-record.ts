@@ -4,7 +4,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
 import { ROLES } from './config/schema.js';
 
-const KEY_PREFIX = 'nodes/';
+export const NODE_KEY_PREFIX = 'nodes/';
 
 const nodeRecordSchema = z.object({
   nodeId: z.int().min(1),
@@ -25,7 +25,7 @@ const nodeRecordSchema = z.object({
 export type NodeRecord = Readonly<z.output<typeof nodeRecordSchema>>;
 
 export function nodeKey(nodeId: number): string {
-  return `${KEY_PREFIX}${nodeId}`;
+  return `${NODE_KEY_PREFIX}${nodeId}`;
 }
 
 export function encodeNodeRecord(record: NodeRecord): Buffer {
@@ -43,6 +43,6 @@ export function decodeNodeRecord(value: Uint8Array): NodeRecord | undefined {
 
 /** Returns the currently registered nodes, sorted by node id. */
 export async function listNodes(meta: MetaClient, options?: { readonly signal?: AbortSignal }): Promise<NodeRecord[]> {
-  const { kvs } = await meta.range({ prefix: KEY_PREFIX }, options);
+  const { kvs } = await meta.range({ prefix: NODE_KEY_PREFIX }, options);
   return kvs.flatMap(({ value }) => decodeNodeRecord(value) ?? []).sort((a, b) => a.nodeId - b.nodeId);
 }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { ManualClock, systemClock } from './clock.js';
 
 describe('ManualClock', () => {
@@ -100,6 +100,28 @@ describe('systemClock', () => {
     // The timer alone keeps no process alive, but the test runner does.
     await new Promise<void>((resolve) => systemClock.setTimer(1, resolve));
     expect(systemClock.now()).toBeGreaterThanOrEqual(before);
+  });
+
+  it('fires aligned timers together, at their period and never late', () => {
+    jest.useFakeTimers();
+    try {
+      const often: number[] = [];
+      const rarely: number[] = [];
+      const repeat = (times: number[], periodMs: number): void => {
+        times.push(Date.now());
+        systemClock.setTimer(periodMs, () => repeat(times, periodMs), 'aligned');
+      };
+      repeat(often, 250);
+      jest.advanceTimersByTime(111);
+      repeat(rarely, 1000);
+      jest.advanceTimersByTime(4000);
+      const gaps = rarely.slice(1).map((ms, i) => ms - (rarely[i] ?? 0));
+      expect(gaps[0]).toBeLessThanOrEqual(1001);
+      expect(gaps.slice(1, 3)).toEqual([1000, 1000]);
+      expect(often).toEqual(expect.arrayContaining(rarely.slice(1)));
+    } finally {
+      jest.useRealTimers();
+    }
   });
 
   it('accepts delays beyond 2^31 - 1 ms instead of firing immediately', async () => {

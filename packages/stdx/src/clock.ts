@@ -33,8 +33,11 @@ export interface Clock {
   wallTime(): number;
   /** The steps of wallTime(). Without them, a step counts as elapsed time. */
   readonly steps?: ClockSteps | undefined;
-  /** Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. */
-  setTimer(delayMs: number, fire: () => void): Timer;
+  /**
+   * Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. Periodic work passes `aligned`, which
+   * lets the timer fire up to 250 ms early, together with the others. Each wake-up of an idle process is expensive.
+   */
+  setTimer(delayMs: number, fire: () => void, timing?: 'aligned'): Timer;
   /** Calls `fire` once in a later event-loop phase, after the callbacks that are already queued. */
   setImmediate(fire: () => void): void;
 }
@@ -82,6 +85,20 @@ class NodeTimer implements Timer {
   }
 }
 
+const ALIGNMENT_MS = 250;
+/** Reads the clock of Node's timers, which counts whole milliseconds. */
+const timerMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
+/** Differs between processes, so that the nodes of one machine are not in step. */
+const phaseMs = timerMs() % ALIGNMENT_MS;
+
+/** Shortens a delay so that it ends at a multiple of ALIGNMENT_MS. */
+function aligned(delayMs: number): number {
+  if (delayMs < ALIGNMENT_MS) return delayMs;
+  const excessMs = (timerMs() + delayMs - phaseMs) % ALIGNMENT_MS;
+  // The previous timer of a series may have fired a millisecond early.
+  return excessMs >= ALIGNMENT_MS - 1 ? delayMs - excessMs + ALIGNMENT_MS : delayMs - excessMs;
+}
+
 const STEP_CHECK_MS = 1_000;
 
 /** Also checks on a timer while anyone listens, because an idle process may not read the clock. */
@@ -120,7 +137,7 @@ export const systemClock: Clock = {
     return ms;
   },
   steps: systemSteps,
-  setTimer: (delayMs, fire) => new NodeTimer(delayMs, fire),
+  setTimer: (delayMs, fire, timing) => new NodeTimer(timing === 'aligned' ? aligned(delayMs) : delayMs, fire),
   setImmediate: (fire) => {
     inLaterTurn(fire);
   },

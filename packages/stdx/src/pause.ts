@@ -6,7 +6,7 @@ export function nextTurn(clock: Pick<Clock, 'setImmediate'>): Promise<void> {
 }
 
 /** Resolves after `delayMs`, or as soon as the signal aborts. Does not reject on abort. */
-export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+export function pause(clock: Clock, delayMs: number, signal?: AbortSignal, timing?: 'aligned'): Promise<void> {
   if (signal?.aborted) return Promise.resolve();
   return new Promise((resolve) => {
     const end = (): void => {
@@ -14,7 +14,7 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
       signal?.removeEventListener('abort', end);
       resolve();
     };
-    const timer = clock.setTimer(delayMs, end);
+    const timer = clock.setTimer(delayMs, end, timing);
     signal?.addEventListener('abort', end, { once: true });
   });
 }

@@ -8,7 +8,7 @@
 //   - The auditor is the node that holds a leased key. If two nodes both believe that they hold the key, they only
 //     duplicate work, because every change is a transaction.
 
-import { LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
+import { type KeyValue, LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -78,6 +78,8 @@ export class NodeHeartbeat {
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
   readonly #watches: readonly KeyWatch[];
   #rounds = 0;
+  /** The revision of the metadata at the start of the last complete poll. */
+  #polledRevision: number | undefined;
   readonly #ended = new AbortController();
   #audits = false;
   readonly #runningTasks = new Set<string>();
@@ -171,7 +173,7 @@ export class NodeHeartbeat {
       this.#pace = 'waits';
       if (this.#stopped) return;
       const pauseMs = isDue ? 0 : this.#options.livenessMs / BEATS_PER_TTL;
-      this.#timer = this.#deps.clock.setTimer(pauseMs, () => this.#startRound());
+      this.#timer = this.#deps.clock.setTimer(pauseMs, () => this.#startRound(), 'aligned');
     });
   }
 
@@ -208,11 +210,14 @@ export class NodeHeartbeat {
    * (#watches), and every action is a transaction.
    */
   async #poll(): Promise<void> {
+    const { revision, kvs } = await this.#deps.meta.range({ key: JOURNAL_KEYS.auditor }, LOCAL_READ);
+    const isUnchanged = revision === this.#polledRevision;
     const [audits] = await Promise.all([
-      this.#holdsAuditorKey(),
-      this.#pollTakeovers(),
-      this.#deps.directory.load(LOCAL_READ),
+      this.#holdsAuditorKey(kvs[0]),
+      isUnchanged || this.#pollTakeovers(),
+      isUnchanged || this.#deps.directory.load(LOCAL_READ),
     ]);
+    this.#polledRevision = revision;
     if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
@@ -311,7 +316,7 @@ export class NodeHeartbeat {
   }
 
   /** Returns whether this node is the auditor, and tries to acquire the key if it is free. */
-  async #holdsAuditorKey(): Promise<boolean> {
+  async #holdsAuditorKey(found: KeyValue | undefined): Promise<boolean> {
     const { meta } = this.#deps;
     const key = JOURNAL_KEYS.auditor;
     const mine = String(this.#options.nodeId);
@@ -319,7 +324,6 @@ export class NodeHeartbeat {
     // would then be written without a lease and would never expire.
     const lease = this.#lease.id;
     if (lease === undefined) return false;
-    const found = await meta.get(key, LOCAL_READ);
     if (found) return found.value.toString() === mine && found.lease === lease;
     const put = { key, value: Buffer.from(mine), lease };
     return (await meta.transact({ when: [{ key, target: 'version', is: 'equal', than: 0 }], then: [{ put }] }))

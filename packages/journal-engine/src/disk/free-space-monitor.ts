@@ -101,9 +101,10 @@ export class FreeSpaceMonitor {
     const { freeBytes } = this;
     const isCalm = onChecked === undefined && this.#deps.state.status.kind === 'writable';
     const delayMs = isCalm ? nextSpaceLookMs({ freeBytes, reserveBytes }, diskCheckIntervalMs) : diskCheckIntervalMs;
-    this.#timer = this.#deps.clock.setTimer(delayMs, () => {
+    const check = (): void => {
       this.#checking = this.#periodicCheck(onChecked);
-    });
+    };
+    this.#timer = this.#deps.clock.setTimer(delayMs, check, 'aligned');
   }
 
   async #periodicCheck(onChecked: (() => void) | undefined): Promise<void> {

@@ -91,6 +91,11 @@ export class Replicator {
   /** The shards queued to roll to a better replica set. */
   #toMove: ShardHandle[] = [];
   #moving = 0;
+  /** Placements by disk and replica count. They are cached until the node list is reloaded. */
+  #placed: { readonly among: readonly NodeView[]; readonly placements: Map<string, readonly Replica[] | undefined> } = {
+    among: [],
+    placements: new Map(),
+  };
   #timer: Timer | undefined;
   #stopped = false;
   rolls = 0;
@@ -120,11 +125,12 @@ export class Replicator {
     const { clock } = this.#deps;
     const { tendIntervalMs } = this.#options;
     const dueMs = clock.now() + tendIntervalMs;
-    this.#timer = clock.setTimer(tendIntervalMs, () => {
+    const check = (): void => {
       if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.noteStandstill();
       this.#checkWriters();
       if (!this.#stopped) this.start();
-    });
+    };
+    this.#timer = clock.setTimer(tendIntervalMs, check, 'aligned');
   }
 
   stop(): void {
@@ -285,8 +291,8 @@ export class Replicator {
   #checkWriters(): void {
     const nodes = this.#deps.directory.known;
     const writable = nodes.filter(isWritable);
-    /** Placements are cached by disk and replica count, because this node may write thousands of shards. */
-    const placements = new Map<string, readonly Replica[] | undefined>();
+    if (this.#placed.among !== nodes) this.#placed = { among: nodes, placements: new Map() };
+    const { placements } = this.#placed;
     this.#toMove = [];
     for (const [log, quorum] of [...this.#quorums]) {
       const handle = this.#deps.shards.handleOf(log);

@@ -41,9 +41,9 @@ export const CHANNEL_OPTIONS = {
   /** @deprecated grpc-js ignores it. */
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
-  // Detects a dead peer within six seconds, but tolerates a stall of up to five.
-  'grpc.keepalive_time_ms': 1000,
-  'grpc.keepalive_timeout_ms': 5000,
+  // Detects a dead peer within six seconds, but tolerates a stall of up to four.
+  'grpc.keepalive_time_ms': 2000,
+  'grpc.keepalive_timeout_ms': 4000,
   'grpc.keepalive_permit_without_calls': 1,
   'grpc.max_receive_message_length': 64 * MiB,
   'grpc.max_send_message_length': 64 * MiB,

@@ -133,11 +133,13 @@ export class LeaseRenewer {
   }
 
   #start(): void {
-    this.#timer ??= this.#deps.clock.setTimer(this.#options.renewEveryMs, () => {
-      this.#timer = undefined;
-      this.#start();
-      void this.#renew();
-    });
+    this.#timer ??= this.#deps.clock.setTimer(this.#options.renewEveryMs, () => this.#onTimer(), 'aligned');
+  }
+
+  #onTimer(): void {
+    this.#timer = undefined;
+    this.#start();
+    void this.#renew();
   }
 
   async #renew(): Promise<void> {

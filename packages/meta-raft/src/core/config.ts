@@ -6,6 +6,8 @@ export interface RaftConfig {
   /** A follower without leader contact campaigns after a random timeout in [electionTicks, 2 * electionTicks) ticks. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
+  /** Replaces heartbeatTicks while every peer has the whole log. */
+  readonly idleHeartbeatTicks?: number;
   /** The maximum size of an append request. A larger entry is sent in a request of its own. */
   readonly appendBytesMax: number;
   readonly inflight: InflightLimits;
@@ -17,11 +19,17 @@ export interface RaftConfig {
   readonly readsMax: number;
 }
 
+/** Returns one and a half heartbeat intervals, or less if an election timeout would then have fewer than four. */
+export function idleHeartbeatTicksOf(heartbeatTicks: number, electionTicks: number): number {
+  return Math.max(heartbeatTicks, Math.floor(Math.min(1.5 * heartbeatTicks, electionTicks / 4)));
+}
+
 export function checkConfig(config: RaftConfig): RaftConfig {
   for (const [name, value] of Object.entries({ ...config, ...config.inflight, inflight: 1 })) {
     assert(Number.isSafeInteger(value) && value > 0, 'a Raft setting is a positive integer', name);
   }
   // Otherwise one lost heartbeat would depose a leader.
-  assert(config.electionTicks > 2 * config.heartbeatTicks, 'an election waits for more than two heartbeats');
+  const longestTicks = Math.max(config.heartbeatTicks, config.idleHeartbeatTicks ?? 0);
+  assert(config.electionTicks > 2 * longestTicks, 'an election waits for more than two heartbeats');
   return config;
 }

@@ -111,7 +111,13 @@ export function leaderTick(state: RaftState, leader: Leader): void {
   }
   if (leader.transfer && ++leader.transfer.elapsed >= state.config.electionTicks) leader.transfer = undefined;
   // Heartbeats are aligned to the node's tick count, so that all groups of a node send them in the same frame.
-  if (state.ticks % state.config.heartbeatTicks === 0) sendHeartbeats(state, leader);
+  if (state.ticks % heartbeatTicks(state, leader) === 0) sendHeartbeats(state, leader);
+}
+
+/** Returns the current heartbeat interval. It is longer if there are no lost appends that a heartbeat could reveal. */
+export function heartbeatTicks({ config, log }: RaftState, { peers }: Leader): number {
+  for (const { match } of peers.values()) if (match < log.lastIndex) return config.heartbeatTicks;
+  return config.idleHeartbeatTicks ?? config.heartbeatTicks;
 }
 
 export function handleAppendResponse(state: RaftState, leader: Leader, response: AppendResponse): void {

@@ -136,6 +136,18 @@ export class Raft {
     else this.forgetLeader(); // otherwise a learner or removed node would report a stale leader forever
   }
 
+  /**
+   * The number of upcoming ticks that send nothing and start no election. A follower reports at most a third of the
+   * election timeout, so that a stall of all nodes, which delivers these ticks at once, does not depose the leader.
+   */
+  get quietTicks(): number {
+    const { role, ticks, config, electionElapsed, electionTimeout } = this.#state;
+    if (role.kind !== 'leader')
+      return Math.max(0, Math.min(electionTimeout - electionElapsed - 1, Math.floor(config.electionTicks / 3)));
+    const interval = leading.heartbeatTicks(this.#state, role);
+    return Math.min(interval - (ticks % interval), config.electionTicks - electionElapsed) - 1;
+  }
+
   /** Campaigns immediately, starting with a pre-vote. A sole voter becomes leader as soon as its vote is durable. */
   campaign(): void {
     if (mayCampaign(this.#state)) preCampaign(this.#state);

@@ -100,6 +100,9 @@ export class MultiRaft implements GroupHost {
       clock,
       tickMs,
       tick: () => this.#tick(),
+      deferredTick: () => {
+        for (const group of this.#groups.values()) group.tick(clock.now());
+      },
       stalled: (gapMs) => {
         this.#stalls++;
         logger.debug({ gapMs: Math.round(gapMs) }, 'the event loop stalled; the gap counts as one tick');
@@ -170,6 +173,15 @@ export class MultiRaft implements GroupHost {
     else for (const group of this.#groups.values()) group.expire(nowMs);
     if (this.#isAtRest()) this.#ticker?.rest();
     else if ([...this.#groups.values()].some((group) => !group.isQuiet)) this.requestTurn();
+    else this.#deferTicks();
+  }
+
+  /** Saves the wake-ups for ticks that no group acts on. A follower then wakes only for the leader's heartbeats. */
+  #deferTicks(): void {
+    const isBusy = this.writesInFlight > 0 || this.#disk === 'stalled' || this.#groups.size === 0;
+    let ticks = isBusy ? 0 : Number.POSITIVE_INFINITY;
+    for (const group of this.#groups.values()) ticks = Math.min(ticks, group.quietTicks);
+    this.#ticker?.defer(ticks);
   }
 
   /** Returns whether ticks can be suspended, because this is an idle single node. */
@@ -184,6 +196,7 @@ export class MultiRaft implements GroupHost {
    * share heartbeat frames and fsyncs.
    */
   #turn(): void {
+    this.#ticker?.catchUp();
     const outgoing = new Map<NodeId, GroupMessage[]>();
     const parts: LogWrite[] = [];
     const pending: PendingWrite[] = [];
@@ -204,6 +217,7 @@ export class MultiRaft implements GroupHost {
     }
     for (const [peer, frame] of outgoing) this.#options.transport.send(peer, frame);
     if (parts.length > 0) this.#write(parts, pending);
+    this.#deferTicks();
   }
 
   #write(parts: readonly LogWrite[], pending: readonly PendingWrite[]): void {
@@ -259,6 +273,7 @@ export class MultiRaft implements GroupHost {
         this.#failAll(new MetaError('REMOVED', `${message} ${exception}`));
       },
       disconnected: (peer) => {
+        this.#ticker?.catchUp(); // earlier ticks must not count toward the shortened election timeout
         for (const group of this.#groups.values()) group.peerDisconnected(peer);
       },
       unreachable: (peer) => {

@@ -268,11 +268,17 @@ export class RaftGroup<Result> implements Replication<Result> {
 
   /**
    * Whether the turn after a tick can be skipped. That is the case if the leader is unchanged, and no calls or messages
-   * are pending.
+   * are pending, other than reads that wait for the next heartbeats.
    */
   get isQuiet(): boolean {
     const { leader, hasMessages } = this.#raft;
-    return leader !== undefined && leader === this.#knownLeader && !hasMessages && this.#isIdle;
+    const isIdle = this.waitingProposals === 0 && this.#reads.isQuiet && this.#transfer.isIdle;
+    return leader !== undefined && leader === this.#knownLeader && !hasMessages && isIdle;
+  }
+
+  /** The number of upcoming ticks that can be delivered late. */
+  get quietTicks(): number {
+    return this.isQuiet ? this.#raft.quietTicks : 0;
   }
 
   tick(nowMs: number): void {

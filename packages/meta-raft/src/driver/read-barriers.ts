@@ -64,6 +64,11 @@ export class ReadBarriers {
     );
   }
 
+  /** Whether all pending reads, if any, only wait for the next heartbeats. */
+  get isQuiet(): boolean {
+    return this.#waiting.length === 0 && this.#confirmed.length === 0 && !this.#hasNewDeferred;
+  }
+
   enqueue(call: Call<void>, pace: ReadPace = 'at once'): void {
     if (this.#waiting.length + this.#deferred.length >= this.#max) {
       call.reject(new MetaError('OVERLOADED', `${this.#max} reads are already pending. Retry later.`));

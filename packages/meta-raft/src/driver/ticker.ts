@@ -5,6 +5,8 @@
 //
 // After rest(), the ticker has no timer until wake(). It keeps its schedule, and the idle time does not count as a
 // stall.
+//
+// After defer(), some ticks get no timer of their own. They are delivered late: by catchUp(), or before the next tick.
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 
@@ -12,13 +14,20 @@ export interface TickerOptions {
   readonly clock: Clock;
   readonly tickMs: number;
   readonly tick: () => void;
+  /** Called in place of `tick` for a deferred tick. */
+  readonly deferredTick: () => void;
   /** Called after an event-loop stall. */
   readonly stalled: (gapMs: number) => void;
 }
 
 export class Ticker {
   readonly #options: TickerOptions;
+  /** When the next undelivered tick is due. */
   #dueMs: number;
+  /** The number of ticks from `#dueMs` on that come before the timer. */
+  #deferred = 0;
+  /** Whether a tick was delivered since the timer was last moved. This limits how often a busy node moves it. */
+  #hasTicked = true;
   #timer: Timer | undefined;
   #state: 'running' | 'resting' | 'stopped' = 'running';
 
@@ -37,6 +46,7 @@ export class Ticker {
   rest(): void {
     if (this.#state !== 'running') return;
     this.#state = 'resting';
+    this.#deferred = 0;
     this.#timer?.cancel();
   }
 
@@ -48,6 +58,31 @@ export class Ticker {
     else this.#arm();
   }
 
+  /** Sets the timer to the tick after the next `ticks`, which must have no effect other than being counted. */
+  defer(ticks: number): void {
+    if (this.#state !== 'running' || ticks === this.#deferred) return;
+    const nowMs = this.#options.clock.now();
+    if (ticks > this.#deferred && (!this.#hasTicked || nowMs >= this.#dueMs)) return;
+    this.#hasTicked = false;
+    this.#deferred = ticks;
+    this.#timer?.cancel();
+    this.#wait(nowMs);
+  }
+
+  /** Delivers the deferred ticks whose time has passed. */
+  catchUp(): void {
+    if (this.#deferred > 0 && this.#state === 'running') this.#deliverDeferred(this.#options.clock.now());
+  }
+
+  #deliverDeferred(untilMs: number): void {
+    while (this.#deferred > 0 && this.#dueMs <= untilMs) {
+      this.#deferred--;
+      this.#dueMs += this.#options.tickMs;
+      this.#hasTicked = true;
+      this.#options.deferredTick();
+    }
+  }
+
   #arm(): void {
     const { clock, tickMs } = this.#options;
     const nowMs = clock.now();
@@ -57,11 +92,14 @@ export class Ticker {
   }
 
   #wait(nowMs: number): void {
-    this.#timer = this.#options.clock.setTimer(this.#dueMs - nowMs, () => this.#fire());
+    const { clock, tickMs } = this.#options;
+    this.#timer = clock.setTimer(this.#dueMs + this.#deferred * tickMs - nowMs, () => this.#fire());
   }
 
   #fire(): void {
     const { clock, tickMs, stalled } = this.#options;
+    this.#deliverDeferred(Number.POSITIVE_INFINITY);
+    this.#hasTicked = true;
     const lateMs = clock.now() - this.#dueMs;
     this.#arm();
     if (lateMs < tickMs) {

@@ -36,6 +36,22 @@ it('a stall resets only the leases that may have missed a renewal', async () => 
   expect(clock.pendingTimers).toBe(0);
 });
 
+it('a check is urgent only if a lease is about to expire', async () => {
+  const clock = new ManualClock();
+  const checks: string[] = [];
+  const deadlines = new LeaseDeadlines({
+    clock,
+    expire: async ({ id }) => deadlines.removed(id),
+    confirm: async (check) => void checks.push(`${check} at ${clock.now()}`),
+  });
+  deadlines.lead(1, [lease('a', 2_200)]);
+  await clock.advanceAndSettle(1_000);
+  deadlines.keepAlive('a');
+  await clock.advanceAndSettle(5_000);
+  const routine = [500, 1000, 1500, 2000, 2200].map((ms) => `routine at ${ms}`);
+  expect(checks).toEqual([...routine, 'urgent at 2700', 'urgent at 3200']);
+});
+
 it('permanently late checks extend an unrenewed lease only a limited number of times', async () => {
   const clock = new ManualClock();
   const expired: string[] = [];

@@ -12,9 +12,10 @@ export interface LeaseDeadlinesDeps {
   readonly expire: (lease: LeaseRecord, term: number) => Promise<void>;
   /**
    * Resolves once this node's leadership has been confirmed again, and earlier keep-alives have been processed. Absent
-   * if no other node could be leader.
+   * if no other node could be leader. A `routine` check may wait for the next heartbeats, because no lease is about to
+   * expire.
    */
-  readonly confirm?: () => Promise<void>;
+  readonly confirm?: (check: 'routine' | 'urgent') => Promise<void>;
   /** Called when leases were reset to their full TTL after a stall. */
   readonly onStall?: (standstillMs: number, leases: number) => void;
 }
@@ -163,6 +164,13 @@ export class LeaseDeadlines {
     this.#timer = { dueMs, timer: this.#deps.clock.setTimer(dueMs - nowMs, () => this.#onTimer(dueMs)) };
   }
 
+  #isAnyDueBy(ms: number): boolean {
+    if ((this.#due.peek()?.deadlineMs ?? Number.POSITIVE_INFINITY) > ms) return false;
+    // The entry may be stale, because a renewal does not move it.
+    for (const { deadlineMs } of this.#countdowns.values()) if (deadlineMs <= ms) return true;
+    return false;
+  }
+
   #onTimer(dueMs: number): void {
     this.#timer = undefined;
     const { clock, confirm } = this.#deps;
@@ -173,7 +181,7 @@ export class LeaseDeadlines {
       this.#confirmed(check.dueMs, startedMs);
       return;
     }
-    confirm().then(
+    confirm(this.#isAnyDueBy(startedMs + CHECK_INTERVAL_MS) ? 'urgent' : 'routine').then(
       () => {
         if (this.#check === check) this.#confirmed(check.dueMs, startedMs);
       },

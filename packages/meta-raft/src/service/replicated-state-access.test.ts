@@ -67,6 +67,7 @@ describe('a follower', () => {
       prng: createPrng(1),
       logger: nullLogger,
       requestTimeoutMs: 10_000,
+      heartbeatMs: 100,
     });
   });
 
@@ -145,6 +146,7 @@ it('a leader whose clock is ahead does not evict deduplication records', async (
       logger: nullLogger,
       leader: { propose: never, keepLeaseAlive: never, leaseRemaining: never },
       requestTimeoutMs: 10_000,
+      heartbeatMs: 100,
     });
   };
   const introduction: CommandBody = { kind: 'transact', when: [], then: [], otherwise: [] };

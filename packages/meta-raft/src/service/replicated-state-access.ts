@@ -46,6 +46,9 @@ export interface LeaderCalls {
   leaseRemaining(leader: number, id: LeaseId): Promise<{ readonly remainingMs: number }>;
 }
 
+/** With a longer heartbeat interval, a lease check that waits for the heartbeats could be mistaken for a stall. */
+const HEARTBEAT_MS_MAX = 150;
+
 export interface ReplicatedStateAccessDeps {
   readonly replication: Replication<CommandResult>;
   readonly machine: MetaStateMachine;
@@ -55,6 +58,7 @@ export interface ReplicatedStateAccessDeps {
   readonly logger: Logger;
   /** The timeout for a call including retries. */
   readonly requestTimeoutMs: number;
+  readonly heartbeatMs: number;
   readonly metrics?: CallMetrics;
 }
 
@@ -77,14 +81,15 @@ export class ReplicatedStateAccess implements StateAccess {
 
   constructor(deps: ReplicatedStateAccessDeps) {
     this.#deps = deps;
-    const { machine, replication, clock } = deps;
+    const { machine, replication, clock, heartbeatMs } = deps;
     this.#revision = new Watermark(machine.state.versions.revision);
     this.#time = new LogTime(clock);
     this.#leases = new LeaseDeadlines({
       clock,
       expire: (lease, term) => this.#expire(lease, term),
-      confirm: async () => {
-        await replication.readBarrier();
+      confirm: async (check) => {
+        const mayWait = check === 'routine' && heartbeatMs <= HEARTBEAT_MS_MAX;
+        await replication.readBarrier({ pace: mayWait ? 'with heartbeats' : 'at once' });
         // Keep-alives may have been waiting for the same heartbeat response. Let them renew their leases before any
         // lease is expired.
         await new Promise<void>((resolve) => clock.setImmediate(resolve));

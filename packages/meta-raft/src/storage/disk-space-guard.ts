@@ -134,9 +134,10 @@ export class SpaceGuard {
 
   #arm(delayMs: number): void {
     if (this.#state === 'stopped') return;
-    this.#timer = this.#deps.clock.setTimer(delayMs, () => {
+    const check = (): void => {
       this.#checking = this.#checkAndHold().then(async () => this.#arm(await this.#nextCheckMs()));
-    });
+    };
+    this.#timer = this.#deps.clock.setTimer(delayMs, check, 'aligned');
   }
 
   async #nextCheckMs(): Promise<number> {

@@ -162,10 +162,11 @@ export class PeerConnectionPool {
 
   /** Starts checking for unreachable peers every CHECK_MS. */
   monitor(): void {
-    this.#timer = this.#deps.clock.setTimer(CHECK_MS, () => {
+    const check = (): void => {
       this.monitor();
       this.#check();
-    });
+    };
+    this.#timer = this.#deps.clock.setTimer(CHECK_MS, check, 'aligned');
   }
 
   #check(): void {

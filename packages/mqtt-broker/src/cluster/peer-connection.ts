@@ -435,14 +435,16 @@ export class PeerConnection {
   }
 
   #armHeartbeat(): void {
-    this.#heartbeatTimer = this.#deps.clock.setTimer(HEARTBEAT_MS, () => {
-      this.#armHeartbeat();
-      const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastHeartbeatMs > HEARTBEAT_MS;
-      if (isDue) this.#sendHeartbeat(); // otherwise one was sent with a response
-      this.#updateReachability();
-      this.#updateConsuming();
-      this.#recordRead();
-    });
+    this.#heartbeatTimer = this.#deps.clock.setTimer(HEARTBEAT_MS, () => this.#onHeartbeatTimer(), 'aligned');
+  }
+
+  #onHeartbeatTimer(): void {
+    this.#armHeartbeat();
+    const isDue = this.#isYounger || this.#deps.clock.now() - this.#lastHeartbeatMs > HEARTBEAT_MS;
+    if (isDue) this.#sendHeartbeat(); // otherwise one was sent with a response
+    this.#updateReachability();
+    this.#updateConsuming();
+    this.#recordRead();
   }
 
   #recordRead(): void {

@@ -79,7 +79,7 @@ function fallbackClock(
       return isSet(ms, fallbackMs) ? ms : fallbackMs;
     },
     steps: clock.steps,
-    setTimer: (delayMs, fire) => clock.setTimer(delayMs, fire),
+    setTimer: (delayMs, fire, timing) => clock.setTimer(delayMs, fire, timing),
     setImmediate: (fire) => clock.setImmediate(fire),
   };
 }

@@ -362,9 +362,10 @@ export class CursorCommitter {
 
   #armInterval(): void {
     if (this.#state !== 'open') return;
-    this.#intervalTimer = this.#deps.clock.setTimer(this.#deps.options.cursorCommitIntervalMs, () => {
+    const fire = (): void => {
       this.#onInterval = this.#owners.onInterval().then(() => this.#armInterval());
-    });
+    };
+    this.#intervalTimer = this.#deps.clock.setTimer(this.#deps.options.cursorCommitIntervalMs, fire, 'aligned');
   }
 
   #armTrim(): void {

@@ -115,7 +115,7 @@ export class SilenceMonitor {
   #tick(): void {
     const { clock, nextSecond } = this.#deps;
     const { table } = this;
-    this.#timer = clock.setTimer(1000, () => this.#tick());
+    this.#timer = clock.setTimer(1000, () => this.#tick(), 'aligned');
     const [before, nowMs, wallMs] = [this.#tickedAt, clock.now(), clock.wallTime()];
     this.#tickedAt = { nowMs, wallMs };
     const isUnknown = [...this.#polls.values()].some(({ knownUntil }) => this.#now - knownUntil > TIMES.unknown);

@@ -9,7 +9,7 @@
 
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
-import { type KeyValue, LeaseRenewer, type MetaClient } from '@robustmq/meta-raft/client';
+import { type KeyValue, LeaseRenewer, type MetaClient, type RangeResult } from '@robustmq/meta-raft/client';
 import { BrokerPort, type ClusterPlace } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
 import { brokersBind, type Config, formatAddress, limitedSignal, listenError, listNodes } from '@robustmq/node-runtime';
@@ -21,6 +21,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { StandbyReason } from './election-attempt.js';
 import { listenerBinds } from './listener-binds.js';
+import { WatchedRead } from './watched-read.js';
 
 const JOIN_PREFIX = 'mqtt/broker-arriving/';
 const LEASE_MS = 10_000;
@@ -144,10 +145,12 @@ export class ClusterJoin implements AsyncDisposable {
     const { clock, log, config } = this.#node;
     const { signal } = this.#closing;
     const warned = new Set<number>();
+    using joining = new WatchedRead<RangeResult>([JOIN_PREFIX], { meta, clock });
+    const read = () => meta.range({ prefix: JOIN_PREFIX }, { signal, consistency: 'serializable' });
     while (!signal.aborted) {
       try {
         if (!this.#isComplete && this.#status && this.#lease.id === undefined) await this.#write(this.#status, signal);
-        const { kvs } = await meta.range({ prefix: JOIN_PREFIX }, { signal, consistency: 'serializable' });
+        const { kvs } = await joining.get(read, signal);
         for (const { node, misses } of kvs.map(decodeJoinRecord)) {
           if (warned.has(node) || !misses.includes(config.node_id)) continue;
           warned.add(node);
@@ -157,7 +160,7 @@ export class ClusterJoin implements AsyncDisposable {
       } catch (error) {
         log.debug(`the joining brokers could not be checked: ${errorMessage(error)}`);
       }
-      await pause(clock, POLL_MS, signal);
+      await pause(clock, POLL_MS, signal, 'aligned');
     }
   }
 

@@ -8,10 +8,11 @@
 // count of segments, to its own key, so that the other nodes learn it without a further read.
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
-import { type Config, limitedSignal, listNodes } from '@robustmq/node-runtime';
+import { type Config, limitedSignal, listNodes, NODE_KEY_PREFIX } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
+import { WatchedRead } from './watched-read.js';
 
 export const EXPECTED_NODES = 'expected-nodes/';
 
@@ -33,6 +34,12 @@ interface Expectation {
   readonly roles: readonly unknown[];
   readonly silentSince?: number | undefined;
   readonly underReplicated?: number | undefined;
+}
+
+interface StoredNodes {
+  readonly registered: ReadonlySet<number>;
+  /** The keys below EXPECTED_NODES. */
+  readonly kvs: readonly KeyValue[];
 }
 
 interface UnreachableNodesDeps {
@@ -72,17 +79,27 @@ export class UnreachableNodes {
 
   /** Records which nodes go silent and which return, until the signal aborts. */
   async follow(signal: AbortSignal): Promise<void> {
+    using stored = new WatchedRead<StoredNodes>([NODE_KEY_PREFIX, EXPECTED_NODES], this.#deps);
+    const read = (limit: AbortSignal) => stored.get(() => this.#read(limit), limit);
     while (!signal.aborted) {
-      await this.list(BACKGROUND_POLL_MS_MAX, signal);
-      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal);
+      await this.#list(read, BACKGROUND_POLL_MS_MAX, signal);
+      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal, 'aligned');
     }
   }
 
   /** The silent nodes, sorted by id. Returns the last result while the metadata is unavailable. */
-  async list(afterMs = POLL_MS_MAX, signal?: AbortSignal): Promise<readonly UnreachableNode[]> {
+  list(afterMs = POLL_MS_MAX, signal?: AbortSignal): Promise<readonly UnreachableNode[]> {
+    return this.#list((limit) => this.#read(limit), afterMs, signal);
+  }
+
+  async #list(
+    read: (limit: AbortSignal) => Promise<StoredNodes>,
+    afterMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly UnreachableNode[]> {
     const limit = limitedSignal({ afterMs, clock: this.#deps.clock, signal });
     try {
-      await this.#poll(limit.signal);
+      await this.#poll(await read(limit.signal), limit.signal);
     } catch {
       // The health check reports that the metadata is unavailable.
     } finally {
@@ -113,10 +130,15 @@ export class UnreachableNodes {
     limit.end();
   }
 
-  async #poll(signal: AbortSignal): Promise<void> {
-    const { meta, clock, log, onPoll } = this.#deps;
+  async #read(signal: AbortSignal): Promise<StoredNodes> {
+    const { meta } = this.#deps;
     const registered = new Set((await listNodes(meta, { signal })).map(({ nodeId }) => nodeId));
     const { kvs } = await meta.range({ prefix: EXPECTED_NODES }, { signal });
+    return { registered, kvs };
+  }
+
+  async #poll({ registered, kvs }: StoredNodes, signal: AbortSignal): Promise<void> {
+    const { meta, clock, log, onPoll } = this.#deps;
     const silent: (Pick<UnreachableNode, 'node' | 'roles'> & { readonly sinceMs: number })[] = [];
     let underReplicatedSegments = 0;
     for (const entry of kvs) {

@@ -50,7 +50,7 @@ export function promoteNewClients(clock: Clock, clients: () => number, signal: A
     const pace = now > before ? 'busy' : 'idle';
     if (now - before >= CLIENT_BATCH_SIZE) collect({ type: 'minor' });
     if (now < before || now - before >= CLIENT_BATCH_SIZE) before = now;
-    clock.setTimer(POLL_INTERVAL_MS[pace], poll);
+    clock.setTimer(POLL_INTERVAL_MS[pace], poll, 'aligned');
   };
   clock.setTimer(POLL_INTERVAL_MS.idle, poll);
 }

@@ -60,7 +60,7 @@ export function releaseIdleMemory(clock: Clock, signal: AbortSignal, heap = proc
     growIn(steady && heap.usedBytes() < SMALL_HEAP_BYTES ? 'small steps' : 'large steps');
     if (steady && heap.young().residentBytes > RELEASE_BYTES_MIN) heap.collectYoung();
     before = heap.young().usedBytes;
-    clock.setTimer(POLL_INTERVAL_MS, poll);
+    clock.setTimer(POLL_INTERVAL_MS, poll, 'aligned');
   };
   clock.setTimer(POLL_INTERVAL_MS, poll);
   heap.onCollected(() => {

@@ -1,11 +1,19 @@
 // Keeps the addresses of the cluster's nodes, and sends a request to one of them.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { type Config, limitedSignal, listNodes, type NodeRecord, RuntimeError } from '@robustmq/node-runtime';
+import {
+  type Config,
+  limitedSignal,
+  listNodes,
+  NODE_KEY_PREFIX,
+  type NodeRecord,
+  RuntimeError,
+} from '@robustmq/node-runtime';
 import { type BrokerOrder, type NodeAnswers, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { RpcTls } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
+import { WatchedRead } from '../broker-election/watched-read.js';
 
 export interface MissingNode {
   readonly node: number;
@@ -68,10 +76,12 @@ export class ClusterNodes {
    * unreachable. Calls `onPoll` after each poll.
    */
   async follow(signal: AbortSignal, onPoll: (nodes: readonly KnownNode[]) => void = () => {}): Promise<void> {
+    const { meta, clock } = this.#deps;
+    using stored = meta && new WatchedRead<NodeRecord[]>([NODE_KEY_PREFIX], { meta, clock });
     while (!signal.aborted) {
-      await this.list();
+      if (meta) await this.#read(meta, stored);
       onPoll(this.#registered);
-      await pause(this.#deps.clock, POLL_INTERVAL_MS, signal);
+      await pause(clock, POLL_INTERVAL_MS, signal, 'aligned');
     }
   }
 
@@ -114,10 +124,11 @@ export class ClusterNodes {
   }
 
   /** Never rejects. */
-  async #read(meta: MetaClient): Promise<readonly KnownNode[]> {
+  async #read(meta: MetaClient, stored?: WatchedRead<NodeRecord[]>): Promise<readonly KnownNode[]> {
     const { clock } = this.#deps;
     const limit = limitedSignal({ afterMs: LIST_MS_MAX, clock });
-    const nodes = await listNodes(meta, { signal: limit.signal }).catch(() => undefined);
+    const read = () => listNodes(meta, { signal: limit.signal });
+    const nodes = await (stored?.get(read, limit.signal) ?? read()).catch(() => undefined);
     limit.end();
     this.#unavailableMs = nodes === undefined ? clock.now() : Number.NEGATIVE_INFINITY;
     if (nodes === undefined) return this.#registered;

@@ -94,7 +94,7 @@ export class RecoveryRequestWatch implements Disposable {
       const exists = await deps.disk.exists(requestPath(dataPath)).catch(() => false);
       if (this.#isOver) return;
       if (exists) this.#controller.abort();
-      else this.#timer = deps.clock.setTimer(POLL_INTERVAL_MS, () => void poll());
+      else this.#timer = deps.clock.setTimer(POLL_INTERVAL_MS, () => void poll(), 'aligned');
     };
     void poll();
   }

@@ -223,7 +223,8 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
     hadQueues = hasQueues;
   };
   const poll = async (signal: AbortSignal) => {
-    for (; !signal.aborted; await pause(clock, 1000, signal)) if (broker.streams.status.pending) await setStreams();
+    for (; !signal.aborted; await pause(clock, 1000, signal, 'aligned'))
+      if (broker.streams.status.pending) await setStreams();
   };
   if (claim.join) poll(AbortSignal.any([claim.lost, context.stopSignal])).catch(() => {}); // a reload reports it
   return async (next: Config): Promise<void> => {

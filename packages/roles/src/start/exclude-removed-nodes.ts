@@ -28,6 +28,6 @@ export async function followRemovedNodes(
       const outcome = await leaveJournalNodeOut(meta, node).catch(() => 'not asked');
       if (outcome === 'left out') excluded.add(node);
     }
-    await pause(clock, POLL_INTERVAL_MS, signal);
+    await pause(clock, POLL_INTERVAL_MS, signal, 'aligned');
   }
 }

@@ -3,6 +3,7 @@
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
+import { idleHeartbeatTicksOf } from '../../core/config.js';
 import type { NodeId } from '../../core/types.js';
 import type { GroupName } from '../../driver/group-id.js';
 import type { NodeSettings } from './sim-node.js';
@@ -15,8 +16,7 @@ export function randomSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSet
     founders: prng.chance(0.3) ? ids.slice(0, 3) : ids,
     tickMs: 50,
     core: {
-      electionTicks: prng.pick([6, 12, 12]),
-      heartbeatTicks: 2,
+      ...timingOf(prng.pick([6, 12, 12])),
       appendBytesMax: prng.pick([1, 500, 256 * KiB]),
       inflight: { messagesMax: prng.pick([1, 3, 64]), bytesMax: prng.pick([200, 4 * MiB]) },
       uncommittedBytesMax: prng.pick([2 * KiB, 32 * MiB]),
@@ -50,4 +50,8 @@ export function randomSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSet
 export function randomGroups(prng: Prng): Pick<NodeSettings, 'groups' | 'judged'> {
   const groups: readonly GroupName[] = prng.chance(0.4) ? ['metadata', 'mqtt', 'offset'] : ['metadata'];
   return { groups, judged: prng.pick(groups) };
+}
+
+function timingOf(electionTicks: number) {
+  return { electionTicks, heartbeatTicks: 2, idleHeartbeatTicks: idleHeartbeatTicksOf(2, electionTicks) };
 }

@@ -301,6 +301,7 @@ export class SimNode {
       prng: prng.fork('access'),
       logger: nullLogger,
       requestTimeoutMs,
+      heartbeatMs: settings.tickMs * settings.core.heartbeatTicks,
     });
     new HistoryCompactor(settings.history, {
       replication: group,
