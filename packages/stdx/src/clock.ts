@@ -190,7 +190,7 @@ export class ManualClock implements Clock {
     this.steps.check();
   }
 
-  setTimer(delayMs: number, fire: () => void): Timer {
+  setTimer(delayMs: number, fire: () => void, _timing?: 'aligned'): Timer {
     const timer: PendingTimer = {
       dueMs: this.#nowMs + Math.max(0, delayMs),
       order: this.#order++,

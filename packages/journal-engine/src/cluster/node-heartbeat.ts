@@ -17,6 +17,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
+import type { NodeView } from '../model/replica-placement.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import { KeyWatch } from './metadata-prefix-watch.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
@@ -78,8 +79,8 @@ export class NodeHeartbeat {
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
   readonly #watches: readonly KeyWatch[];
   #rounds = 0;
-  /** The revision of the metadata at the start of the last complete poll. */
-  #polledRevision: number | undefined;
+  /** The revision of the metadata at the start of the last complete poll, and the node list that it read. */
+  #polled: { readonly revision: number; readonly nodes: readonly NodeView[] } | undefined;
   readonly #ended = new AbortController();
   #audits = false;
   readonly #runningTasks = new Set<string>();
@@ -210,14 +211,16 @@ export class NodeHeartbeat {
    * (#watches), and every action is a transaction.
    */
   async #poll(): Promise<void> {
-    const { revision, kvs } = await this.#deps.meta.range({ key: JOURNAL_KEYS.auditor }, LOCAL_READ);
-    const isUnchanged = revision === this.#polledRevision;
-    const [audits] = await Promise.all([
+    const { meta, directory } = this.#deps;
+    const { revision, kvs } = await meta.range({ key: JOURNAL_KEYS.auditor }, LOCAL_READ);
+    // A concurrent load may have replaced the node list with an older one.
+    const isUnchanged = revision === this.#polled?.revision && directory.known === this.#polled.nodes;
+    const [audits, , nodes] = await Promise.all([
       this.#holdsAuditorKey(kvs[0]),
       isUnchanged || this.#pollTakeovers(),
-      isUnchanged || this.#deps.directory.load(LOCAL_READ),
+      isUnchanged ? directory.known : directory.load(LOCAL_READ),
     ]);
-    this.#polledRevision = revision;
+    this.#polled = { revision, nodes };
     if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
