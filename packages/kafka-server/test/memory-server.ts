@@ -117,7 +117,18 @@ export class MemoryClient implements ClientTransport {
           .flatMap((batch) => batch.records)
           .filter(({ offset }) => offset >= (offsets[partition.partitionIndex] ?? 0));
         const marker = batches.find(({ isControl }) => isControl)?.records[0]?.offset;
-        return { ...partition, batches, records, marker, offsets: records.map(({ offset }) => offset) };
+        const { partitionIndex, errorCode, highWatermark, lastStableOffset, logStartOffset } = partition;
+        return {
+          partitionIndex,
+          errorCode,
+          highWatermark,
+          lastStableOffset,
+          logStartOffset,
+          batches,
+          records,
+          marker,
+          offsets: records.map(({ offset }) => offset),
+        };
       });
   }
 

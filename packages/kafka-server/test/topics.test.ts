@@ -158,6 +158,19 @@ describe('Fetch', () => {
     expect((await client.fetch(2)).offsets).toEqual([2]);
   });
 
+  it('sends the records before a page that cannot be read', async () => {
+    await using server = await startMemoryServer();
+    await server.publish(devices(2), 'x'.repeat(300_000));
+    const { storage } = server.mqtt;
+    const read = storage.read.bind(storage);
+    jest
+      .spyOn(storage, 'read')
+      .mockImplementation((shard, options) =>
+        options.from === 0 ? read(shard, options) : Promise.reject(new StorageError('UNAVAILABLE', 'no disk')),
+      );
+    expect(await server.connect().fetch(0)).toMatchObject({ errorCode: 0, offsets: [0], marker: undefined });
+  });
+
   it('skips lost messages', async () => {
     await using server = await startMemoryServer();
     await server.publish(devices(3));
@@ -170,7 +183,7 @@ describe('Fetch', () => {
     const clock = new ManualClock();
     await using server = await startMemoryServer({
       clock,
-      storage: new MemoryShardStorage({ clock, firstOffset: 2 ** 45 }),
+      storage: new MemoryShardStorage({ clock, firstOffset: (2 ** 45) as Offset }),
     });
     await server.publish(['sensors/1']);
     expect((await server.connect().fetch(2 ** 45)).offsets).toEqual([2 ** 45]);
@@ -304,7 +317,7 @@ describe('the other APIs', () => {
     expect(await names(client)).toEqual(['renamed', 'secret']);
   });
 
-  it('describe the retention of a topic, and no log directories', async () => {
+  it('describe the retention of a topic, and an empty log directory', async () => {
     await using server = await startMemoryServer();
     const client = server.connect();
     const resources = [
@@ -315,7 +328,7 @@ describe('the other APIs', () => {
       { configs: [{ value: '-1' }, { name: 'retention.ms', value: '86400000' }] },
       { errorCode: 0, configs: [] },
     ]);
-    expect((await client.request(DescribeLogDirs, { topics: null })).results).toEqual([]);
+    expect((await client.request(DescribeLogDirs, { topics: null })).results).toMatchObject([{ topics: [] }]);
   });
 
   it('refuse to produce', async () => {

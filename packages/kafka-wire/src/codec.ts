@@ -10,6 +10,7 @@ import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { KafkaWireError } from './errors.js';
 import {
   type Decoding,
+  type Encoding,
   type Fields,
   type InputOf,
   int16,
@@ -59,6 +60,8 @@ export interface RequestHeader {
   readonly correlationId: number;
   readonly clientId: string | null;
 }
+
+type ResponseHeader = Pick<RequestHeader, 'version' | 'correlationId'>;
 
 /** Bounds the work for one request. It allows 64 partitions in each of 256 topics. */
 const REQUEST_ELEMENTS_MAX = 20_000;
@@ -112,12 +115,6 @@ export function decodeResponse<A extends AnyApi>(api: A, version: number, frame:
   });
 }
 
-function finishFrame(writer: ByteWriter): Buffer {
-  const frame = writer.finish();
-  frame.writeUInt32BE(frame.length - 4);
-  return frame;
-}
-
 export function encodeRequest<A extends AnyApi>(
   api: A,
   { version, correlationId, clientId }: Omit<RequestHeader, 'apiKey'>,
@@ -129,22 +126,30 @@ export function encodeRequest<A extends AnyApi>(
   CLIENT_ID.write({ writer, version, isFlexible: false }, clientId);
   if (to.isFlexible) writer.u8(0);
   api.request.write(to, body);
-  return finishFrame(writer);
+  const frame = writer.finish();
+  frame.writeUInt32BE(frame.length - 4);
+  return frame;
 }
 
-/** `sizeHint` is the expected size in bytes. It saves copying a large response while its buffer grows. */
-export function encodeResponse<A extends AnyApi>(
+/** Returns the frame in pieces, among which are the large byte arrays of the body. */
+export function encodeResponseChunks<A extends AnyApi>(
   api: A,
-  { version, correlationId, sizeHint }: Pick<RequestHeader, 'version' | 'correlationId'> & { sizeHint?: number | undefined },
+  { version, correlationId }: ResponseHeader,
   body: ResponseInput<A>,
-): Buffer {
-  const writer = new ByteWriter(sizeHint).u32(0);
-  const to = { writer, version, isFlexible: isFlexible(api, version) };
+): Buffer[] {
+  const writer = new ByteWriter().u32(0);
+  const to: Required<Encoding> = { writer, version, isFlexible: isFlexible(api, version), large: [] };
   int32.write(to, correlationId);
   if (to.isFlexible && api.key !== API_VERSIONS_KEY) writer.u8(0);
   api.response.write(to, body);
-  return finishFrame(writer);
+  const rest = writer.finish();
+  rest.writeUInt32BE(to.large.reduce((sum, { bytes }) => sum + bytes.length, rest.length - 4));
+  const chunks = to.large.flatMap(({ at, bytes }, n) => [rest.subarray(to.large[n - 1]?.at, at), bytes]);
+  return [...chunks, rest.subarray(to.large.at(-1)?.at)];
 }
+
+export const encodeResponse = <A extends AnyApi>(api: A, header: ResponseHeader, body: ResponseInput<A>): Buffer =>
+  Buffer.concat(encodeResponseChunks(api, header, body));
 
 /** Splits a byte stream into frames. Memory grows with the bytes received, not with the announced length. */
 export class FrameSplitter {

@@ -17,6 +17,7 @@ export {
   decodeResponse,
   encodeRequest,
   encodeResponse,
+  encodeResponseChunks,
   FrameSplitter,
   type RequestHeader,
   type RequestInput,

@@ -33,6 +33,8 @@ interface BatchOrigin {
 }
 
 const HEAD_BYTES = 61;
+/** Up to this size, a loop copies faster than a call of set(). */
+const SHORT_BYTES = 32;
 const OFFSET_DELTA_MAX = 2 ** 31 - 1;
 const NO_PRODUCER: BatchOrigin = { attributes: 0, producer: { id: -1n, epoch: -1 }, sequence: -1 };
 /** Transactional and control. */
@@ -172,7 +174,8 @@ export class RecordSetWriter {
     this.#varint(length);
     if (value === null) return;
     if (typeof value === 'string') this.#buffer.write(value, this.#length);
-    else this.#buffer.set(value, this.#length);
+    else if (length > SHORT_BYTES) this.#buffer.set(value, this.#length);
+    else for (let i = 0; i < length; i++) this.#buffer[this.#length + i] = value[i] as number;
     this.#length += length;
   }
 

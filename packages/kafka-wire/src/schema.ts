@@ -22,6 +22,8 @@ export interface Decoding extends Format {
 
 export interface Encoding extends Format {
   readonly writer: ByteWriter;
+  /** If present, large byte arrays are not copied. They are listed here, with their position in the writer. */
+  readonly large?: { readonly at: number; readonly bytes: Buffer }[];
 }
 
 /** `Value` is the result of decoding. `Input` is accepted for encoding, and may omit optional fields. */
@@ -150,6 +152,8 @@ export const string: Sized<string> = sized({
   },
 });
 
+const LARGE_BYTES = 16 * 1024;
+
 /** Decodes to a view of the message. Copy it to keep it. */
 export const bytes: Sized<Buffer> = sized<Buffer, Buffer>({
   fallback: Buffer.alloc(0),
@@ -157,7 +161,8 @@ export const bytes: Sized<Buffer> = sized<Buffer, Buffer>({
   readBody: ({ reader }, length) => reader.raw(length),
   write(to, value) {
     writeLength(to, 4, value.length);
-    to.writer.raw(value);
+    if (to.large === undefined || value.length < LARGE_BYTES) to.writer.raw(value);
+    else to.large.push({ at: to.writer.length, bytes: value });
   },
 });
 

@@ -36,8 +36,6 @@ export interface ApiHandler<A extends AnyApi = AnyApi> {
    * frame. An exception closes the connection, and undefined sends no response.
    */
   handle(request: RequestOf<A>, context: RequestContext): MaybePromise<ResponseInput<A> | undefined>;
-  /** Returns an upper bound on the encoded size of a response that may be large. */
-  sizeOf?(response: ResponseInput<A>): number;
 }
 
 type MaybePromise<Value> = Value | Promise<Value>;

@@ -7,7 +7,7 @@ import {
   decodeRequest,
   decodeRequestHeader,
   ErrorCode,
-  encodeResponse,
+  encodeResponseChunks,
   FrameSplitter,
   KafkaWireError,
   type RequestHeader,
@@ -144,7 +144,7 @@ export class KafkaConnection implements TransportReceiver {
     if (errorCode !== ErrorCode.NONE) return;
     const length = Buffer.alloc(4);
     length.writeUInt32BE(authBytes.length);
-    await this.#send(Buffer.concat([length, authBytes]));
+    await this.#send([Buffer.concat([length, authBytes])]);
   }
 
   async #onRequest(frame: Buffer): Promise<void> {
@@ -194,29 +194,23 @@ export class KafkaConnection implements TransportReceiver {
     const afterResponse = (callback: () => void): void => void callbacks.push(callback);
     try {
       const context = { client: this.#client, version: header.version, clientId, afterResponse };
-      // No variable holds the body, so that only the encoded response stays in memory while it is sent.
-      await Promise.resolve(handler.handle(decodeRequest(api, frame), context)).then((body) =>
-        body === undefined ? undefined : this.#respond(api, { ...header, sizeHint: handler.sizeOf?.(body) }, body),
-      );
+      const body = await handler.handle(decodeRequest(api, frame), context);
+      if (body !== undefined) await this.#respond(api, header, body);
     } finally {
       for (const callback of callbacks) callback();
     }
   }
 
-  #respond<A extends AnyApi>(
-    api: A,
-    header: Parameters<typeof encodeResponse>[1],
-    body: ResponseInput<A>,
-  ): Promise<void> {
+  #respond<A extends AnyApi>(api: A, header: RequestHeader, body: ResponseInput<A>): Promise<void> {
     this.#deps.stats.countResponse(api.name, body);
-    return this.#send(encodeResponse(api, header, body));
+    return this.#send(encodeResponseChunks(api, header, body));
   }
 
   /** Resolves when the bytes have left the process, or the connection has closed. */
-  async #send(bytes: Buffer): Promise<void> {
+  async #send(chunks: readonly Buffer[]): Promise<void> {
     const transport = this.#transport;
     if (this.#client.signal.aborted) return;
-    transport.write(bytes);
+    transport.writeAll(chunks);
     if (transport.pendingBytes === 0) return;
     this.#watchProgress(transport.unsentBytes, 0);
     await new Promise<void>((resolve) => {

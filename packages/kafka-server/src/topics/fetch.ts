@@ -70,10 +70,6 @@ export function fetchHandler(deps: FetchDeps): ApiHandler<typeof Fetch> {
       histories.set(context.client, history);
       return new PendingFetch(request, { context, history }, deps).run();
     },
-    sizeOf: ({ responses }) =>
-      responses
-        .flatMap(({ partitions }) => partitions)
-        .reduce((sum, { records }) => sum + 160 + (records?.length ?? 0), 32),
   };
 }
 
@@ -262,14 +258,21 @@ class PendingFetch {
     return Math.min(this.#request.maxBytes, this.#deps.limits.fetchBytesMax);
   }
 
-  async #read({ topic, partitions }: KnownTopic, cursor: PartitionCursor): Promise<Page | undefined> {
+  async #read({ topic, partitions, cursors }: KnownTopic, cursor: PartitionCursor): Promise<Page | undefined> {
     const { pages, topics } = this.#deps;
     try {
       return await pages.read(topic, cursor.position, partitions);
     } catch (error) {
       const bounds = await topics.bounds(topic).catch(() => undefined); // retention may have just deleted the offset
       const isDeleted = bounds !== undefined && cursor.position < bounds.start;
-      return this.#fail([cursor], isDeleted ? ErrorCode.OFFSET_OUT_OF_RANGE : topics.failed(topic, error));
+      const failed = isDeleted ? [cursor] : cursors;
+      // The collected records are still sent, or an unreadable page would also block the records before it.
+      for (const one of failed) one.isFull = true;
+      this.#isComplete = true;
+      return this.#fail(
+        failed.filter(({ records }) => records === 0),
+        isDeleted ? ErrorCode.OFFSET_OUT_OF_RANGE : topics.failed(topic, error),
+      );
     }
   }
 

@@ -26,7 +26,7 @@ const BYTES_MAX = 16 * MiB;
 const PAGES_MAX = 128;
 /** The cache is emptied after this long without a read. */
 const IDLE_MS = 5000;
-/** Node has four I/O threads, which appends need too. */
+/** Per stream, so that a hanging storage blocks no other. Node has four I/O threads, which appends need too. */
 const READS_MAX = 2;
 
 export class PageCache {
@@ -36,9 +36,8 @@ export class PageCache {
   /** Newest first. */
   #pages: Page[] = [];
   readonly #reads = new Map<string, Promise<Page>>();
-  /** Each connection has at most one entry. */
-  readonly #waiting: (() => void)[] = [];
-  #reading = 0;
+  /** By stream. Each connection waits for at most one read. */
+  readonly #queues = new Map<string, { reading: number; readonly waiting: (() => void)[] }>();
   #idle: Timer | undefined;
 
   constructor({ streams, clock, stats }: { streams: StreamReader; clock: Clock; stats: KafkaStats }) {
@@ -67,13 +66,15 @@ export class PageCache {
   }
 
   async #readInTurn(topic: Topic, from: number, partitions: number): Promise<Page> {
-    if (this.#reading < READS_MAX) this.#reading++;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    const queue = this.#queues.get(topic.id) ?? { reading: 0, waiting: [] };
+    this.#queues.set(topic.id, queue);
+    if (queue.reading < READS_MAX) queue.reading++;
+    else await new Promise<void>((resolve) => queue.waiting.push(resolve));
     try {
       return this.#cached(topic, from) ?? this.#keep(await this.#load(topic, from), partitions);
     } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#reading--;
+      const next = queue.waiting.shift();
+      if (next === undefined) queue.reading--;
       else next();
     }
   }
@@ -94,7 +95,7 @@ export class PageCache {
   }
 
   #keep(page: Page, partitions: number): Page {
-    // With one partition, usually nobody else needs the previous page. Dropping it early halves the cost of collection.
+    // With one partition, usually nobody else needs the previous page. Dropped early, it stays out of the old generation.
     const isPassed = ({ stream, next }: Page): boolean =>
       partitions === 1 && stream === page.stream && next === page.from;
     let bytes = 0;

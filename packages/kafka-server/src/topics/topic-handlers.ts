@@ -27,7 +27,8 @@ export const topicHandlers = (deps: TopicHandlerDeps): ApiHandler[] => [
   handlerOf(Metadata, (request, context) => metadata(request, context, deps)),
   handlerOf(ListOffsets, (request, { client }) => listOffsets(request, client, deps)),
   handlerOf(DescribeConfigs, (request, { client }) => describeConfigs(request, client, deps)),
-  handlerOf(DescribeLogDirs, () => ({ results: [] })), // some consoles fail without it
+  // Some consoles need this API. The Java client reports a response without any directory as an authorization failure.
+  handlerOf(DescribeLogDirs, () => ({ results: [{ errorCode: ErrorCode.NONE, logDir: 'streams', topics: [] }] })),
   // librdkafka fetches only from a broker that advertises Produce.
   handlerOf(Produce, refuseProduce),
   // The Java producer shows the error of Produce only if this request succeeds.
