@@ -114,6 +114,7 @@ const LONG_TESTS = {
     'test/dashboard-login',
     'test/dashboard-rewind',
     'test/dashboard-openapi',
+    'test/operation-table',
     'test/access-commands',
     'test/command-table',
     'test/dashboard-clients',

@@ -149,7 +149,7 @@ const ofNode = (output: object = { message }) => ({ input: { nodeId: 2 }, output
 const ofBridge = { input: { name: 'cloud' }, output: { message } };
 const member = { input: { nodeId: 4, address: 'node4:1228' }, output: { message } };
 
-/** Their effects are tested in node-removal.test.ts, api-tokens.test.ts and end to end. */
+/** The effects are tested in node-removal.test.ts, api-tokens.test.ts and end to end. */
 const CLUSTER: Samples = {
   listBridges: { input: {} },
   retryBridge: ofBridge,

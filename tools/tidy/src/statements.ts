@@ -6,7 +6,7 @@ import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-fil
 /** A backstop for the number of values that an index.ts exports. Types are not limited. */
 const EXPORTS_MAX = 100;
 /** Exempt, because it exports a schema for each request and response of an API. */
-const API = /\/api-schemas\/index\.ts$/;
+const API = /\/api-schemas\/(v2\/)?index\.ts$/;
 
 const USE_AT = 'use at(list, index) of @robustmq/stdx/at, which asserts what a cast only hopes';
 /** Boilerplate comments, which do not count as a reason. */

@@ -18,8 +18,10 @@ export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
   schemas,
   errorSchema: schemas.ProblemDetails,
   formatError: (problem) => problem,
-  notFoundHint: () =>
-    `${API_V2}/openapi.json lists the routes. Write a / in an id as %2F. If a proxy decodes the path, pass the id in the query: /clients/-?clientId=ID.`,
+  notFoundHint: (routes) => {
+    const resources = [...new Set(routes.map(({ path }) => path.split('/')[1]))].sort().join(', ');
+    return `Write a / in an id as %2F. If a proxy decodes the path, pass the id in the query: /clients/-?clientId=ID. The resources under ${API_V2} are: ${resources}.`;
+  },
   readInput,
 });
 

@@ -52,7 +52,7 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
     return address;
   };
 
-  /** Each token is throttled like one user, so a revoked token in a busy script locks out no other. Errors: as below. */
+  /** Each token is throttled like one user, so a revoked token in a busy script locks out no other. */
   const checkToken = async (token: string, request: IncomingMessage): Promise<Identity> => {
     const account = { name: `token ${hashOfToken(token)}`, password: '' };
     const identity = await throttle.attempt(safeAddress(request), account, () => logins().identityOfToken(token));
