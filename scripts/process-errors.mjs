@@ -27,6 +27,9 @@ const TODO = {
   BACKUP_FAILED: 'Correct the cause, then run the command again. Earlier backups are unchanged.',
   BACKUP_DAMAGED: 'Use another backup from `backup list`. If the cluster still runs, create a new one.',
   INTERRUPTED: 'None.',
+  ACCESS_DENIED: 'Use a valid token that has the required role, or the `grpc.secret` of the cluster.',
+  OPERATION_FAILED: 'Check the log of the server.',
+  DECLINED: 'None: nothing was changed. `--yes` skips the question.',
   CLOSE_FAILED: 'No acknowledged data is lost; the node recovers on its next start.',
 };
 
