@@ -101,17 +101,10 @@ export const startBackup = defineOperation({
     const { loaded, app, log } = node;
     const config = context.config();
     const started = new Promise<StoredRun>((onStart, reject) => {
-      const { version } = app;
-      runBackup(target, {
-        loaded,
-        config,
-        version,
-        nodeId: config.node_id,
-        meta,
-        stop: stopOf(context),
-        audit,
-        onStart,
-      }).then(
+      const [version, nodeId, stop] = [app.version, config.node_id, stopOf(context)];
+      const run = runBackup(target, { loaded, config, version, nodeId, meta, stop, audit, onStart });
+      node.facts.backups?.track(run);
+      run.then(
         ({ manifest }) => log.info(`created the backup ${manifest}`),
         (error: unknown) => {
           reject(error); // has no effect once the backup has started

@@ -54,3 +54,18 @@ it('exposes a new backup at the next scrape, and retains it while the metadata i
   expect(await scrape()).toBe('1700000000.5');
   expect(await new BackupMonitor(MAX_AGE_MS, { meta, clock }).report()).toBeUndefined();
 });
+
+it('makes a shutdown wait for a running backup, but only briefly', async () => {
+  const clock = new ManualClock();
+  const monitor = new BackupMonitor(0, { meta: createMemoryMeta({ clock }), clock });
+  monitor.track(new Promise(() => {}));
+  monitor.track(Promise.reject(new Error('another backup is running')));
+  let isDrained = false;
+  void monitor.drain().then(() => {
+    isDrained = true;
+  });
+  await clock.advanceAndSettle('2s');
+  expect(isDrained).toBe(false);
+  await clock.advanceAndSettle('1s');
+  expect(isDrained).toBe(true);
+});

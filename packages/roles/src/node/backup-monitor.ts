@@ -4,9 +4,12 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { limitedSignal } from '@robustmq/node-runtime';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { type BackupStatus, readBackupStatus } from './backup-status.js';
 
 const READ_MS_MAX = 1_000;
+/** How long a shutdown waits for a backup that it has interrupted. */
+const INTERRUPTION_MS_MAX = 3_000;
 const ERROR_LENGTH_MAX = 1_000;
 
 export interface BackupReport {
@@ -30,6 +33,7 @@ export class BackupMonitor {
   /** The result of the last successful read. */
   #known: { readonly status: BackupStatus | undefined } | undefined;
   #reading: Promise<void> | undefined;
+  readonly #runs = new Set<Promise<unknown>>();
 
   /** With a `maxAgeMs` of 0, nothing counts as a problem. */
   constructor(maxAgeMs: number, deps: BackupMonitorDeps) {
@@ -46,6 +50,18 @@ export class BackupMonitor {
     if (!this.#known) return undefined;
     const { status } = this.#known;
     return status ? reportOf(status, this.#maxAgeMs, this.#deps.clock) : {};
+  }
+
+  /** Registers a backup that this node creates. */
+  track(run: Promise<unknown>): void {
+    const forget = () => this.#runs.delete(run);
+    this.#runs.add(run);
+    run.then(forget, forget);
+  }
+
+  /** Lets the backups of a stopping node record their outcome and release their lock. Never rejects. */
+  async drain(): Promise<void> {
+    if (this.#runs.size > 0) await waitAtMost(this.#deps.clock, INTERRUPTION_MS_MAX, Promise.allSettled(this.#runs));
   }
 
   async #read(): Promise<void> {

@@ -118,6 +118,7 @@ export async function startRegistration(
       onReplaced: (error) => context.fail(error),
       note: steps.note,
       beforeLeaving: async () => {
+        await node.facts.backups?.drain();
         await clockSteps?.close();
         const isOrdered = context.stopSignal.reason?.kind === 'signal'; // a graceful shutdown, not a failure
         await Promise.all([journal?.handOver(removed), isOrdered ? node.facts.silentNodes?.leave(config) : undefined]);
