@@ -8,7 +8,7 @@
 //   - The auditor is the node that holds a leased key. If two nodes both believe that they hold the key, they only
 //     duplicate work, because every change is a transaction.
 
-import { type KeyValue, LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
+import { LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -17,7 +17,6 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
-import type { NodeView } from '../model/replica-placement.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import { KeyWatch } from './metadata-prefix-watch.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
@@ -79,8 +78,6 @@ export class NodeHeartbeat {
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
   readonly #watches: readonly KeyWatch[];
   #rounds = 0;
-  /** The revision of the metadata at the start of the last complete poll, and the node list that it read. */
-  #polled: { readonly revision: number; readonly nodes: readonly NodeView[] } | undefined;
   readonly #ended = new AbortController();
   #audits = false;
   readonly #runningTasks = new Set<string>();
@@ -211,16 +208,11 @@ export class NodeHeartbeat {
    * (#watches), and every action is a transaction.
    */
   async #poll(): Promise<void> {
-    const { meta, directory } = this.#deps;
-    const { revision, kvs } = await meta.range({ key: JOURNAL_KEYS.auditor }, LOCAL_READ);
-    // A concurrent load may have replaced the node list with an older one.
-    const isUnchanged = revision === this.#polled?.revision && directory.known === this.#polled.nodes;
-    const [audits, , nodes] = await Promise.all([
-      this.#holdsAuditorKey(kvs[0]),
-      isUnchanged || this.#pollTakeovers(),
-      isUnchanged ? directory.known : directory.load(LOCAL_READ),
+    const [audits] = await Promise.all([
+      this.#holdsAuditorKey(),
+      this.#pollTakeovers(),
+      this.#deps.directory.load(LOCAL_READ),
     ]);
-    this.#polled = { revision, nodes };
     if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
@@ -319,7 +311,7 @@ export class NodeHeartbeat {
   }
 
   /** Returns whether this node is the auditor, and tries to acquire the key if it is free. */
-  async #holdsAuditorKey(found: KeyValue | undefined): Promise<boolean> {
+  async #holdsAuditorKey(): Promise<boolean> {
     const { meta } = this.#deps;
     const key = JOURNAL_KEYS.auditor;
     const mine = String(this.#options.nodeId);
@@ -327,6 +319,7 @@ export class NodeHeartbeat {
     // would then be written without a lease and would never expire.
     const lease = this.#lease.id;
     if (lease === undefined) return false;
+    const found = await meta.get(key, LOCAL_READ);
     if (found) return found.value.toString() === mine && found.lease === lease;
     const put = { key, value: Buffer.from(mine), lease };
     return (await meta.transact({ when: [{ key, target: 'version', is: 'equal', than: 0 }], then: [{ put }] }))

@@ -6,7 +6,7 @@ export interface RaftConfig {
   /** A follower without leader contact campaigns after a random timeout in [electionTicks, 2 * electionTicks) ticks. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Replaces heartbeatTicks while every peer has the whole log. */
+  /** Replaces heartbeatTicks while every peer has the whole log. If it is absent, no tick is deferred either. */
   readonly idleHeartbeatTicks?: number;
   /** The maximum size of an append request. A larger entry is sent in a request of its own. */
   readonly appendBytesMax: number;

@@ -142,6 +142,7 @@ export class Raft {
    */
   get quietTicks(): number {
     const { role, ticks, config, electionElapsed, electionTimeout } = this.#state;
+    if (config.idleHeartbeatTicks === undefined) return 0;
     if (role.kind !== 'leader')
       return Math.max(0, Math.min(electionTimeout - electionElapsed - 1, Math.floor(config.electionTicks / 3)));
     const interval = leading.heartbeatTicks(this.#state, role);

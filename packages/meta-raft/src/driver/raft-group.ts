@@ -268,17 +268,18 @@ export class RaftGroup<Result> implements Replication<Result> {
 
   /**
    * Whether the turn after a tick can be skipped. That is the case if the leader is unchanged, and no calls or messages
-   * are pending, other than reads that wait for the next heartbeats.
+   * are pending.
    */
   get isQuiet(): boolean {
     const { leader, hasMessages } = this.#raft;
-    const isIdle = this.waitingProposals === 0 && this.#reads.isQuiet && this.#transfer.isIdle;
-    return leader !== undefined && leader === this.#knownLeader && !hasMessages && isIdle;
+    return leader !== undefined && leader === this.#knownLeader && !hasMessages && this.#isIdle;
   }
 
-  /** The number of upcoming ticks that can be delivered late. */
+  /** The number of upcoming ticks that can be delivered late. Reads that wait for the next heartbeats need none. */
   get quietTicks(): number {
-    return this.isQuiet ? this.#raft.quietTicks : 0;
+    const { leader, hasMessages } = this.#raft;
+    const hasNoCalls = this.waitingProposals === 0 && this.#reads.isQuiet && this.#transfer.isIdle;
+    return leader !== undefined && !hasMessages && hasNoCalls ? this.#raft.quietTicks : 0;
   }
 
   tick(nowMs: number): void {

@@ -171,7 +171,7 @@ export class ClusterNode {
         founders,
         logStore: log,
         applied: stateMachine.applied,
-        config: { ...TEST_CONFIG, electionTicks: ELECTION_TICKS, heartbeatTicks: 2 },
+        config: { ...TEST_CONFIG, electionTicks: ELECTION_TICKS, heartbeatTicks: 2, idleHeartbeatTicks: 2 },
         prng: name === 'metadata' ? prng : prng.fork(name),
       });
       await clock.advanceAndSettle(log.syncMs);

@@ -119,6 +119,8 @@ interface CreateEngineDeps {
   readonly onProgress?: ((text: string) => void) | undefined;
   /** The peer brokers. The engine joins them at startup and leaves in close(). Default: a single-node cluster. */
   readonly cluster?: ClusterFacade | undefined;
+  /** See StartBrokerDeps. */
+  readonly gathersWrites?: boolean | undefined;
 }
 
 const NEVER_REVOKED: CurrentPermissions = {
@@ -166,7 +168,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
     logger,
-    lingers: cluster.admitsPeers,
+    lingers: deps.gathersWrites === true,
   });
   const sessionLogManager = new SessionLogManager({
     storage,

@@ -90,6 +90,11 @@ export interface StartBrokerDeps {
    * timestamps is treated as not set. Default: `several machines` with `cluster`, otherwise `this machine`.
    */
   readonly datedBy?: 'this machine' | 'several machines';
+  /**
+   * Whether a session write may wait up to 10 ms to share a transaction with others. That saves CPU time if the metadata
+   * is replicated. Default: false.
+   */
+  readonly gathersWrites?: boolean;
   /** Whether the caller logs and stores the steps of `clock`, with keepClockSteps(). Default: the broker does. */
   readonly keepsClockSteps?: boolean;
   /** Called with a startup progress message after each page of stored data is read. */
@@ -228,6 +233,7 @@ async function openBroker(
     outboundMemory,
     permissions,
     cluster,
+    gathersWrites: deps.gathersWrites,
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),
     onProgress,
   });

@@ -49,6 +49,7 @@ export async function startClaimedBroker(
   const broker = await startBroker(options, {
     ...deps,
     keepsClockSteps: true,
+    gathersWrites: join !== undefined,
     meta: claim.fenced(meta),
     sessions: claim.fenced(sessions),
     ...(join

@@ -33,6 +33,8 @@ export interface BrokerLife {
   readonly stop: AbortSignal;
   /** Whether the broker writes checkpoints of its offline index. Default: false. */
   readonly checkpoints?: boolean;
+  /** See StartBrokerDeps. Applies to active-active brokers. Default: false. */
+  readonly gathersWrites?: boolean;
   /** The configured streams, if they change during the simulation. */
   readonly streams?: (BrokerObserver & { of(node: number): readonly string[] }) | undefined;
   /** Set if a client is rewound during the simulation. */

@@ -72,6 +72,8 @@ const CHECKPOINTS_FROM_SEED = 500;
 const STREAMS_FROM_SEED = 400;
 /** In each hundred seeds, storage sends pages with the log ends from this seed on, as the journal does. */
 const PAGES_FROM_SEED = 70;
+/** In each hundred seeds, session writes wait to share a transaction from this seed on, as on a server. */
+const GATHERING_FROM_SEED = 72;
 /** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
 const REWINDS_FROM_SEED = 10_000;
 /** All clients must be served within this time after the last fault. */
@@ -107,8 +109,9 @@ class BrokerSimulation {
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
+    const gathersWrites = seed % 100 >= GATHERING_FROM_SEED;
     const program: BrokerProgram = (life) =>
-      PROGRAMS[serving]({ ...life, checkpoints, streams: this.#streams, rewinder: this.#rewinder });
+      PROGRAMS[serving]({ ...life, checkpoints, gathersWrites, streams: this.#streams, rewinder: this.#rewinder });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');

@@ -42,6 +42,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
       { ...options, engine },
       {
         cluster: place,
+        gathersWrites: life.gathersWrites === true,
         storage,
         meta,
         sessions: meta,

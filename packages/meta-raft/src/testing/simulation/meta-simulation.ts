@@ -68,7 +68,7 @@ class MetaSimulation {
     const setup = this.#prng.fork('setup');
     const skew = setup.chance(0.5) ? 0.05 : 0;
     const ids = Array.from({ length: setup.pick([3, 3, 4, 5, 5]) }, (_, i) => i + 1);
-    const settings = { ...randomSettings(setup, ids), ...randomGroups(this.#prng.fork('groups')) };
+    const settings = { ...randomSettings(setup, ids, options.seed), ...randomGroups(this.#prng.fork('groups')) };
     this.#settings = settings;
     for (const id of ids) {
       const rate = 1 + (setup.next() * 2 - 1) * skew;

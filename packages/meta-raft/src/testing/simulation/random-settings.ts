@@ -10,13 +10,17 @@ import type { NodeSettings } from './sim-node.js';
 
 const REQUEST_TIMEOUT_MS = 4_000;
 
-export function randomSettings(prng: Prng, ids: readonly NodeId[]): Omit<NodeSettings, 'groups' | 'judged'> {
+export function randomSettings(
+  prng: Prng,
+  ids: readonly NodeId[],
+  seed: number,
+): Omit<NodeSettings, 'groups' | 'judged'> {
   return {
     // Other nodes join only through membership changes.
     founders: prng.chance(0.3) ? ids.slice(0, 3) : ids,
     tickMs: 50,
     core: {
-      ...timingOf(prng.pick([6, 12, 12])),
+      ...timingOf(prng.pick([6, 12, 12]), seed),
       appendBytesMax: prng.pick([1, 500, 256 * KiB]),
       inflight: { messagesMax: prng.pick([1, 3, 64]), bytesMax: prng.pick([200, 4 * MiB]) },
       uncommittedBytesMax: prng.pick([2 * KiB, 32 * MiB]),
@@ -52,6 +56,8 @@ export function randomGroups(prng: Prng): Pick<NodeSettings, 'groups' | 'judged'
   return { groups, judged: prng.pick(groups) };
 }
 
-function timingOf(electionTicks: number) {
-  return { electionTicks, heartbeatTicks: 2, idleHeartbeatTicks: idleHeartbeatTicksOf(2, electionTicks) };
+/** Every seventh seed has the idle behavior of a server. In the others, each tick has a timer and heartbeats are regular. */
+function timingOf(electionTicks: number, seed: number) {
+  const timing = { electionTicks, heartbeatTicks: 2 };
+  return seed % 7 === 0 ? { ...timing, idleHeartbeatTicks: idleHeartbeatTicksOf(2, electionTicks) } : timing;
 }

@@ -301,7 +301,7 @@ export class SimNode {
       prng: prng.fork('access'),
       logger: nullLogger,
       requestTimeoutMs,
-      heartbeatMs: settings.tickMs * settings.core.heartbeatTicks,
+      heartbeatMs: settings.tickMs * (settings.core.idleHeartbeatTicks ?? Number.POSITIVE_INFINITY),
     });
     new HistoryCompactor(settings.history, {
       replication: group,
