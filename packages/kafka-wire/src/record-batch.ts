@@ -121,8 +121,8 @@ export class RecordSetWriter {
   }
 
   /**
-   * Adds a batch that extends to `last`, as if compaction had removed all its records but one at `first - 1`. A consumer
-   * that has fetched from `first` discards that record.
+   * Adds a batch that extends to `last`, as if compaction had removed all its records but one at `first - 1`. A
+   * consumer that has fetched from `first` discards that record.
    */
   addCompacted(first: number, last: number, timeMs: number): void {
     this.#closeBatch(this.#origin);

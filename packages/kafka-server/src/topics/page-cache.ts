@@ -95,7 +95,7 @@ export class PageCache {
   }
 
   #keep(page: Page, partitions: number): Page {
-    // With one partition, usually nobody else needs the previous page. Dropped early, it stays out of the old generation.
+    // With one partition, the previous page is rarely needed. Dropped early, it stays out of the old generation.
     const isPassed = ({ stream, next }: Page): boolean =>
       partitions === 1 && stream === page.stream && next === page.from;
     let bytes = 0;

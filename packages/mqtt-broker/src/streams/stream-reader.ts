@@ -23,7 +23,7 @@ export interface StreamInfo {
   readonly id: string;
   /** The number of its shard. */
   readonly shard: number;
-  /** Its last filter, followed by the earlier ones under which it stored messages. */
+  /** The last filter, followed by the earlier ones under which the stream stored messages. */
   readonly topicFilters: readonly string[];
   /** `former`: the stream was removed or renamed, and receives no more messages. */
   readonly state: 'active' | 'former';
