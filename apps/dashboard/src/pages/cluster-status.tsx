@@ -56,11 +56,15 @@ export function Members(): JSX.Element | null {
     <section aria-label="Metadata">
       <h2>Metadata</h2>
       <ErrorText error={error} />
-      {data && <p class={`summary ${quorumClass(data.quorum)}`}>{data.message}</p>}
+      {data && <p class={`summary ${quorumClass(data.quorum)}`}>{describeMembers(data)}</p>}
       <DataTable columns={columns} items={data?.items ?? []} keyOf={({ nodeId }) => nodeId} />
     </section>
   );
 }
+
+/** A healthy single node needs no warning about its quorum. */
+const describeMembers = ({ items, quorum, message }: MemberList): string =>
+  items.length === 1 && quorum?.available ? 'The metadata is stored on one node.' : message;
 
 function quorumClass(quorum: Quorum | undefined): string {
   if (quorum === undefined) return '';
