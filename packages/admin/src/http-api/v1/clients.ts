@@ -17,7 +17,7 @@ import { toV1Event } from './events.js';
 const ORDERS = { in: 'publishedPerSecond', out: 'deliveredPerSecond', waiting: 'queuedMessages' } as const;
 const RESULTS = { passed: 'yes', pending: 'waits', failed: 'no' } as const;
 
-export const toV1ClientRow = (client: v2.ClientSummary): v1.ClientRow => ({
+const toV1ClientRow = (client: v2.ClientSummary): v1.ClientRow => ({
   id: client.clientId,
   node: client.nodeId,
   user: client.username,

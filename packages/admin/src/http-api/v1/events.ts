@@ -21,7 +21,7 @@ export const toV1Event = (event: BrokerEvent): ApiEvent => ({
 export const toV1Begins = (nodes: EventList['recentlyStartedNodes']) =>
   nodes.map(({ nodeId, startedAt }) => ({ node: nodeId, atMs: Date.parse(startedAt) }));
 
-export const toV1Events = (page: EventList): Events => ({
+const toV1Events = (page: EventList): Events => ({
   items: page.items.map(toV1Event),
   next: toNext(page.nextCursor)?.split(':')[0],
   begins: page.recentlyStartedNodes.length === 0 ? undefined : toV1Begins(page.recentlyStartedNodes),
