@@ -80,7 +80,7 @@ it('only the upgrade page names commits', () => {
 it('the guides name only existing commands and flags', () => {
   const [reference = ''] = read('docs/reference/commands.md').split('\n## robust-bench');
   const flagsIn = (text: string): string[] => text.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? [];
-  const rows = [...reference.matchAll(/^\| `([a-z]+(?: [a-z]+)?).*$/gm)];
+  const rows = [...reference.matchAll(/^\| `([a-z]+(?: [a-z][a-z-]*)?).*$/gm)];
   const flagsOf = new Map(rows.map(([row, name = '']) => [name, flagsIn(row)])).set('completion', []);
   const commonFlags = ['--help', ...flagsIn(reference.slice(reference.indexOf('### Common flags')))];
   const firstWords = new Set([...flagsOf.keys()].map((name) => name.split(' ')[0]));
