@@ -15,107 +15,105 @@ const NAME_ARG = {
 
 const operations = () => import('../operations/bridges.js');
 
-export function bridgeCommands(open: Open): AdminCommand[] {
-  return [
-    command({
-      typed: 'bridges list',
-      about: 'show the state, node and lag of each bridge',
-      args: {},
-      flags: SERVER_FLAGS,
-      examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
-      run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(flags, open(flags)),
-    }),
-    command({
-      typed: 'bridges check <name>',
-      about: 'test the connection and the permissions on the target, without sending messages',
-      args: NAME_ARG,
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [
-        { typed: 'bridges check cloud --config robust-server.toml', does: 'test a bridge before starting the server' },
-      ],
-      run: async ({ name, ...flags }) => (await import('./bridge-status-commands.js')).testBridge(name, open(flags)),
-    }),
-    command({
-      typed: 'bridges retry <name>',
-      about: 'retry a failing bridge immediately',
-      args: NAME_ARG,
-      flags: SERVER_FLAGS,
-      examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
-      run: async ({ name, ...flags }) => {
-        const { client, result } = open(flags);
-        const output = await client.call((await operations()).retryBridge, { name });
-        return result(output, output.message);
+export const bridgeCommands = (open: Open): AdminCommand[] => [
+  command({
+    typed: 'bridges list',
+    about: 'show the state, node and lag of each bridge',
+    args: {},
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
+    run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(flags, open(flags)),
+  }),
+  command({
+    typed: 'bridges check <name>',
+    about: 'test the connection and the permissions on the target, without sending messages',
+    args: NAME_ARG,
+    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+    examples: [
+      { typed: 'bridges check cloud --config robust-server.toml', does: 'test a bridge before starting the server' },
+    ],
+    run: async ({ name, ...flags }) => (await import('./bridge-status-commands.js')).testBridge(name, open(flags)),
+  }),
+  command({
+    typed: 'bridges retry <name>',
+    about: 'retry a failing bridge immediately',
+    args: NAME_ARG,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
+    run: async ({ name, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).retryBridge, { name });
+      return result(output, output.message);
+    },
+  }),
+  command({
+    typed: 'bridges resend <name>',
+    about: 'resend the dead letters of a bridge to its target',
+    args: NAME_ARG,
+    flags: SERVER_FLAGS,
+    examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
+    run: async ({ name, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).resendDeadLetters, { name });
+      return result(output, output.message);
+    },
+  }),
+  command({
+    typed: 'bridges deliver <name>',
+    about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
+    args: { name: FORMER_NAME },
+    flags: {
+      ...SERVER_FLAGS,
+      to: { type: 'string', demandOption: true, describe: 'the bridge that delivers the queue' },
+    },
+    examples: [
+      {
+        typed: 'bridges deliver cloud --to head_office',
+        does: 'deliver the old queue after renaming cloud to head_office',
       },
-    }),
-    command({
-      typed: 'bridges resend <name>',
-      about: 'resend the dead letters of a bridge to its target',
-      args: NAME_ARG,
-      flags: SERVER_FLAGS,
-      examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
-      run: async ({ name, ...flags }) => {
-        const { client, result } = open(flags);
-        const output = await client.call((await operations()).resendDeadLetters, { name });
-        return result(output, output.message);
+    ],
+    run: async ({ name, to, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).assignBridgeQueue, { name, to });
+      return result(output, output.message.replace(/\.$/, ''));
+    },
+  }),
+  command({
+    typed: 'bridges discard <name>',
+    about: 'delete the queue of a renamed or removed bridge',
+    args: { name: FORMER_NAME },
+    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    examples: [{ typed: 'bridges discard cloud', does: 'delete the queued messages without sending them' }],
+    run: async ({ name, ...flags }) => {
+      const { client, result } = open(flags);
+      const output = await client.call((await operations()).deleteBridgeQueue, { name });
+      return result(output, asLine(output.message));
+    },
+  }),
+  command({
+    typed: 'bridges import <file>',
+    about: 'convert the bridges of a mosquitto.conf to settings, and print them',
+    args: {
+      file: {
+        type: 'string',
+        demandOption: true,
+        describe: 'the path of mosquitto.conf; included files are also read',
       },
-    }),
-    command({
-      typed: 'bridges deliver <name>',
-      about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
-      args: { name: FORMER_NAME },
-      flags: {
-        ...SERVER_FLAGS,
-        to: { type: 'string', demandOption: true, describe: 'the bridge that delivers the queue' },
+    },
+    flags: JSON_FLAG,
+    examples: [
+      {
+        typed: 'bridges import /etc/mosquitto/mosquitto.conf >> robust-server.toml',
+        does: 'append the settings; unsupported options become comments',
       },
-      examples: [
-        {
-          typed: 'bridges deliver cloud --to head_office',
-          does: 'deliver the old queue after renaming cloud to head_office',
-        },
-      ],
-      run: async ({ name, to, ...flags }) => {
-        const { client, result } = open(flags);
-        const output = await client.call((await operations()).assignBridgeQueue, { name, to });
-        return result(output, output.message.replace(/\.$/, ''));
-      },
-    }),
-    command({
-      typed: 'bridges discard <name>',
-      about: 'delete the queue of a renamed or removed bridge',
-      args: { name: FORMER_NAME },
-      flags: { ...SERVER_FLAGS, ...YES_FLAG },
-      examples: [{ typed: 'bridges discard cloud', does: 'delete the queued messages without sending them' }],
-      run: async ({ name, ...flags }) => {
-        const { client, result } = open(flags);
-        const output = await client.call((await operations()).deleteBridgeQueue, { name });
-        return result(output, asLine(output.message));
-      },
-    }),
-    command({
-      typed: 'bridges import <file>',
-      about: 'convert the bridges of a mosquitto.conf to settings, and print them',
-      args: {
-        file: {
-          type: 'string',
-          demandOption: true,
-          describe: 'the path of mosquitto.conf; included files are also read',
-        },
-      },
-      flags: JSON_FLAG,
-      examples: [
-        {
-          typed: 'bridges import /etc/mosquitto/mosquitto.conf >> robust-server.toml',
-          does: 'append the settings; unsupported options become comments',
-        },
-      ],
-      run: async ({ file, ...flags }) => {
-        const { remark, result } = open(flags);
-        const lines: string[] = [];
-        const { importBridges } = await import('@robustmq/mosquitto-import');
-        const exitCode = await importBridges(file, { print: (line) => lines.push(line), remark });
-        result({ settings: lines.join('\n') }, lines);
-        return exitCode;
-      },
-    }),
-  ];
-}
+    ],
+    run: async ({ file, ...flags }) => {
+      const { remark, result } = open(flags);
+      const lines: string[] = [];
+      const { importBridges } = await import('@robustmq/mosquitto-import');
+      const exitCode = await importBridges(file, { print: (line) => lines.push(line), remark });
+      result({ settings: lines.join('\n') }, lines);
+      return exitCode;
+    },
+  }),
+];

@@ -33,7 +33,7 @@ export async function saveSnapshot(to: string, { client, confirm, result, stop }
       hash.update(unhashed.subarray(0, -CHECKSUM_BYTES));
       tail = unhashed.subarray(-CHECKSUM_BYTES);
     }
-    if (!hash.digest().equals(tail)) throw new Error('the download is incomplete or damaged. Try again');
+    if (!hash.digest().equals(tail)) failed('the download is incomplete or damaged. Try again');
     await file.sync();
     return (await file.stat()).size;
   };

@@ -1,4 +1,4 @@
-// Checks that a node is offline, for operations that require this. A dead node stays registered until its leases expire.
+// Checks that a node is offline. A dead node stays registered until its leases expire.
 
 import { listJournalNodes } from '@robustmq/journal-engine/client';
 import { listNodes } from '@robustmq/node-runtime';

@@ -99,7 +99,7 @@ interface AddressChange {
   readonly occupant: Occupant;
 }
 
-/** An address at which nothing responds is safe for a new member, because a learner does not count toward the quorum. */
+/** An unreachable address is safe for a new member, because a learner does not count toward the quorum. */
 export function checkAddressIsFree(
   { members }: MembershipStatus,
   { id, address, occupant }: AddressChange,
