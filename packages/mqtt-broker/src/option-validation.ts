@@ -101,6 +101,7 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   cluster: internal(having('onLost')),
   datedBy: internal(oneOf('this machine', 'several machines')),
   keepsClockSteps: internal({ isLegal: (value) => typeof value === 'boolean', legal: 'true or false' }),
+  gathersWrites: internal({ isLegal: (value) => typeof value === 'boolean', legal: 'true or false' }),
 };
 
 const AUTH: KindsOf<AuthOptions> = {
