@@ -529,8 +529,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /**
-   * Dispatches a message read from the log. It is either a peer's message, or a local one stored after a peer's. Returns
-   * whether a connected client or a stream consumer may await it.
+   * Dispatches a message read from the log. It is either a peer's message, or a local one stored after a peer's.
+   * Returns whether a connected client or a stream consumer may await it.
    */
   #onRead(message: OutgoingMessage, place: StoredAt, nowMs: number): boolean {
     const { dispatcher, stats, retained, onDispatched } = this.#deps;

@@ -254,8 +254,8 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /**
-   * Like onEnd(), but a driver may also pass new records to the listener, which saves a read. It may omit any of them, so
-   * the listener must read what it has not received. Returns an unsubscribe function.
+   * Like onEnd(), but a driver may also pass new records to the listener, which saves a read. It may omit any of them,
+   * so the listener must read what it has not received. Returns an unsubscribe function.
    */
   watch(shard: ShardId, listener: AppendListener): () => void {
     this.#assertOpen();
