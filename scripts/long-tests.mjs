@@ -42,7 +42,7 @@ const LONG_TESTS = {
     'test/lost-nodes',
   ],
   'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink', 'test/mqtt-out'],
-  'packages/kafka-server': ['test/real-clients'],
+  'packages/kafka-server': ['test/real-clients', 'test/connections'],
   'packages/meta-raft': [
     'test/bootstrap',
     'test/etcd',
