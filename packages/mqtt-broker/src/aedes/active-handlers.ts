@@ -1,5 +1,5 @@
-// What a program has registered on an aedes instance. Every message reads this, so it is an object of its own: V8 stores
-// the properties of the instance in a hash table, and reading them there adds a tenth to the cost of a message.
+// What a program has registered on an aedes instance. Every message reads this, so it is a separate object: V8 stores
+// the properties of the instance in a hash table, where each read is slow.
 
 import { DEFAULT_HANDLERS, type Handlers } from './default-handlers.js';
 

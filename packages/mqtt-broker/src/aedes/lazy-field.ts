@@ -11,7 +11,7 @@ const INSPECT: PropertyDescriptor = {
   },
 };
 
-/** Makes `convert(source)` the value of the field. `source` must never change, because the handler may keep the packet. */
+/** Makes `convert(source)` the value of the field. `source` must never change: a handler may keep the packet. */
 export function defineLazy<Source extends object>(
   packet: object,
   name: string,

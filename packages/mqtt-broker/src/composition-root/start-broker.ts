@@ -91,8 +91,8 @@ export interface StartBrokerDeps {
    */
   readonly datedBy?: 'this machine' | 'several machines';
   /**
-   * Whether a session write may wait up to 10 ms to share a transaction with others. That saves CPU time if the metadata
-   * is replicated. Default: false.
+   * Whether a session write may wait up to 10 ms to share a transaction with others. That saves CPU time if the
+   * metadata is replicated. Default: false.
    */
   readonly gathersWrites?: boolean;
   /** Whether the caller logs and stores the steps of `clock`, with keepClockSteps(). Default: the broker does. */

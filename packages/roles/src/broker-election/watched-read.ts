@@ -19,8 +19,8 @@ export class WatchedRead<Value> implements Disposable {
   }
 
   /**
-   * Returns the last result of `read`, or calls it if a key may have changed since. Calls must not overlap. Rejects with
-   * a MetaError, or like `read`.
+   * Returns the last result of `read`, or calls it if a key may have changed since. Calls must not overlap. Rejects
+   * with a MetaError, or like `read`.
    */
   async get(read: () => Promise<Value>, signal: AbortSignal): Promise<Value> {
     const { meta, clock } = this.#deps;

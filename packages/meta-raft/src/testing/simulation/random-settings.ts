@@ -56,7 +56,7 @@ export function randomGroups(prng: Prng): Pick<NodeSettings, 'groups' | 'judged'
   return { groups, judged: prng.pick(groups) };
 }
 
-/** Every seventh seed has the idle behavior of a server. In the others, each tick has a timer and heartbeats are regular. */
+/** Every seventh seed has the idle behavior of a server. In the others, each tick has a timer. */
 function timingOf(electionTicks: number, seed: number) {
   const timing = { electionTicks, heartbeatTicks: 2 };
   return seed % 7 === 0 ? { ...timing, idleHeartbeatTicks: idleHeartbeatTicksOf(2, electionTicks) } : timing;
