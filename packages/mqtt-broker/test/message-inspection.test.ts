@@ -162,7 +162,7 @@ describe('The messages of a stream', () => {
     expect([Math.round(bytes / 1000), isSizeExact]).toEqual([1600, false]);
   });
 
-  it('stay readable after the stream is renamed', async () => {
+  it('stay readable after the stream is renamed [alone: the peers keep their streams]', async () => {
     await using broker = await start();
     await publish(broker, 'logs/a', [0, 1]);
     void broker.broker.streams.set(['journal logs/#']);

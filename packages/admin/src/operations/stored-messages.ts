@@ -111,7 +111,7 @@ const streamNotFound = (name: string) =>
     hint: 'Streams are configured in mqtt.topics.streams.',
   });
 
-export const listStreams = defineOperation({
+const listStreams = defineOperation({
   name: 'listStreams',
   summary: 'Lists the streams with their size and retention, and the pending changes',
   method: 'GET',
