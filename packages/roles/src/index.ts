@@ -25,9 +25,8 @@ export { BridgeMetadataStore } from './node/bridge-metadata-store.js';
 export { describeBridge, formatDuration } from './node/bridge-status.js';
 export { addressesOf, clientCount, runningBroker } from './node/broker-instance.js';
 export { watchHttpCertificate } from './node/certificate-files.js';
-export { ClusterHealth, offlineVoters, REPLICATION_ADVICE, type Redundancy } from './node/cluster-health.js';
+export { offlineVoters, REPLICATION_ADVICE } from './node/cluster-health.js';
 export { ClusterNodes, type ClusterResponses, type MissingNode } from './node/cluster-nodes.js';
-export type { Reload } from './node/config-reload.js';
 export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';
 export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
@@ -64,7 +63,6 @@ export {
   describeStreams,
   describeUnderReplicated,
   describeUnreachable,
-  type MetadataStatus,
   quorumOf,
 } from './node/status-descriptions.js';
 export { applyRecovery } from './recovery/apply-recovery.js';

@@ -96,28 +96,30 @@ function userCommands(open: Open): AdminCommand[] {
         );
       },
     }),
-    command({
-      typed: 'users list',
-      about: 'list users',
-      args: {},
-      flags,
-      examples: [{ typed: 'users list', does: 'print one name per line' }],
-      run: async (given) => {
-        const { client, result, remark } = open(given);
-        const { listUsers } = await import('../operations/users.js');
-        const { items } = await client.call(listUsers, ALL);
-        result(
-          items.map((user) => ({ name: user.username, scram: SCRAM[user.scramStatus].json, ...user })),
-          items.map(
-            ({ username, role, scramStatus }) =>
-              `${username}${role ? ` (role ${role})` : ''}${SCRAM[scramStatus].note}`,
-          ),
-        );
-        if (items.length === 0) remark('no users; add one with `users add NAME`');
-      },
-    }),
+    listUsersCommand(open),
   ];
 }
+
+const listUsersCommand = (open: Open): AdminCommand =>
+  command({
+    typed: 'users list',
+    about: 'list users',
+    args: {},
+    flags,
+    examples: [{ typed: 'users list', does: 'print one name per line' }],
+    run: async (given) => {
+      const { client, result, remark } = open(given);
+      const { listUsers } = await import('../operations/users.js');
+      const { items } = await client.call(listUsers, ALL);
+      result(
+        items.map((user) => ({ name: user.username, scram: SCRAM[user.scramStatus].json, ...user })),
+        items.map(
+          ({ username, role, scramStatus }) => `${username}${role ? ` (role ${role})` : ''}${SCRAM[scramStatus].note}`,
+        ),
+      );
+      if (items.length === 0) remark('no users; add one with `users add NAME`');
+    },
+  });
 
 function ruleCommands(open: Open): AdminCommand[] {
   const name = {
@@ -171,27 +173,30 @@ function ruleCommands(open: Open): AdminCommand[] {
         );
       },
     }),
-    command({
-      typed: 'acl list',
-      about: 'list rules in evaluation order',
-      args: {},
-      flags,
-      examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
-      run: async (given) => {
-        const { client, result, remark } = open(given);
-        const { listRuleSets } = await import('../operations/access-rules.js');
-        const all = (await client.call(listRuleSets, ALL)).items.flatMap((set) =>
-          set.rules.map((rule) => ({ name: set.name, rule })),
-        );
-        result(
-          all,
-          all.map((one) => `${one.name}: ${one.rule}`),
-        );
-        if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
-      },
-    }),
+    listRulesCommand(open),
   ];
 }
+
+const listRulesCommand = (open: Open): AdminCommand =>
+  command({
+    typed: 'acl list',
+    about: 'list rules in evaluation order',
+    args: {},
+    flags,
+    examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
+    run: async (given) => {
+      const { client, result, remark } = open(given);
+      const { listRuleSets } = await import('../operations/access-rules.js');
+      const all = (await client.call(listRuleSets, ALL)).items.flatMap((set) =>
+        set.rules.map((rule) => ({ name: set.name, rule })),
+      );
+      result(
+        all,
+        all.map((one) => `${one.name}: ${one.rule}`),
+      );
+      if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
+    },
+  });
 
 function tryRulesCommand(open: Open): AdminCommand {
   return command({

@@ -41,37 +41,7 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
         warn(diagnosis);
       },
     }),
-    command({
-      typed: 'publish <topic> [text]',
-      about: 'publish a message, and report for each subscriber whether it was delivered, queued or dropped',
-      args: {
-        topic: { type: 'string', demandOption: true, describe: 'the topic name' },
-        text: { type: 'string', describe: 'the payload; empty if omitted' },
-      },
-      flags: {
-        ...SERVER_FLAGS,
-        ...YES_FLAG,
-        qos: { choices: [0, 1, 2] as const, default: 1 as const, describe: 'the QoS level' },
-        retain: {
-          type: 'boolean',
-          describe: 'set the retain flag; an empty payload deletes the retained message',
-        },
-      },
-      examples: [{ typed: "publish hello/world 'it works'", does: 'publish to all subscribers' }],
-      run: async ({ topic, text: payload, qos, retain, ...flags }) => {
-        const { client, result, warn } = open(flags);
-        const { publish } = await import('../operations/publish.js');
-        const { toV1Published } = await import('../http-api/v1/topics.js');
-        const input = { topic, payload, qos, retain };
-        const output = await (retain && !payload ? client.call(publish, input) : client.callConfirmed(publish, input));
-        const lines = output.subscribers.map(
-          ({ clientId, sharedSubscription, outcome, reason }) =>
-            `  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${reason ? `: ${reason}` : ''}`,
-        );
-        result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
-        warn(output);
-      },
-    }),
+    publishCommand(open),
     command({
       typed: 'events [client]',
       about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
@@ -94,6 +64,39 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
     }),
   ];
 }
+
+const publishCommand = (open: Open): AdminCommand =>
+  command({
+    typed: 'publish <topic> [text]',
+    about: 'publish a message, and report for each subscriber whether it was delivered, queued or dropped',
+    args: {
+      topic: { type: 'string', demandOption: true, describe: 'the topic name' },
+      text: { type: 'string', describe: 'the payload; empty if omitted' },
+    },
+    flags: {
+      ...SERVER_FLAGS,
+      ...YES_FLAG,
+      qos: { choices: [0, 1, 2] as const, default: 1 as const, describe: 'the QoS level' },
+      retain: {
+        type: 'boolean',
+        describe: 'set the retain flag; an empty payload deletes the retained message',
+      },
+    },
+    examples: [{ typed: "publish hello/world 'it works'", does: 'publish to all subscribers' }],
+    run: async ({ topic, text: payload, qos, retain, ...flags }) => {
+      const { client, result, warn } = open(flags);
+      const { publish } = await import('../operations/publish.js');
+      const { toV1Published } = await import('../http-api/v1/topics.js');
+      const input = { topic, payload, qos, retain };
+      const output = await (retain && !payload ? client.call(publish, input) : client.callConfirmed(publish, input));
+      const lines = output.subscribers.map(
+        ({ clientId, sharedSubscription, outcome, reason }) =>
+          `  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${reason ? `: ${reason}` : ''}`,
+      );
+      result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
+      warn(output);
+    },
+  });
 
 const MARKS = { passed: '+', pending: '~', failed: '-' } as const;
 const OUTCOMES = { delivered: 'delivered', queued: 'queued', dropped: 'not delivered' } as const;

@@ -21,7 +21,7 @@ export const timeoutOf = ({ method }: Pick<Operation, 'method'>): number => (met
 type Input<Of extends Operation> = z.input<Of['input']>;
 type Output<Of extends Operation> = z.output<Of['output']>;
 
-/** The responses are not validated: the API only grows. Errors of all methods: those of Transport. */
+/** The responses are not validated. Errors of all methods: those of Transport. */
 export class AdminClient {
   readonly #connect: () => Promise<Transport>;
   readonly #terminal: Pick<Terminal, 'confirm'>;
@@ -44,16 +44,17 @@ export class AdminClient {
 
   /** Like call(), for a command that has obtained the confirmation itself. */
   async callConfirmed<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
-    return (await (await this.#transport()).run(operation, input, false)) as Output<Of>;
+    return (await (await this.#transport()).run(operation, input, false)) as Output<Of>; // the API only grows
   }
 
   async preview<Of extends Operation>(operation: Of, input: Input<Of>): Promise<z.output<Of['previewOutput']>> {
-    return (await (await this.#transport()).run(operation, input, true)) as z.output<Of['previewOutput']>;
+    const preview = await (await this.#transport()).run(operation, input, true);
+    return preview as z.output<Of['previewOutput']>; // the API only grows
   }
 
   /** Reports need neither the metadata nor the cluster's secret, and servers of earlier versions have them too. */
   async report<Name extends 'brokers' | 'clients'>(name: Name, matching = ''): Promise<Reports[Name]> {
-    return (await (await this.#transport()).report(name, matching)) as Reports[Name];
+    return (await (await this.#transport()).report(name, matching)) as Reports[Name]; // a report only grows
   }
 
   async status(): Promise<ServerStatus> {

@@ -62,8 +62,10 @@ export function httpTransport(options: HttpOptions, warn: (line: string) => unkn
       name === 'clients'
         ? report(`/clients?${new URLSearchParams({ matching })}`, name)
         : report('/brokers', 'answers'),
-    status: async () =>
-      ({ ...(await report('/status', 'dataPath')), health: await report('/health/ready', 'checks') }) as ServerStatus,
+    status: async () => {
+      const status = await report('/status', 'dataPath');
+      return { ...status, health: await report('/health/ready', 'checks') } as ServerStatus; // the same in every version
+    },
   };
 }
 

@@ -69,10 +69,11 @@ export function localTransport(options: LocalOptions): Transport {
       if (body !== undefined && (name === 'clients' ? name : 'answers') in body) return { missing: [], ...body };
       throw new RuntimeError('NO_ANSWER', tooOld(formatAddress(address)));
     },
-    status: async () =>
-      (await overHttp())
-        ? fetchStatus(await httpAddress(loaded))
-        : ((await askNode({ report: 'status', matching: '' }, CLUSTER_RESPONSE_MS_MAX)) as ServerStatus),
+    status: async () => {
+      if (await overHttp()) return fetchStatus(await httpAddress(loaded));
+      const status = await askNode({ report: 'status', matching: '' }, CLUSTER_RESPONSE_MS_MAX);
+      return status as ServerStatus; // the response to this request
+    },
   };
 }
 

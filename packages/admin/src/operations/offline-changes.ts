@@ -1,5 +1,5 @@
-// A command that changes a stopped node cannot reach the audit log. It appends its entry to `audit-pending.jsonl` in the
-// data directory, and the node moves the entries to the audit log when it starts.
+// A command that changes a stopped node cannot reach the audit log. It appends its entry to `audit-pending.jsonl` in
+// the data directory, and the node moves the entries to the audit log when it starts.
 
 import { appendFile, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
