@@ -17,7 +17,7 @@ import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
 import { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
 import { LowWatermarks } from '../cluster/low-watermarks.js';
 import { singleNodeCluster } from '../cluster/single-node-cluster.js';
-import { type DelayedDuty, DelayedPublisher } from '../delayed/delayed-publisher.js';
+import { type DelayedDuty, DelayedPublisher, type StoreIncoming } from '../delayed/delayed-publisher.js';
 import { DelayedStore } from '../delayed/delayed-store.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
 import { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -148,6 +148,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Stored state, and joining the cluster
   const loadStores = async () => {
     const losses = await DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
+    // The stores have no close(): closeEngine() awaits their last appends, and stops following the peers' writes.
     const [retained, delayedStore] = await Promise.all([
       RetainedStore.open({ options, storage, clock, logger, limitReporter, losses, newBacklog, onProgress }),
       DelayedStore.open({ options, storage, clock, logger, limitReporter, losses, newBacklog, onProgress }),
@@ -285,6 +286,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
   });
+  // Raises the alarms for silent topics. It creates and closes the SilenceMonitor, which runs on the oldest broker.
   const silence = new SilenceWatch(
     {
       storage,
@@ -444,6 +446,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       routing.onCapacity(session);
     },
   });
+  // lifecycle gives it the will of each lost connection, and lifecycle.close() closes it.
   const wills = new WillPublisher({
     clock,
     logger,
@@ -781,6 +784,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       isRemembered: (epoch) => cluster.isRemembered(epoch),
     };
   };
+  /** Called before a delayed QoS 2 message is deleted, so that a resent PUBLISH is still recognized as a duplicate. */
+  const persistPacketId: StoreIncoming = async (clientId, packetId, at) => {
+    const session = registry.get(clientId);
+    if (session !== undefined) await unreleased.persist(session, packetId, at);
+  };
   // Clients are accepted once this broker has the filters of its peers and the sessions of stopped brokers.
   const startServing = async () => {
     await lowWatermarks.publish(dispatched.ends());
@@ -791,10 +799,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     if (cluster.isClosed) return;
     await cluster.serve();
     silence.onBrokersChanged();
-    delayed.start(async (clientId, packetId, at) => {
-      const session = registry.get(clientId);
-      if (session !== undefined) await unreleased.persist(session, packetId, at);
-    }, duty);
+    delayed.start(persistPacketId, duty);
   };
   try {
     await Promise.race([startServing(), cluster.lost]); // startServing() hangs once membership is lost

@@ -8,7 +8,7 @@
 //
 // A component calls only what is named in its arguments here. Components are created in dependency order. If an earlier
 // one must call a later one, it receives a callback, which no constructor calls. A component that is in no shutdown
-// order needs no closing, or is closed by the one that receives it. A component creates and closes its private helpers.
+// order has nothing to close, unless a comment names its closer. A component creates and closes its private helpers.
 
 import { randomBytes } from 'node:crypto';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';

@@ -13,9 +13,9 @@
 //                and adopt the session, with all queued messages.
 //   ended        The session is deleted, or released to a peer.
 //
-// Every transition runs under the client lock, so that a client id has one live connection. [MQTT-3.1.4-3] A method
-// expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and `migrating` never
-// outlast the lock.
+// After startup, every transition runs under the client lock, so that a client id has one live connection.
+// [MQTT-3.1.4-3] A method expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and
+// `migrating` never outlast the lock.
 //
 // After close() no timer runs or is set, because a peer may own the sessions by then.
 
