@@ -1,5 +1,5 @@
 export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
-export { forgetNode, isTrackedNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
+export { forgetNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
 export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
 export {
   type Account,
@@ -7,7 +7,6 @@ export {
   preserveOwnership,
   serviceAccountOf,
 } from './data-directory/file-ownership.js';
-export { readKnownMembers } from './data-directory/member-address-cache.js';
 export {
   isNamedByDirectory,
   isOnlyFromDirectory,
@@ -58,7 +57,6 @@ export {
   describeMetadata,
   describePending,
   describeProcesses,
-  describeQuorum,
   describeStorage,
   describeStreams,
   describeUnderReplicated,
@@ -72,7 +70,7 @@ export { type RecoveryRequest, requestPath, writeRequest } from './recovery/reco
 export { type DirectoryDamage, repairDirectory } from './recovery/repair-directory.js';
 export { openStandalone, type StandaloneMetadata } from './recovery/standalone-metadata.js';
 export { localAddress, reachable } from './rpc-clients/bind-to-connect-address.js';
-export { metaEndpoints } from './rpc-clients/create-meta-client.js';
+export { knownMetaEndpoints } from './rpc-clients/create-meta-client.js';
 export { reachableNodes } from './rpc-clients/node-reachability-probe.js';
 export { randomSeed } from './rpc-clients/random-seed.js';
 export { withMetadata } from './rpc-clients/with-metadata-client.js';

@@ -13,7 +13,7 @@ import {
   updateMember as setMemberAddress,
 } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
-import { describeQuorum, quorumOf } from '@robustmq/roles';
+import { quorumOf } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { LeadershipTransfer, type Member, MemberList, Result } from '../api-schemas/v2/index.js';
@@ -63,7 +63,8 @@ export const listMembers = defineOperation({
     const members = status.members.map((member) => toMember(member, status));
     const voters = quorum.votersOf(status).length;
     const tolerance = quorum.failureTolerance(status);
-    const online = members.filter((member) => member.role !== 'learner' && member.status !== 'unreachable').length;
+    const requiredVoters = quorumOf(voters);
+    const spare = tolerance > 0 ? `${plural(tolerance, 'more voter')} may fail` : 'no further voter may fail';
     const refusal = quorum.checkLeader(status);
     return {
       ...pageOf(members, page, (member) => member.nodeId),
@@ -73,11 +74,13 @@ export const listMembers = defineOperation({
       quorum: {
         available: refusal === undefined,
         voters,
-        requiredVoters: quorumOf(voters),
-        healthyVoters: tolerance + quorumOf(voters),
+        requiredVoters,
+        healthyVoters: tolerance + requiredVoters,
         failureTolerance: Math.max(0, tolerance),
       },
-      message: refusal ? `${refusal.reason} ${refusal.advice}` : `${describeQuorum(online, voters)}.`,
+      message: refusal
+        ? `${refusal.reason} ${refusal.advice}`
+        : `The quorum is ${requiredVoters} of ${plural(voters, 'voter')}; ${spare}.`,
     };
   },
 });

@@ -3,7 +3,7 @@
 
 import { type AskedNode, fetchMembership, type MemberStatus, type MembershipStatus } from '@robustmq/meta-raft/client';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
-import { metaEndpoints, readKnownMembers } from '@robustmq/roles';
+import { knownMetaEndpoints } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { Services } from './operation.js';
@@ -24,11 +24,11 @@ export interface Membership {
 
 /** Errors: CONFLICT with an external etcd; UNAVAILABLE if no member responds. */
 export async function readMembership({ config, clock }: Services<'metadata'>): Promise<Membership> {
-  const { meta, grpc, data_path: dataPath } = config();
+  const { meta, grpc } = config();
   if (meta.backend === 'etcd') throw new OperationError('CONFLICT', IN_ETCD);
   const { secret } = grpc;
   const credentials = (await loadRpcTls(grpc.tls))?.client;
-  const endpoints = [...metaEndpoints(config()), ...((await readKnownMembers(dataPath))?.addresses ?? [])];
+  const endpoints = await knownMetaEndpoints(config());
   const query = { endpoints, groups: meta.groups, secret, credentials };
   const status = await fetchMembership(query, { clock }).catch((error: unknown) => {
     throw unavailable(errorMessage(error), 'Start a majority of the nodes. A starting node waits for the quorum.');

@@ -3,7 +3,7 @@
 
 import { forgetJournalNode, listJournalNodes, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { removeMember } from '@robustmq/meta-raft/client';
-import { forgetNode, isTrackedNode } from '@robustmq/roles';
+import { forgetNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { NodeRemoval } from '../api-schemas/v2/index.js';
@@ -25,6 +25,8 @@ export const removeNode = defineOperation({
   output: NodeRemoval,
   preview: async ({ nodeId: node }, context) => {
     const { leader, journal } = await planRemoval(node, context);
+    if (!leader && !journal)
+      return { message: `Node ${node} stores nothing, and would no longer be reported.`, wouldDelete: {} };
     const { segments = 0, alone = 0 } = journal ?? {};
     const sentences = [
       `Node ${node} would be removed for good: its id and its data directory could not be used again.`,
@@ -54,7 +56,8 @@ export const removeNode = defineOperation({
     }
     if ((await forgetJournalNode(meta, node)) === 'is live')
       throw new OperationError('CONFLICT', `Node ${node} is running in the journal: stop it first.`);
-    await forgetNode(meta, node);
+    if (!(await forgetNode(meta, node)) && !leader && !journal)
+      throw new OperationError('NOT_FOUND', `Node ${node} not found; see \`brokers list\`.`);
     const message = `Node ${node} is removed. Its id cannot be reused.`;
     return { message, done: true, removedFromMetadata, remainingReplicas };
   },
@@ -71,7 +74,5 @@ async function planRemoval(node: number, context: Context<'metadata'>) {
   if (membership && member) assertAllowed(checkRemoval(membership.status, member));
   const meta = await context.meta();
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
-  if (!member && !journal && !(await isTrackedNode(meta, node)))
-    throw new OperationError('NOT_FOUND', `Node ${node} not found; see \`brokers list\`.`);
   return { leader: member && membership?.leader, journal };
 }

@@ -8,7 +8,7 @@ import { snapshotChanges } from '@robustmq/meta-raft';
 import { fetchSnapshot, type MetaClient } from '@robustmq/meta-raft/client';
 import { type Config, type LoadedConfig, listNodes, printConfig, RuntimeError } from '@robustmq/node-runtime';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
-import { BACKUP_KEYS, JournalNodeCache, metaEndpoints } from '@robustmq/roles';
+import { BACKUP_KEYS, JournalNodeCache, knownMetaEndpoints } from '@robustmq/roles';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -178,7 +178,7 @@ async function* snapshotFromAnyNode(meta: MetaClient, config: Config): AsyncGene
   const nodes = (await listNodes(meta)).filter(({ roles }) => roles.includes('meta'));
   const registered = nodes.flatMap(({ addresses }) => addresses['grpc'] ?? []);
   let failure: unknown;
-  for (const address of new Set([...registered, ...metaEndpoints(config)])) {
+  for (const address of new Set([...registered, ...(await knownMetaEndpoints(config))])) {
     let hasStarted = false;
     try {
       for await (const chunk of fetchSnapshot({ address, secret, credentials }, { clock })) {

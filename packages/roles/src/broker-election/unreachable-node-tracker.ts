@@ -205,11 +205,6 @@ export class UnreachableNodes {
   }
 }
 
-/** Errors: MetaError. */
-export async function isTrackedNode(meta: MetaClient, node: number): Promise<boolean> {
-  return (await meta.get(EXPECTED_NODES + node)) !== undefined;
-}
-
 /** Forgets a node that will not return. Returns false if the node was not being tracked. Errors: MetaError. */
 export async function forgetNode(meta: MetaClient, node: number): Promise<boolean> {
   const { deleted } = await meta.delete({ key: EXPECTED_NODES + node });

@@ -33,8 +33,13 @@ export async function metaClientFor(config: Config, deps: ConnectMetaDeps, group
   );
 }
 
+/** Returns the configured addresses of the nodes with the meta role, and those that this node has learned since. */
+export async function knownMetaEndpoints(config: Config): Promise<string[]> {
+  return [...metaEndpoints(config), ...((await readKnownMembers(config.data_path))?.addresses ?? [])];
+}
+
 /** Returns the configured addresses of the nodes with the meta role. */
-export function metaEndpoints({ meta, grpc }: Config): string[] {
+function metaEndpoints({ meta, grpc }: Config): string[] {
   return (meta.peers.size > 0 ? [...meta.peers.values()] : [reachable(grpc.bind)]).map(formatAddress);
 }
 
