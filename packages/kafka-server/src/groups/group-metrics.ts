@@ -13,13 +13,13 @@ export function registerGroupMetrics(metrics: MetricsRegistry, { rebalances, rep
     { name: 'kafka_rebalances_total', help: 'Completed rebalances of Kafka consumer groups.' },
     rebalances,
   );
-  metrics.gauge({ name: 'kafka_group_members', help: 'Members of a Kafka consumer group.' }, () =>
+  metrics.gauge({ name: 'kafka_group_members', help: 'Members of a Kafka consumer group, by group.' }, () =>
     reports().map(({ id, members }) => ({ labels: { group: id }, value: members.length })),
   );
   metrics.gauge(
     {
       name: 'kafka_group_lag_seconds',
-      help: 'Age of the oldest message of a stream that a Kafka consumer group has not committed; 0 if there is none.',
+      help: 'Age of the oldest uncommitted message, by group and stream; 0 if there is none.',
     },
     () => reports().flatMap(lagSamples),
   );

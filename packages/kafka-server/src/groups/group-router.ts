@@ -18,7 +18,7 @@ const FORWARD_MS_MAX = 15_000;
 
 export interface Peer {
   readonly node: number;
-  /** Its gRPC address. */
+  /** The gRPC address of the node. */
   readonly rpc: string;
 }
 
@@ -38,7 +38,7 @@ export interface GroupRouterDeps {
 /** Never rejects. */
 export type GroupRouter = <Kind extends RequestKind>(request: GroupRequest<Kind>) => Promise<GroupResult<Kind>>;
 
-export const isValidGroupId = (id: string): boolean =>
+const isValidGroupId = (id: string): boolean =>
   /^\P{Cc}+$/u.test(id) && id.isWellFormed() && Buffer.byteLength(id) <= GROUP_ID_BYTES_MAX;
 
 export function createGroupRouter(deps: GroupRouterDeps): GroupRouter {
