@@ -39,14 +39,13 @@ export async function measurePlugins(
   );
   const trials = await startTrials();
   for (const workload of workloads) {
-    const measure = ({ name, plugin, broker }: Trial, code: 'cold' | 'warm') =>
+    const measure = ({ name, plugin, broker }: Trial) =>
       attempt(`${name}, ${workload} with ${plugin}`, () =>
-        generator.measure(workload, { port: broker.port, pids: [broker.process.pid], code }),
+        generator.measure(workload, { port: broker.port, pids: [broker.process.pid] }),
       );
-    for (const trial of trials) await measure(trial, 'cold');
     const ours = Array.from({ length: rounds }, () => new Map<string, number>());
     for (const [trial, round] of interleave(trials, rounds)) {
-      const result = await measure(trial, 'warm');
+      const result = await measure(trial);
       if (result === undefined) continue;
       samples.recorder(trial.name, round)(cpuRow(workload, trial.plugin), result.cpuUs);
       if (trial.name === OURS) ours[round]?.set(trial.plugin, result.cpuUs);
