@@ -42,6 +42,7 @@ export {
 export {
   encodeRecordBatch,
   type KafkaRecord,
+  type PackedRecord,
   type ProducerId,
   RecordSetWriter,
   recordBytesMax,

@@ -20,6 +20,17 @@ export interface KafkaRecord {
   readonly timeMs: number;
 }
 
+/** A record without headers, whose key (a topic) and value (a payload) lie in one buffer, in this order. */
+export interface PackedRecord {
+  readonly offset: number;
+  readonly appendedAtMs: number;
+  readonly bytes: Buffer;
+  readonly topicStart: number;
+  readonly topicEnd: number;
+  /** The value extends to the end of `bytes`. */
+  readonly payloadStart: number;
+}
+
 /** The identity with which Kafka deduplicates retried batches. */
 export interface ProducerId {
   readonly id: bigint;
@@ -33,8 +44,7 @@ interface BatchOrigin {
 }
 
 const HEAD_BYTES = 61;
-/** Up to this size, a loop copies faster than a call of set(). */
-const SHORT_BYTES = 32;
+const VARINT_BYTES_MAX = 5;
 const OFFSET_DELTA_MAX = 2 ** 31 - 1;
 const NO_PRODUCER: BatchOrigin = { attributes: 0, producer: { id: -1n, epoch: -1 }, sequence: -1 };
 /** Transactional and control. */
@@ -83,15 +93,50 @@ export class RecordSetWriter {
 
   /** Returns false and adds nothing if the set would then be larger than `bytesMax`. */
   add(offset: number, record: KafkaRecord, bytesMax = Number.POSITIVE_INFINITY): boolean {
-    assert(offset > this.#lastOffset, 'offsets must ascend');
     const { key, value, headers, timeMs } = record;
+    let size = fieldSize(key) + fieldSize(value) + varintSize(headers.length);
+    for (const [name, text] of headers) size += fieldSize(name) + fieldSize(text);
+    if (!this.#begin(offset, timeMs, size, bytesMax)) return false;
+    this.#field(key);
+    this.#field(value);
+    this.#varint(headers.length);
+    for (const [name, text] of headers) {
+      this.#field(name);
+      this.#field(text);
+    }
+    return true;
+  }
+
+  /** Like add(), but allocates nothing. */
+  addPacked(record: PackedRecord, bytesMax: number): boolean {
+    const { bytes, topicStart, payloadStart } = record;
+    const keyLength = record.topicEnd - topicStart;
+    const valueLength = bytes.length - payloadStart;
+    const size = varintSize(keyLength) + keyLength + varintSize(valueLength) + valueLength + 1;
+    if (!this.#begin(record.offset, record.appendedAtMs, size, bytesMax)) return false;
+    // Copying a range would need a view. So all bytes are copied to the free space, and the ranges are moved back.
+    const from = this.#length + 2 * VARINT_BYTES_MAX;
+    if (from + bytes.length > this.#buffer.length) this.#grow(from + bytes.length);
+    const buffer = this.#buffer;
+    buffer.set(bytes, from);
+    this.#varint(keyLength);
+    buffer.copyWithin(this.#length, from + topicStart, from + topicStart + keyLength);
+    this.#length += keyLength;
+    this.#varint(valueLength);
+    buffer.copyWithin(this.#length, from + payloadStart, from + bytes.length);
+    this.#length += valueLength;
+    buffer[this.#length++] = 0; // no headers
+    return true;
+  }
+
+  /** Writes a record up to its key, and makes room for the `restBytes` that follow. */
+  #begin(offset: number, timeMs: number, restBytes: number, bytesMax: number): boolean {
+    assert(offset > this.#lastOffset, 'offsets must ascend');
     if (offset - this.#baseOffset > OFFSET_DELTA_MAX) this.#closeBatch(this.#origin);
     const isFirst = this.#count === 0;
     const timeDelta = isFirst ? 0 : timeMs - this.#baseTimeMs;
     const offsetDelta = isFirst ? 0 : offset - this.#baseOffset;
-    let size = 1 + varintSize(timeDelta) + varintSize(offsetDelta) + fieldSize(key) + fieldSize(value);
-    size += varintSize(headers.length);
-    for (const [name, text] of headers) size += fieldSize(name) + fieldSize(text);
+    const size = 1 + varintSize(timeDelta) + varintSize(offsetDelta) + restBytes;
     const end = this.#length + (isFirst ? HEAD_BYTES : 0) + varintSize(size) + size;
     if (end > bytesMax) return false;
     if (end > this.#buffer.length) this.#grow(end);
@@ -100,13 +145,6 @@ export class RecordSetWriter {
     this.#buffer[this.#length++] = 0;
     this.#varint(timeDelta);
     this.#varint(offsetDelta);
-    this.#field(key);
-    this.#field(value);
-    this.#varint(headers.length);
-    for (const [name, text] of headers) {
-      this.#field(name);
-      this.#field(text);
-    }
     this.#count++;
     this.#lastOffset = offset;
     if (timeMs > this.#maxTimeMs) this.#maxTimeMs = timeMs;
@@ -174,8 +212,7 @@ export class RecordSetWriter {
     this.#varint(length);
     if (value === null) return;
     if (typeof value === 'string') this.#buffer.write(value, this.#length);
-    else if (length > SHORT_BYTES) this.#buffer.set(value, this.#length);
-    else for (let i = 0; i < length; i++) this.#buffer[this.#length + i] = value[i] as number;
+    else this.#buffer.set(value, this.#length);
     this.#length += length;
   }
 

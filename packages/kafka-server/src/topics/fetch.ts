@@ -16,8 +16,8 @@ import type { ClusterView } from '../api/cluster-view.js';
 import type { ApiHandler, Client, RequestContext } from '../api/handler.js';
 import type { Limits } from '../api/limits.js';
 import type { KafkaStats } from '../api/metrics.js';
-import type { Page, PageCache } from './page-cache.js';
-import { PartitionCursor, recordOf } from './partition-cursor.js';
+import { hashesOf, type Page, type PageCache } from './page-cache.js';
+import { PartitionCursor } from './partition-cursor.js';
 import type { ResponseBudget } from './response-budget.js';
 import { distinct, openTopic, type Topic, type TopicDirectory } from './topic-directory.js';
 
@@ -226,8 +226,7 @@ class PendingFetch {
       );
       // Pages are mostly alike, so the first one predicts the size of the backlog.
       const expected = ((page.bytes / (page.next - page.from)) * (requested.end - from)) / requested.partitions;
-      for (const cursor of cursors)
-        cursor.expect(Math.min(expected + 256, limits.fetchBytesMax / requested.cursors.length));
+      for (const cursor of cursors) cursor.expect(Math.min(expected, limits.fetchBytesMax / requested.cursors.length));
       let next: number;
       try {
         next = this.#collect(page, { cursors, partitions: requested.partitions, filter });
@@ -278,30 +277,28 @@ class PendingFetch {
 
   /** Adds the records of a page to their cursors, and returns the first offset that was not handled. */
   #collect(
-    { records, keys, next }: Page,
+    page: Page,
     { cursors, partitions, filter }: { cursors: readonly PartitionCursor[]; partitions: number; filter: MessageFilter },
   ): number {
     const { streams } = this.#deps;
+    const { records, next } = page;
+    const { passesAll } = filter;
+    const hashes = partitions === 1 ? undefined : hashesOf(page);
     const bytesMax = this.#bytesMax;
     const byPartition = new Array<PartitionCursor | undefined>(partitions).fill(undefined);
     for (const cursor of cursors) byPartition[cursor.partition] = cursor;
     for (let index = 0; index < records.length; index++) {
-      const { key, hash } = at(keys, index);
-      const cursor = byPartition[hash % partitions];
+      const cursor = byPartition[(hashes?.[index] ?? 0) % partitions];
+      if (cursor === undefined) continue;
       const stored = at(records, index);
-      if (cursor === undefined || stored.offset < cursor.position || streams.isExpired(stored)) continue;
-      const message = filter(stored);
+      if (stored.offset < cursor.position || streams.isExpired(stored)) continue;
+      const message = passesAll ? stored : filter(stored);
       if (message === undefined) continue;
-      const record = recordOf(
-        message,
-        message.topicName === stored.topicName ? key : Buffer.from(message.topicName),
-        stored.appendedAtMs,
-      );
       const { bytes } = cursor;
       // The first record is exempt from the limits, so that the client can make progress (KIP-74).
       const limit =
         this.#bytes === 0 ? Number.POSITIVE_INFINITY : Math.min(cursor.bytesMax, bytes + bytesMax - this.#bytes);
-      if (!cursor.add(stored.offset, record, limit)) return stored.offset;
+      if (!cursor.add(stored, message, limit)) return stored.offset;
       this.#bytes += cursor.bytes - bytes;
     }
     return next;

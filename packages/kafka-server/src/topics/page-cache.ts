@@ -8,17 +8,18 @@ import { topicHash } from '../api/cluster-view.js';
 import type { KafkaStats } from '../api/metrics.js';
 import type { Topic } from './topic-directory.js';
 
-/** The record key and the partition hash of an MQTT topic. */
-export interface TopicKey {
-  readonly key: Buffer;
-  readonly hash: number;
-}
-
 export interface Page extends StreamPage {
   readonly stream: string;
   readonly from: number;
-  /** One for each record. */
-  readonly keys: readonly TopicKey[];
+  /** The topic hash of each record, once a fetch has needed it. */
+  hashes?: Uint32Array;
+}
+
+export function hashesOf(page: Page): Uint32Array {
+  page.hashes ??= new Uint32Array(
+    page.records.map(({ bytes, topicStart, topicEnd }) => topicHash(bytes, topicStart, topicEnd)),
+  );
+  return page.hashes;
 }
 
 /** Twice the scan limit of a Fetch, so that members can be a whole Fetch apart. */
@@ -82,16 +83,7 @@ export class PageCache {
   async #load(topic: Topic, from: number): Promise<Page> {
     const { records, next, bytes } = await this.#streams.read(topic, from);
     this.#stats.readBytes += bytes;
-    const known = new Map<string, TopicKey>();
-    const keys = records.map(({ topicName }) => {
-      let key = known.get(topicName);
-      if (key === undefined) {
-        key = { key: Buffer.from(topicName), hash: topicHash(topicName) };
-        known.set(topicName, key);
-      }
-      return key;
-    });
-    return { stream: topic.id, from, records, keys, next, bytes };
+    return { stream: topic.id, from, records, next, bytes };
   }
 
   #keep(page: Page, partitions: number): Page {

@@ -1,9 +1,11 @@
 // Collects the records of one partition for one Fetch.
 
 import { type KafkaRecord, RecordSetWriter } from '@robustmq/kafka-wire';
-import type { DeliveredMessage } from '@robustmq/mqtt-broker';
+import type { DeliveredMessage, StreamRecord } from '@robustmq/mqtt-broker';
 
 const NO_HEADERS: KafkaRecord['headers'] = [];
+/** The writer needs room beyond the last record, or it doubles its buffer. */
+const SPARE_BYTES = 1024;
 /** Some clients crash on a null record set. */
 const NO_RECORDS = Buffer.alloc(0);
 
@@ -20,9 +22,14 @@ function headersOf({ properties, retain }: DeliveredMessage): KafkaRecord['heade
 }
 
 /** An empty retained message, which is a deletion in MQTT, becomes a tombstone. */
-export function recordOf(message: DeliveredMessage, key: Buffer, timeMs: number): KafkaRecord {
+function recordOf(message: DeliveredMessage, timeMs: number): KafkaRecord {
   const { payload, retain } = message;
-  return { key, value: retain && payload.length === 0 ? null : payload, headers: headersOf(message), timeMs };
+  return {
+    key: Buffer.from(message.topicName),
+    value: retain && payload.length === 0 ? null : payload,
+    headers: headersOf(message),
+    timeMs,
+  };
 }
 
 export class PartitionCursor {
@@ -52,13 +59,17 @@ export class PartitionCursor {
 
   /** Allocates the buffer for the expected size, unless there is one. */
   expect(bytes: number): void {
-    this.#writer ??= new RecordSetWriter(Math.ceil(Math.max(0, Math.min(bytes, this.bytesMax))));
+    this.#writer ??= new RecordSetWriter(Math.ceil(Math.max(0, Math.min(bytes, this.bytesMax))) + SPARE_BYTES);
   }
 
-  /** Returns false if the partition would exceed `bytesMax`. */
-  add(offset: number, record: KafkaRecord, bytesMax: number): boolean {
+  /** `message` is what the client receives of `stored`. Returns false if the partition would exceed `bytesMax`. */
+  add(stored: StreamRecord, message: DeliveredMessage, bytesMax: number): boolean {
     this.#writer ??= new RecordSetWriter(0);
-    this.isFull = !this.#writer.add(offset, record, bytesMax);
+    const { offset } = stored;
+    const isPlain = message === stored && stored.payloadStart >= 0 && !stored.retain;
+    this.isFull = isPlain
+      ? !this.#writer.addPacked(stored, bytesMax)
+      : !this.#writer.add(offset, recordOf(message, stored.appendedAtMs), bytesMax);
     if (this.isFull) return false;
     this.records++;
     this.collectedTo = offset + 1;

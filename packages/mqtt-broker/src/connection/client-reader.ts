@@ -37,7 +37,11 @@ export interface ReaderLogin {
  * Returns the message as the client receives it, or undefined if it is withheld. Throws if a hook or plug-in throws.
  * The caller must then close the connection, so that the client does not skip the message.
  */
-export type MessageFilter = (message: DeliveredMessage) => DeliveredMessage | undefined;
+export interface MessageFilter {
+  (message: DeliveredMessage): DeliveredMessage | undefined;
+  /** If true, it returns every message unchanged, and need not be called. */
+  readonly passesAll: boolean;
+}
 
 interface ClientReaderDeps {
   readonly connections: ConnectionDeps;
@@ -191,11 +195,12 @@ export class ClientReader implements ClientIdentity {
     const mayRead = (topicName: string): boolean =>
       granted.some((filter) => topicMatches(filter, topicName)) && permissions?.mayRead(this, topicName) !== 'deny';
     const plugins = extension.current?.seesDeliver ? extension.current : undefined;
-    return (message) => {
+    const filter = (message: DeliveredMessage): DeliveredMessage | undefined => {
       if (!isWhole && !mayRead(message.topicName)) return undefined;
       const hooked = hooks.seesDeliver ? changedMessage(message, hooks.deliver(this, message)) : message;
       return hooked && plugins ? changedMessage(hooked, plugins.deliver(this, hooked)) : hooked;
     };
+    return Object.assign(filter, { passesAll: isWhole && !hooks.seesDeliver && plugins === undefined });
   }
 
   /** Decides whether the client may read the stream as a member of the group, under the share rules. */

@@ -163,6 +163,19 @@ export class StoredMessage implements Message {
     return this.#bytes;
   }
 
+  get topicStart(): number {
+    return this.#topicAt + 2;
+  }
+
+  get topicEnd(): number {
+    return this.#publisherAt;
+  }
+
+  /** -1 if the message has properties, whose length is unknown until they are decoded. */
+  get payloadStart(): number {
+    return this.#has(Flag.properties) ? -1 : this.#propertiesAt;
+  }
+
   #has(flag: number): boolean {
     return (this.#flags & flag) !== 0;
   }

@@ -43,6 +43,12 @@ export interface StreamRecord extends Message {
   readonly offset: number;
   /** The time that offsetAtTime() searches, in Unix milliseconds. It never decreases within a stream. */
   readonly appendedAtMs: number;
+  /** The stored form. The positions in it let a reader copy the topic and payload without decoding them. */
+  readonly bytes: Buffer;
+  readonly topicStart: number;
+  readonly topicEnd: number;
+  /** The payload extends to the end of `bytes`. -1 if the message has properties. */
+  readonly payloadStart: number;
 }
 
 export interface StreamPage {
@@ -168,6 +174,6 @@ class DecodedRecord extends StoredMessage implements StreamRecord {
     super(bytes);
     this.offset = offset;
     this.appendedAtMs = appendedAtMs;
-    void this.payload; // throws if the properties are corrupt
+    if (this.payloadStart < 0) void this.payload; // throws if the properties are corrupt
   }
 }
