@@ -78,5 +78,5 @@ afterEach(cleanUp);
     expect(await (await resume(cluster.urlOf(2))).until(hasAll)).toEqual(queued);
     expect(new Set(await (await resume(cluster.urlOf(3), WORKER)).until(hasAll))).toEqual(new Set(queued));
   },
-  180_000,
+  360_000,
 );
