@@ -82,9 +82,9 @@ export function ago(time: Time, nowMs: number): string {
 }
 
 export function describeClientState({
-  state,
+  deliveryState: state,
   queuedMessages,
-}: Pick<ClientSummary, 'state' | 'queuedMessages'>): string {
+}: Pick<ClientSummary, 'deliveryState' | 'queuedMessages'>): string {
   if (state === 'dropping') return 'dropping messages';
   return queuedMessages > 0 ? `${state}, ${formatInteger(queuedMessages)} queued` : state;
 }

@@ -77,9 +77,9 @@ const row = (path: string, more: Partial<TopicSummary> = {}): TopicSummary => ({
   hasRetainedMessage: false,
   ...more,
 });
-const SAMPLING = { publishedPerSecond: 1, sampleRatio: 1, untrackedTopics: 0 };
-const take = (tree: TopicTree, items: TopicSummary[], omittedCounts = {}, removedTopics: string[] = []): void =>
-  tree.apply({ items, removedTopics, omittedCounts, sampling: SAMPLING }, 1_000_000);
+const SAMPLING = { publishedPerSecond: 1, sampleRatio: 1, untrackedTopicCount: 0 };
+const take = (tree: TopicTree, items: TopicSummary[], omittedSubtopicCounts = {}, removedTopics: string[] = []): void =>
+  tree.apply({ items, removedTopics, omittedSubtopicCounts, sampling: SAMPLING }, 1_000_000);
 
 describe('the topic tree', () => {
   test('shows the rows of expanded branches, with numbers in numeric order', () => {

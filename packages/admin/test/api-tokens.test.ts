@@ -29,7 +29,7 @@ const statusOf = async (token: string, path = '/api/v2/bridges') => (await send(
 
 it('grants its role on every node and route, until it is revoked', async () => {
   const token = await create('grafana/ü', 'view');
-  const paths = ['/api/v2/bridges', '/api/v1/bridges', '/metrics', '/api/v2/tokens'];
+  const paths = ['/api/v2/bridges', '/api/v1/bridges', '/metrics', '/api/v2/api-tokens'];
   expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([200, 200, 200, 403]);
   await api.call(revokeToken, { name: 'grafana/ü' });
   expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([401, 401, 401, 401]);
@@ -62,7 +62,7 @@ it('expires', async () => {
 
 it('is audited under its name', async () => {
   const body = JSON.stringify({ name: 'child', role: 'view' });
-  await send(await create('deploy', 'admin'), '/api/v2/tokens', { method: 'POST', body });
+  await send(await create('deploy', 'admin'), '/api/v2/api-tokens', { method: 'POST', body });
   expect(await new AuditLog(api.meta, api.broker.clock).newest(2)).toContainEqual(
     expect.objectContaining({ who: 'token:deploy', what: 'created the API token child with the role view' }),
   );

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { newCode } from '../src/http-api/login-sessions.js';
+import { jsonText } from '../src/http-api/sanitize-json-response.js';
 import { AuditLog } from '../src/operations/audit-log.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
@@ -52,7 +53,7 @@ it.each<[string, RequestInit, string]>([
   ['/clients/a?clientId=b', {}, 'clientId: is in both the path and the query: write - in the path'],
   ['/clients?limit=ten', {}, 'limit: Invalid input: expected number, received string'],
   ['/clients?cursor=plain', {}, 'cursor: must be the nextCursor of a previous response'],
-  ['/clients?connected=true&state=offline', {}, 'state: contradicts connected=true'],
+  ['/clients?connected=true&deliveryState=offline', {}, 'deliveryState: contradicts connected=true'],
   ['/sessions/plain?dryRun=yes', { method: 'DELETE' }, 'dryRun: must be true or false'],
   ['/sessions/plain?dryrun=true', { method: 'DELETE' }, 'dryrun: unknown field'],
   ['/sessions/plain', { method: 'DELETE', body: '{"dryRun":true}' }, 'dryRun: DELETE takes its fields in the query'],
@@ -69,7 +70,9 @@ it('pages through the clients, subscriptions and events of all nodes', async () 
   expect((await pages('/clients', { connected: true })).map((one) => one.clientId)).toEqual(sorted);
   expect(await pages('/clients', { connected: false })).toEqual([]);
   expect((await pages('/subscriptions')).map((one) => one.clientId)).toEqual(sorted.flatMap((id) => [id, id]));
-  expect(await pages('/subscriptions', { topicFilter: 'own/1' })).toMatchObject([{ clientId: '%2F', nodeId: 2 }]);
+  expect(await pages('/subscriptions', { topicFilter: 'own/1' })).toMatchObject([
+    { clientId: '%2F', sessionNodeId: 2 },
+  ]);
   expect(await pages('/subscriptions', { matchTopic: 'all/1', clientId: '..' })).toMatchObject([
     { topicFilter: 'all/#' },
   ]);
@@ -87,6 +90,47 @@ it('pages through a trace, which names deliveries in the words of the API', asyn
   const entries = await pages('/traces/{traceId}/entries', { traceId: trace.id });
   expect(entries.map((one) => one.id).sort()).toEqual(['1-1', '1-2', '1-3', '2-1', '2-2', '2-3']);
   expect(entries.map((one) => one.message)).toContain('for a/b (delivered)');
+  const file = await (await raw(`/traces/${trace.id}/download`)).text();
+  expect(
+    file
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line)),
+  ).toEqual(expect.arrayContaining(entries));
+});
+
+it('reads a session by the id of its client', async () => {
+  expect(await get('/sessions/{clientId}', { clientId: '%2F' })).toEqual({
+    clientId: '%2F',
+    sessionNodeId: 2,
+    connected: true,
+    queuedMessages: 0,
+    sessionExpirySeconds: 86_400,
+    subscriptions: ['all/#', 'own/1'].map((topicFilter) => ({ topicFilter, qos: 1, noLocal: false })),
+    unreachableNodes: [],
+  });
+});
+
+it.each([
+  '/acl-rules/a',
+  '/api-tokens/a',
+  '/backups/a',
+  '/bans/user/a',
+  '/bridges/a',
+  '/traces/a',
+  '/traces/a/download',
+])('%s does not exist', async (path) => expect(await get(path)).toMatchObject({ status: 404, code: 'NOT_FOUND' }));
+
+it('the reason of an event is a stable value, and never text', async () => {
+  const [connected] = (await get('/events', { type: 'connected' })).items;
+  expect(connected).toMatchObject({ occurrences: 1, details: 'its session is new' });
+  expect(connected.reason).toBeUndefined();
+});
+
+it('rounds measurements, but no text that looks like one', () => {
+  const data = '{"messagesPerSecond":1.23456}';
+  const text = jsonText({ messagesPerSecond: 100 / 3, dataDiskUsageRatio: 1 / 3, mean: 1.23456, data });
+  expect(JSON.parse(text)).toEqual({ messagesPerSecond: 33.33, dataDiskUsageRatio: 0.333, mean: 1.23456, data });
 });
 
 it('previews the loss of a session and of a retained message, and deletes neither', async () => {
@@ -110,7 +154,7 @@ it('previews the loss of a session and of a retained message, and deletes neithe
   });
   const deletion = await api.call(publish, { topic: 'orders', retain: true }, { dryRun: true });
   expect(deletion.body.wouldDelete).toEqual({ retainedMessages: 1 });
-  expect(await get('/clients/offline')).toMatchObject({ state: 'offline', queuedMessages: 1 });
+  expect(await get('/clients/offline')).toMatchObject({ deliveryState: 'offline', queuedMessages: 1 });
   expect((await get('/retained-messages/orders')).payload).toMatchObject({ data: '/w==', encoding: 'base64' });
 });
 

@@ -174,8 +174,8 @@ describe('journal drain', () => {
 describe('members', () => {
   it('lists the leader and the quorum', async () => {
     expect(JSON.parse((await type('members list')).lines.join())).toMatchObject({
-      leaderId: 1,
-      quorum: { available: true, voters: 1, failureTolerance: 0 },
+      leaderNodeId: 1,
+      quorum: { available: true, voterCount: 1, failureTolerance: 0 },
       items: [{ nodeId: 1, address, role: 'leader', status: 'healthy' }],
     });
   });

@@ -50,6 +50,10 @@ async function withWatched(api: DashboardFixture, topicName: string): Promise<Sa
 const WATCHED_TOPICS: Samples = {
   listSilentTopics: { input: {} },
   listWatchedTopics: (api) => withWatched(api, 'watched/1'),
+  getWatchedTopic: async (api) => {
+    await withWatched(api, 'watched/1');
+    return { input: { topic: 'watched/1' } };
+  },
   forgetWatchedTopics: (api) => withWatched(api, 'watched/2'),
   resumeWatchedTopics: async (api) => {
     const sample = await withWatched(api, 'watched/3');
@@ -81,6 +85,8 @@ const TRAFFIC: Samples = {
   getMetricsHistory: { input: { range: '24h' } },
   listClients: { input: { connected: true } },
   getClient: withClient(),
+  listSessions: { input: { connected: true } },
+  getSession: withClient(),
   disconnectClient: withClient(),
   deleteSession: withClient(),
   rewindSession: async (api) => {
@@ -100,6 +106,8 @@ const TRAFFIC: Samples = {
   publish: { input: { topic: 'a/b', payload: '1', retain: true } },
   listTraces: { input: {} },
   startTrace: { input: { type: 'client', value: 'a' } },
+  getTrace: withTrace,
+  downloadTrace: withTrace,
   stopTrace: withTrace,
   listTraceEntries: withTrace,
   listEvents: { input: { limit: 2 } },
@@ -111,6 +119,17 @@ const withUser = (input: object) => async (api: DashboardFixture) => {
   return { input };
 };
 
+async function withRuleSet({ meta }: DashboardFixture): Promise<Sample> {
+  await new AccessStore(meta).setRules('open', ['allow all #']);
+  return { input: { name: 'open' } };
+}
+
+async function withBan({ meta, broker: { clock } }: DashboardFixture): Promise<Sample> {
+  const input = { kind: 'address', value: '10.0.0.0/8' } as const;
+  await new BanStore(meta, clock).add({ ...input, reason: '', untilMs: undefined });
+  return { input };
+}
+
 const ACCESS_CONTROL: Samples = {
   listUsers: { input: {} },
   createUser: { input: { username: 'bob', password: 'secret', scram: false } },
@@ -119,17 +138,12 @@ const ACCESS_CONTROL: Samples = {
   deleteUser: withUser({ username: 'ann' }),
   listRuleSets: { input: {} },
   setRuleSet: { input: { name: 'open', rules: ['allow all #'] } },
-  deleteRuleSet: async ({ meta }) => {
-    await new AccessStore(meta).setRules('open', ['allow all #']);
-    return { input: { name: 'open' } };
-  },
+  getRuleSet: withRuleSet,
+  deleteRuleSet: withRuleSet,
   listBans: { input: {} },
   createBan: { input: { kind: 'client', value: 'spammer', durationSeconds: 60 } },
-  deleteBan: async ({ meta, broker: { clock } }) => {
-    const input = { kind: 'address', value: '10.0.0.0/8' } as const;
-    await new BanStore(meta, clock).add({ ...input, reason: '', untilMs: undefined });
-    return { input };
-  },
+  getBan: withBan,
+  deleteBan: withBan,
   listAuditEntries: { input: { limit: 1 } },
   listLosses: { input: {} },
   confirmLosses: async ({ meta, broker: { clock } }) => {
@@ -144,6 +158,11 @@ const ACCESS_CONTROL: Samples = {
   },
 };
 
+const withToken = (name: string) => async (api: DashboardFixture) => {
+  await api.call({ method: 'POST', path: '/api-tokens' }, { name, role: 'view' });
+  return { input: { name } };
+};
+
 const message = 'Done.';
 const ofNode = (output: object = { message }) => ({ input: { nodeId: 2 }, output });
 const ofBridge = { input: { name: 'cloud' }, output: { message } };
@@ -152,6 +171,10 @@ const member = { input: { nodeId: 4, address: 'node4:1228' }, output: { message 
 /** The effects are tested in node-removal.test.ts, api-tokens.test.ts and end to end. */
 const CLUSTER: Samples = {
   listBridges: { input: {} },
+  getBridge: {
+    input: { name: 'cloud' },
+    output: { name: 'cloud', nodeId: 1, status: 'connected', lagMs: 0, rejectedMessageCount: 0 },
+  },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
   assignBridgeQueue: { input: { name: 'old', to: 'cloud' }, output: { message } },
@@ -165,17 +188,30 @@ const CLUSTER: Samples = {
   rebalanceClients: { input: {}, output: { message, nodes: [{ nodeId: 1, disconnectedClients: 2 }] } },
   listSettings: { input: {} },
   listMembers: { input: {}, output: { items: [], backend: 'etcd', message } },
+  getMember: ofNode({ nodeId: 2, address: 'node2:1228', role: 'voter', status: 'healthy' }),
   addMember: member,
   updateMember: member,
   removeMember: ofNode(),
-  transferLeadership: ofNode({ message, leaderId: 2, changed: true }),
+  transferLeadership: ofNode({ message, leaderNodeId: 2, changed: true }),
   getSnapshot: { input: {}, output: { filename: 'metadata.snapshot', content: [Buffer.from('1')] } },
   listJournalNodes: { input: {} },
+  getJournalNode: ofNode({
+    nodeId: 2,
+    online: true,
+    draining: false,
+    segmentReplicaCount: 0,
+    writtenShardCount: 0,
+    unreplicatedShardCount: 0,
+    replicatedElsewhere: true,
+    obsoleteFileCount: 0,
+    failedDisks: [],
+  }),
   getJournalReplication: { input: {} },
   drainJournalNode: ofNode(),
   resumeJournalNode: ofNode(),
   removeJournalNode: ofNode(),
   listBackups: { input: {} },
+  getBackup: { input: { name: 'a' }, output: { name: 'a', createdAt: '2026-01-01T00:00:00Z', clusterId: '7f' } },
   getBackupStatus: { input: {} },
   startBackup: {
     input: {},
@@ -183,10 +219,8 @@ const CLUSTER: Samples = {
   },
   listTokens: { input: {} },
   createToken: { input: { name: 'deploy', role: 'view' } },
-  revokeToken: async (api) => {
-    await api.call({ method: 'POST', path: '/tokens' }, { name: 'old', role: 'view' });
-    return { input: { name: 'old' } };
-  },
+  getToken: withToken('current'),
+  revokeToken: withToken('old'),
 };
 
 /** The fixture has no Kafka listener. tests/e2e/test/kafka-cluster.test.ts runs these operations. */

@@ -23,16 +23,21 @@ beforeAll(async () => {
 afterAll(() => api[Symbol.asyncDispose]());
 
 it('the queue of a session on another node is paged, with text, binary and truncated payloads', async () => {
-  const first = await get('/clients/{clientId}/messages', { clientId: CLIENT, limit: 2 });
+  const first = await get('/sessions/{clientId}/messages', { clientId: CLIENT, limit: 2 });
   expect(first).toMatchObject({
     items: [
-      { state: 'queued', topic: 'logs/0', clientId: 'sensor', payload: { data: '<b>text</b>', encoding: 'utf8' } },
+      {
+        state: 'queued',
+        topic: 'logs/0',
+        publisherClientId: 'sensor',
+        payload: { data: '<b>text</b>', encoding: 'utf8' },
+      },
       { payload: { data: '/wA=', encoding: 'base64' } },
     ],
-    nodeId: 1,
+    sessionNodeId: 1,
     warnings: [expect.stringContaining('shared subscription')],
   });
-  const rest = await get('/clients/{clientId}/messages', {
+  const rest = await get('/sessions/{clientId}/messages', {
     clientId: CLIENT,
     cursor: first.nextCursor,
     maxPayloadBytes: 3,
@@ -43,7 +48,7 @@ it('the queue of a session on another node is paged, with text, binary and trunc
 
 it('a stream is described, and read from a time, from an offset and backward', async () => {
   const stream = { name: 'logs', messageCount: 3, retentionSeconds: 3600, retentionBytes: 2 ** 20, nextOffset: 3 };
-  expect(await get('/streams')).toMatchObject({ items: [stream], pendingChanges: [] });
+  expect(await get('/streams')).toMatchObject({ items: [stream], pendingConfigChanges: [] });
   const read = (input: object) => get('/streams/logs/messages', input);
   const newest = await read({ order: 'desc', limit: 2 });
   expect(newest.items).toMatchObject([{ offset: 2 }, { offset: 1 }]);
@@ -59,7 +64,7 @@ it('watched topics are searched and paged, and forgetting them is previewed', as
     state: 'watched',
     limitSeconds: 600,
     limitSource: 'configured',
-    clientId: 'sensor',
+    publisherClientId: 'sensor',
   };
   expect(first).toMatchObject({
     items: [watched, {}],
@@ -76,8 +81,8 @@ it('watched topics are searched and paged, and forgetting them is previewed', as
 });
 
 it.each([
-  ['/clients/nobody/messages', {}, 'CLIENT_NOT_FOUND'],
-  ['/clients/sensor/messages', { cursor: 'IjEi' }, 'INVALID_REQUEST'],
+  ['/sessions/nobody/messages', {}, 'CLIENT_NOT_FOUND'],
+  ['/sessions/sensor/messages', { cursor: 'IjEi' }, 'INVALID_REQUEST'],
   ['/streams/other/messages', {}, 'NOT_FOUND'],
   ['/streams/logs/messages', { offset: 1, time: '2026-01-01T00:00:00Z' }, 'INVALID_REQUEST'],
   ['/streams/logs/messages', { time: 'yesterday' }, 'INVALID_REQUEST'],
@@ -85,5 +90,5 @@ it.each([
 
 it('a session on an unreachable node is not reported as missing', async () => {
   api.silence(1);
-  expect((await get('/clients/sensor/messages')).code).toBe('NODE_UNAVAILABLE');
+  expect((await get('/sessions/sensor/messages')).code).toBe('NODE_UNAVAILABLE');
 });

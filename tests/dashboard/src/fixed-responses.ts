@@ -24,14 +24,14 @@ const RULE_PREVIEW = checked(api.RuleSetPreview, {
       message: 'hub would no longer be allowed to read garden/#.',
     },
   ],
-  omittedCount: 0,
+  omittedChangeCount: 0,
   unreachableNodes: [],
 });
 
 const REWIND: api.Rewind = {
   message: 'It is rewound.',
   rewound: true,
-  nodeId: 1,
+  sessionNodeId: 1,
   from: '2026-11-24T14:00:00+01:00',
   messageCount: 5030,
   messageCountIsExact: true,
@@ -81,10 +81,10 @@ const ACCESS = {
       { kind: 'address', value: '10.4.0.0/16', reason: '60 wrong passwords' },
     ],
   }),
-  'GET /tokens': checked(api.ApiTokenList, {
+  'GET /api-tokens': checked(api.ApiTokenList, {
     items: [{ name: 'grafana', role: 'view', createdAt: AT, createdBy: 'ann', expired: false }],
   }),
-  'POST /tokens': checked(api.CreatedApiToken, {
+  'POST /api-tokens': checked(api.CreatedApiToken, {
     name: 'ci',
     role: 'view',
     createdAt: AT,
@@ -112,8 +112,8 @@ const CLUSTER = {
       }),
     ),
     backend: 'embedded',
-    leaderId: 2,
-    quorum: { available: true, voters: 3, requiredVoters: 2, healthyVoters: 3, failureTolerance: 1 },
+    leaderNodeId: 2,
+    quorum: { available: true, voterCount: 3, requiredVoterCount: 2, healthyVoterCount: 3, failureTolerance: 1 },
     message: 'Node 2 is the leader. 3 of 3 voters are healthy.',
   }),
   'GET /journal/nodes': checked(api.JournalNodeList, {
@@ -121,11 +121,11 @@ const CLUSTER = {
       nodeId,
       online: nodeId < 3,
       draining: false,
-      segmentReplicas: 41,
-      writtenShards: 3,
-      unreplicatedShards: 0,
-      redundant: true,
-      filesToDelete: 0,
+      segmentReplicaCount: 41,
+      writtenShardCount: 3,
+      unreplicatedShardCount: 0,
+      replicatedElsewhere: true,
+      obsoleteFileCount: 0,
       failedDisks: [],
     })),
   }),
@@ -136,14 +136,14 @@ const CLUSTER = {
   }),
   'GET /bridges': checked(api.BridgeList, {
     items: [
-      { name: 'head-office', nodeId: 1, status: 'connected', lagMs: 0, rejectedMessages: 0 },
+      { name: 'head-office', nodeId: 1, status: 'connected', lagMs: 0, rejectedMessageCount: 0 },
       {
         name: 'weather',
         nodeId: 2,
         status: 'retrying',
         retryInMs: 12_000,
         lagMs: 184_000,
-        rejectedMessages: 3,
+        rejectedMessageCount: 3,
         lastError: 'connect ECONNREFUSED 192.0.2.7:8883',
       },
     ],
@@ -153,14 +153,14 @@ const CLUSTER = {
   'GET /backups': checked(api.BackupList, {
     items: [{ name: '2026-12-22T02-09-00Z', createdAt: AT, clusterId: '7f', sizeBytes: 5_000_000 }],
     location: LOCATION,
-    nodeId: 1,
+    respondingNodeId: 1,
     warnings: [],
   }),
   'GET /backups/status': checked(api.BackupProgress, {}),
   'POST /backups dryRun': preview(`A backup would be created in ${LOCATION}.`),
   'POST /backups': checked(api.BackupRun, RUNNING_BACKUP),
   'GET /settings': checked(api.SettingList, {
-    nodeId: 1,
+    respondingNodeId: 1,
     items: [
       { key: 'data_path', value: '"/var/lib/robustmq"', source: 'robust-server.toml, line 1' },
       { key: 'mqtt.acl.default', value: '"deny"', source: 'ROBUSTMQ_MQTT_ACL_DEFAULT' },
@@ -186,8 +186,8 @@ const MESSAGES = {
         oldestMessageAt: AT,
       }),
     ),
-    pendingChanges: [
-      { nodeId: 1, changes: ['add logs'], reason: 'node 3 has other streams configured than this node' },
+    pendingConfigChanges: [
+      { nodeId: 1, changes: ['add logs'], message: 'node 3 has other streams configured than this node' },
     ],
     unreachableNodes: [],
   }),
@@ -228,7 +228,7 @@ const MESSAGES = {
     queued: 1,
     dropped: 0,
     subscribers: [
-      { clientId: 'logger', nodeId: 2, outcome: 'queued', reason: 'it is offline' },
+      { clientId: 'logger', nodeId: 2, outcome: 'queued', details: 'it is offline' },
       { clientId: 'hub', nodeId: 1, outcome: 'delivered' },
     ],
     unreachableNodes: [],

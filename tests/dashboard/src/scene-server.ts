@@ -74,7 +74,7 @@ function sendPage(path: string, response: ServerResponse): void {
 
 type Handler = (scene: Scene, input: URLSearchParams) => object | undefined;
 
-const SAMPLING = { publishedPerSecond: 18_214, sampleRatio: 1, untrackedTopics: 0 };
+const SAMPLING = { publishedPerSecond: 18_214, sampleRatio: 1, untrackedTopicCount: 0 };
 const NOT_FOUND = { status: 404, code: 'CLIENT_NOT_FOUND', detail: 'It is not connected.' };
 
 /** The cursor is an index. */
@@ -93,18 +93,18 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'GET /metrics/history': (scene) => checked(api.MetricsHistory, metricsHistoryOf(scene)),
   'GET /clients': ({ clients }, input) => {
     const found = search(clients, input, ({ clientId }) => clientId);
-    const inState = found.filter(({ state }) => state === (input.get('state') ?? state));
+    const inState = found.filter(({ deliveryState: state }) => state === (input.get('deliveryState') ?? state));
     return checked(api.ClientList, { ...pageOf(inState, input), unreachableNodes: [] });
   },
   'GET /clients/{clientId}': (scene, input) => {
     const client = clientOf(scene, input.get('clientId') ?? '');
     return client && checked(api.Client, client);
   },
-  'GET /clients/{clientId}/messages': (scene, input) => {
+  'GET /sessions/{clientId}/messages': (scene, input) => {
     const all = storedMessagesOf(scene).map(
       (one, index) => ({ ...one, state: index < 2 ? 'inflight' : 'queued' }) as const,
     );
-    return checked(api.QueuedMessageList, { ...pageOf(all, input), nodeId: 1, warnings: [] });
+    return checked(api.QueuedMessageList, { ...pageOf(all, input), sessionNodeId: 1, warnings: [] });
   },
   'GET /streams/{name}/messages': (scene, input) => {
     const all = storedMessagesOf(scene).map((message, offset) => ({ ...message, offset }));
@@ -158,13 +158,13 @@ function live(scene: Scene, input: URLSearchParams, request: IncomingMessage, re
   const parts: Partial<api.StreamEvents> = {
     overview: scene.overview,
     events: { items: [...scene.events] },
-    topics: { items: rows, removedTopics: [], omittedCounts: {}, sampling: SAMPLING },
+    topics: { items: rows, removedTopics: [], omittedSubtopicCounts: {}, sampling: SAMPLING },
     flow: flowFor(scene, input.get('topicFilter') ?? '#'),
     topic,
     trace: { items: traceOf(Date.now()) },
     messages: {
       items: last ? [40, 30, 20, 10, 0].map((seconds) => messageBefore(last, seconds)) : [],
-      skippedMessages: 0,
+      skippedMessageCount: 0,
     },
   };
   for (const part of input.getAll('include').map((name) => api.StreamPart.parse(name))) {

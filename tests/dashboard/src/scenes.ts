@@ -57,12 +57,12 @@ const unreachableIn = (name: SceneName): Overview['unreachableNodes'] =>
 
 const client = (clientId: string, more: Partial<ClientSummary> = {}): ClientSummary => ({
   clientId,
-  nodeId: 1 + (clientId.length % 3),
+  sessionNodeId: 1 + (clientId.length % 3),
   username: 'garden',
   remoteAddress: '10.1.0.17:51312',
   protocolVersion: '5.0',
-  connected: more.state !== 'offline',
-  state: 'healthy',
+  connected: more.deliveryState !== 'offline',
+  deliveryState: 'healthy',
   publishedPerSecond: 0.8,
   deliveredPerSecond: 0,
   queuedMessages: 0,
@@ -71,16 +71,16 @@ const client = (clientId: string, more: Partial<ClientSummary> = {}): ClientSumm
 });
 
 const FEW = [
-  client('app-9', { state: 'dropping', queuedMessages: 10_000, deliveredPerSecond: 309 }),
+  client('app-9', { deliveryState: 'dropping', queuedMessages: 10_000, deliveredPerSecond: 309 }),
   client('historian', { publishedPerSecond: 0, deliveredPerSecond: 18_214 }),
   client('hub', { publishedPerSecond: 1, deliveredPerSecond: 2102 }),
-  client('logger', { state: 'offline', queuedMessages: 812 }),
+  client('logger', { deliveryState: 'offline', queuedMessages: 812 }),
   ...Array.from({ length: 8 }, (_, index) => client(`sensor-${index + 1}`)),
 ];
 
 const ODD = [
   client('urn:uuid:7d1c0a52-94b7-4f0e-8f5e-1f0a7c2b9e11:living-room-tablet:with:a:very:long:name'.repeat(6)),
-  client('مضخة-الحديقة', { state: 'offline', queuedMessages: 4 }),
+  client('مضخة-الحديقة', { deliveryState: 'offline', queuedMessages: 4 }),
   client('thermostat <b>7</b><script>alert(1)</script>'),
   client('..'),
   client('line\nend %2F & "quotes"'),
@@ -172,7 +172,7 @@ export function expandedRows({ topics }: Scene, expanded: readonly string[]): To
 
 const lastMessages = ({ topics }: Scene): StoredMessage[] =>
   topics.flatMap(({ topic, lastPayload: payload, lastPublishedAt: publishedAt }) =>
-    payload && publishedAt ? { topic, payload, publishedAt, clientId: 'sensor-1', qos: 1, retain: true } : [],
+    payload && publishedAt ? { topic, payload, publishedAt, publisherClientId: 'sensor-1', qos: 1, retain: true } : [],
   );
 
 export function topicOf(scene: Scene, topic: string): Topic {
@@ -209,7 +209,7 @@ function silentOf(name: SceneName, nowMs: number): SilentTopicList {
   }));
   const items = clients.map(({ clientId }, index) => {
     const own = rows.filter((_, at) => at % clients.length === index);
-    return { clientId, topicCount: own.length, topics: own };
+    return { publisherClientId: clientId, topicCount: own.length, topics: own };
   });
   return {
     message: `${rows.length} of 212 watched topics are silent`,
@@ -249,7 +249,7 @@ const eventsOf = (nowMs: number): BrokerEvent[] =>
       id: `1-${index}`,
       firstOccurredAt: at,
       lastOccurredAt: at,
-      count: 1,
+      occurrences: 1,
       type,
       nodeId: 1,
       clientId,
@@ -320,14 +320,13 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
   const roles = ['meta', 'journal', 'broker'];
   const ready = (nodeId: number): NodeSummary => ({
     nodeId,
-    ready: true,
     status: 'ready',
     roles,
     version: '1.4.0',
     connectedClients: Math.ceil(connected / 3),
-    diskUsageRatio: 0.4 + nodeId / 100,
+    dataDiskUsageRatio: 0.4 + nodeId / 100,
   });
-  const unreachable: NodeSummary = { nodeId: 3, ready: false, status: 'unreachable', roles };
+  const unreachable: NodeSummary = { nodeId: 3, status: 'unreachable', message: 'unreachable', roles };
   return {
     measuredAt: timeOf(nowMs),
     alarms: name === 'silent-node' ? ALARMS : [],
@@ -335,10 +334,10 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
       connectedClients: connected,
       publishedPerSecond: clients.length && 18_214,
       deliveredPerSecond: clients.length && 41_030,
-      ackLatencyMs: clients.length ? 2.9 : null,
+      slowestNodeAckLatencyMs: clients.length ? 2.9 : null,
     },
     offlineSessions: clients.length - connected,
-    silentTopics: name === 'silent-node' ? 3 : undefined,
+    silentTopicCount: name === 'silent-node' ? 3 : undefined,
     nodes: name === 'nobody' ? [ready(1)] : [ready(1), ready(2), name === 'silent-node' ? unreachable : ready(3)],
     unreachableNodes: unreachableIn(name),
     respondingNodeId: 1,
@@ -385,8 +384,8 @@ const ALARMS: Alarm[] = [
 
 function flowOf(name: SceneName, clients: readonly ClientSummary[], topics: readonly TopicSummary[]): MessageFlow {
   const firstLevels = [...new Set(topics.map(({ topic }) => topic.split('/')[0] ?? ''))].slice(0, 4);
-  const publishers = clients.filter((one) => one.publishedPerSecond && one.state === 'healthy').slice(0, 6);
-  const subscribers = clients.filter((one) => one.deliveredPerSecond || one.state !== 'healthy').slice(0, 5);
+  const publishers = clients.filter((one) => one.publishedPerSecond && one.deliveryState === 'healthy').slice(0, 6);
+  const subscribers = clients.filter((one) => one.deliveredPerSecond || one.deliveryState !== 'healthy').slice(0, 5);
   const edges = (ends: readonly ClientSummary[], messagesPerSecond: number) =>
     ends.map(({ clientId }, index) => ({
       clientId,
@@ -396,16 +395,16 @@ function flowOf(name: SceneName, clients: readonly ClientSummary[], topics: read
   return {
     topicFilter: '#',
     publishers: publishers.map(({ clientId }) => ({ clientId, messagesPerSecond: 400 })),
-    otherPublishers: { count: Math.max(0, clients.length - publishers.length), messagesPerSecond: 100 },
+    otherPublishers: { clientCount: Math.max(0, clients.length - publishers.length), messagesPerSecond: 100 },
     topics: firstLevels.map((topic) => ({ topic, messagesPerSecond: 600 })),
-    subscribers: subscribers.map(({ clientId, state, queuedMessages }) => ({
+    subscribers: subscribers.map(({ clientId, deliveryState, queuedMessages }) => ({
       clientId,
       messagesPerSecond: 300,
-      state,
+      deliveryState,
       queuedMessages,
       droppedWhileOffline: false,
     })),
-    otherSubscribers: { count: 0, messagesPerSecond: 0 },
+    otherSubscribers: { clientCount: 0, messagesPerSecond: 0 },
     publishEdges: edges(publishers, 400),
     deliveryEdges: edges(subscribers, 300),
     unreachableNodes: unreachableIn(name),

@@ -337,7 +337,9 @@ inBrowser('the everyday jobs', () => {
     ]);
     expect([request.method(), request.postDataJSON()]).toEqual(['POST', {}]);
     await page.getByText('A backup is running on plant-1: 2.0 KiB copied so far.').waitFor();
-    await page.route('**/backups?*', (route) => route.fulfill({ json: { items: [], nodeId: 1, warnings: [] } }));
+    await page.route('**/backups?*', (route) =>
+      route.fulfill({ json: { items: [], respondingNodeId: 1, warnings: [] } }),
+    );
     await page.reload();
     await page.getByText('location = "/var/backups/robustmq"').waitFor();
     expect(faults).toEqual([]);
@@ -349,7 +351,7 @@ inBrowser('the everyday jobs', () => {
     const { page } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/access?of=tokens`);
     await page.getByLabel('Name').fill('ci');
-    const [request] = await Promise.all([page.waitForRequest('**/api/v2/tokens'), page.keyboard.press('Enter')]);
+    const [request] = await Promise.all([page.waitForRequest('**/api/v2/api-tokens'), page.keyboard.press('Enter')]);
     expect(request.postDataJSON()).toEqual({ name: 'ci', role: 'view', expiresAt: expect.stringMatching(/Z$/) });
     await page.getByText('the-secret').waitFor();
     await page.context().close();

@@ -83,7 +83,7 @@ export async function main(baseUrl: string, token: string) {
   const preview = await api.DELETE('/sessions/{clientId}', { params: { path, query: { dryRun: true } } });
   const dots = await api.GET('/clients/{clientId}', { params: { path: { clientId: '-' }, query: { clientId: '..' } } });
   // @ts-expect-error: the types reject an unknown state
-  const refused = await api.GET('/clients', { params: { query: { state: 'asleep' } } });
+  const refused = await api.GET('/clients', { params: { query: { deliveryState: 'asleep' } } });
   return [
     list.data?.items.map((client) => client.clientId),
     subscriptions.data?.items[0]?.topicFilter,
@@ -116,7 +116,7 @@ it('a client that openapi-typescript generates compiles and works', async () => 
     1,
     { sessions: 1, subscriptions: 1 },
     '".." is not connected and has no session.',
-    'state',
+    'deliveryState',
   ]);
 }, 120_000);
 

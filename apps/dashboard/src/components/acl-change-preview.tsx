@@ -21,8 +21,8 @@ export function RulePreview(set: RuleSet): JSX.Element {
   }, [JSON.stringify(set)]);
   if (error) return <p class="lost-t">{error}</p>;
   if (!preview) return <p class="dim">Checking the affected clients …</p>;
-  const { permissionChanges: items, omittedCount, warnings, unreachableNodes } = preview;
-  const beyond = omittedCount + items.length - Math.min(items.length, SHOWN_MAX);
+  const { permissionChanges: items, omittedChangeCount, warnings, unreachableNodes } = preview;
+  const beyond = omittedChangeCount + items.length - Math.min(items.length, SHOWN_MAX);
   return (
     <div role="status">
       <Warnings warnings={warnings} />

@@ -3,8 +3,8 @@ import type { ClientSummary } from '../data/api-types.js';
 import { describeClientState } from '../format.js';
 
 /** The state of a client, as an icon and a label. The normal state, connected, has no icon. */
-export function State({ client }: { client: Pick<ClientSummary, 'state' | 'queuedMessages'> }): JSX.Element {
-  if (client.state === 'healthy') return <span class="dim">connected</span>;
-  const color = client.state === 'dropping' ? 'lost' : 'wait';
+export function State({ client }: { client: Pick<ClientSummary, 'deliveryState' | 'queuedMessages'> }): JSX.Element {
+  if (client.deliveryState === 'healthy') return <span class="dim">connected</span>;
+  const color = client.deliveryState === 'dropping' ? 'lost' : 'wait';
   return <span class={`st ${color} ${color}-t`}>{describeClientState(client)}</span>;
 }

@@ -172,7 +172,7 @@ function MessageRow({ message, label, onOpen, loadPayload }: MessageRowProps): J
 function MessageDetails({ message, loadPayload }: Pick<MessageRowProps, 'message' | 'loadPayload'>): JSX.Element {
   const [loaded, setLoaded] = useState<Payload>();
   const [error, setError] = useState<Error>();
-  const { topic, qos, retain, clientId, publishedAt, expiresAt, properties = {} } = message;
+  const { topic, qos, retain, publisherClientId: clientId, publishedAt, expiresAt, properties = {} } = message;
   const payload = loaded ?? message.payload;
   const isExpired = expiresAt !== undefined && Date.parse(expiresAt) <= nowMs.value;
   return (

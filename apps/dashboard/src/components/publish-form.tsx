@@ -75,7 +75,7 @@ function ResultView({ result }: { result: Outcome }): JSX.Element {
         <b>{message}</b>
       </p>
       <ul>
-        {subscribers.map(({ clientId, sharedSubscription, outcome, reason }) => (
+        {subscribers.map(({ clientId, sharedSubscription, outcome, details: reason }) => (
           <li key={clientId ?? sharedSubscription}>
             <span class={`st ${CLASSES[outcome]}`}>{outcome}</span>
             {clientId === undefined ? (

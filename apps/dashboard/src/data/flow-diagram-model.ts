@@ -62,11 +62,11 @@ export function diagramOf(flow: MessageFlow): Picture {
   });
   return {
     columns: [
-      [...publishers, ...(flow.otherPublishers.count > 0 ? [morePublishers] : [])],
+      [...publishers, ...(flow.otherPublishers.clientCount > 0 ? [morePublishers] : [])],
       topics,
       [
         ...receivers,
-        ...(flow.otherSubscribers.count > 0 ? [moreReceivers] : []),
+        ...(flow.otherSubscribers.clientCount > 0 ? [moreReceivers] : []),
         ...(right.length === 0 ? [noSubscribers] : []),
       ],
     ],
@@ -86,12 +86,12 @@ export function diagramOf(flow: MessageFlow): Picture {
 
 const noSubscribers: FlowItem = { id: NO_SUBSCRIBERS, note: '' };
 
-const outcomeOf = ({ state, droppedWhileOffline }: MessageFlow['subscribers'][number]): FlowOutcome =>
-  droppedWhileOffline ? 'lost' : OUTCOMES[state];
+const outcomeOf = ({ deliveryState, droppedWhileOffline }: MessageFlow['subscribers'][number]): FlowOutcome =>
+  droppedWhileOffline ? 'lost' : OUTCOMES[deliveryState];
 
 function subscriberNote(subscriber: MessageFlow['subscribers'][number]): string {
   if (subscriber.droppedWhileOffline) return 'offline, QoS 0 is dropped';
-  if (subscriber.state !== 'healthy') return describeClientState(subscriber);
+  if (subscriber.deliveryState !== 'healthy') return describeClientState(subscriber);
   return `${formatCompact(subscriber.messagesPerSecond)}/s`;
 }
 
@@ -109,7 +109,7 @@ function publisherItem({
 const clientItem = (id: string, note: string): FlowItem =>
   id === '' ? { id: SERVER, note } : { id, note, href: link('clients', { id }) };
 
-const moreItem = ({ count, messagesPerSecond: rate }: MessageFlow['otherPublishers']): FlowItem => ({
+const moreItem = ({ clientCount: count, messagesPerSecond: rate }: MessageFlow['otherPublishers']): FlowItem => ({
   id: `${plural(count, 'more', 'more')}`,
   note: `${formatCompact(rate)}/s`,
   href: link('clients'),

@@ -25,7 +25,7 @@ export class TopicTree {
   /** By topic and field. */
   readonly #readings = new Map<string, Map<string, Reading[]>>();
   #seriesCount = 0;
-  #omittedCounts: Readonly<Record<string, number>> = {};
+  #omittedSubtopicCounts: Readonly<Record<string, number>> = {};
   #sampling: TopicSampling | undefined;
 
   get sampling(): TopicSampling | undefined {
@@ -42,7 +42,7 @@ export class TopicTree {
 
   /** Returns the number of rows of a branch that the server has not sent. */
   omitted(branch: string): number {
-    return this.#omittedCounts[branch] ?? 0;
+    return this.#omittedSubtopicCounts[branch] ?? 0;
   }
 
   /** Returns the readings of the last three minutes that arrived while the page was open. */
@@ -55,7 +55,7 @@ export class TopicTree {
     return value ? byInterest(fieldsOf(value), (field) => varies(this.readings(path, field))) : [];
   }
 
-  apply({ items, removedTopics, omittedCounts, sampling }: StreamEvents['topics'], nowMs: number): void {
+  apply({ items, removedTopics, omittedSubtopicCounts, sampling }: StreamEvents['topics'], nowMs: number): void {
     for (const row of items) {
       this.#read(row, nowMs);
       this.#rows.set(row.topic, row);
@@ -65,7 +65,7 @@ export class TopicTree {
       this.#seriesCount -= this.#readings.get(path)?.size ?? 0;
       this.#readings.delete(path);
     }
-    this.#omittedCounts = omittedCounts;
+    this.#omittedSubtopicCounts = omittedSubtopicCounts;
     this.#sampling = sampling;
     this.version.value++;
   }

@@ -26,22 +26,22 @@ function Expiry({ token: { expiresAt, expired } }: { token: ApiToken }): JSX.Ele
 }
 
 export function ApiTokens(): JSX.Element {
-  const { data, error, refetch } = useWholeList<ApiTokenList>('/tokens');
+  const { data, error, refetch } = useWholeList<ApiTokenList>('/api-tokens');
   const [created, setCreated] = useState<CreatedApiToken>();
   const create = async (form: FormData): Promise<string> => {
     const days = Number(form.get('days'));
     const expiresAt = days > 0 ? new Date(nowMs.value + days * DAY_MS).toISOString() : undefined;
     const input = { name: fieldValue(form, 'name'), role: form.get('role'), expiresAt };
-    setCreated(await post<CreatedApiToken>('/tokens', input).finally(refetch));
+    setCreated(await post<CreatedApiToken>('/api-tokens', input).finally(refetch));
     return `Copy the token ${input.name} now. It cannot be shown again.`;
   };
   const revoke = ({ name }: ApiToken): JSX.Element => (
     <Confirm
       label="Revoke…"
       isPlain
-      preview={() => dryRun('DELETE', '/tokens/{name}', { name })}
+      preview={() => dryRun('DELETE', '/api-tokens/{name}', { name })}
       verb="Revoke the token"
-      act={() => change('DELETE', '/tokens/{name}', { name }).finally(refetch)}
+      act={() => change('DELETE', '/api-tokens/{name}', { name }).finally(refetch)}
       isDestructive
     />
   );

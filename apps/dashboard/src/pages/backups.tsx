@@ -74,7 +74,7 @@ function StoredBackups({ run, onStarted }: { run: BackupRun | undefined; onStart
   useEffect(() => {
     if (run?.finishedAt !== undefined) refetch();
   }, [run?.finishedAt]);
-  if (data && data.location === undefined) return <NoLocation nodeId={data.nodeId} />;
+  if (data && data.location === undefined) return <NoLocation nodeId={data.respondingNodeId} />;
   const start = async (): Promise<string> => {
     await post<BackupRun>('/backups').finally(onStarted);
     return ''; // the status line reports the progress
@@ -86,7 +86,8 @@ function StoredBackups({ run, onStarted }: { run: BackupRun | undefined; onStart
       {data && (
         <p class="dim after">
           {data.items.length === 0 ? 'There are no backups in' : 'Stored in'} <code>{data.location}</code>
-          {!data.location?.includes('://') && ` on the machine of node ${data.nodeId}`}. {data.warnings.join(' ')}
+          {!data.location?.includes('://') && ` on the machine of node ${data.respondingNodeId}`}.{' '}
+          {data.warnings.join(' ')}
         </p>
       )}
       <div class="row after">

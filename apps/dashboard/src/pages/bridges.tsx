@@ -8,7 +8,7 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
   { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
   { name: 'State', cell: (row) => ('status' in row ? <BridgeState bridge={row} /> : <OrphanState queue={row} />) },
   { name: 'Lag', cell: ({ lagMs }) => (lagMs < 1000 ? 'none' : duration(lagMs)) },
-  { name: 'Rejected', isNumeric: true, cell: (row) => 'status' in row && formatInteger(row.rejectedMessages) },
+  { name: 'Rejected', isNumeric: true, cell: (row) => 'status' in row && formatInteger(row.rejectedMessageCount) },
   { name: 'Node', cell: ({ nodeId }) => nodeId },
 ];
 

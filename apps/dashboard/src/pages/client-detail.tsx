@@ -59,7 +59,7 @@ function ClientSummary({ client }: { client: Client }): JSX.Element {
     <>
       <p>
         <State client={client} />
-        {client.state === 'dropping' && (
+        {client.deliveryState === 'dropping' && (
           <>
             {' '}
             <a href={link('why', { client: client.clientId, topic: client.subscriptions[0]?.topicFilter })}>
@@ -102,7 +102,7 @@ function ClientFacts({ client }: { client: Client }): JSX.Element {
     <Facts
       rows={[
         connected
-          ? ['Connected', `to node ${client.nodeId}${since && `, for ${since}`}`]
+          ? ['Connected', `to node ${client.sessionNodeId}${since && `, for ${since}`}`]
           : ['Offline', since && `for ${since}`],
         ['User', client.username],
         ['Address', client.remoteAddress],
@@ -127,7 +127,7 @@ function Queue({ client: { clientId, queuedMessages } }: { client: Client }): JS
     <section aria-label="Queue">
       <h2>Queue</h2>
       <MessageList<QueuedMessage>
-        path="/clients/{clientId}/messages"
+        path="/sessions/{clientId}/messages"
         input={{ clientId, limit: QUEUE_PAGE_SIZE }}
         isLive
         emptyText="No message is waiting for this client."

@@ -100,7 +100,7 @@ function useClients({ matching, shown, sorted }: ClientQuery): List {
   const [limit, setLimit] = useState(PAGE_SIZE);
   const input = {
     search: matching,
-    state: shown === 'all' ? undefined : shown,
+    deliveryState: shown === 'all' ? undefined : shown,
     sortBy: sorted === 'id' ? undefined : sorted,
     limit,
   };
@@ -231,7 +231,7 @@ interface RowProps {
 }
 
 function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
-  const { clientId: id, nodeId, username, remoteAddress: address, queuedMessages } = client;
+  const { clientId: id, sessionNodeId, username, remoteAddress: address, queuedMessages } = client;
   return (
     <tr data-row={index} class={isChosen ? 'on' : ''} onClick={() => navigate('clients', { id })}>
       <td>
@@ -241,13 +241,13 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
       </td>
       <td>
         {/* The number of queued messages has its own column. */}
-        <State client={{ state: client.state, queuedMessages: 0 }} />
+        <State client={{ deliveryState: client.deliveryState, queuedMessages: 0 }} />
       </td>
       <td class={classes[2]}>{username}</td>
       <td class={classes[3]} title={address}>
         {address ?? '–'}
       </td>
-      <td class={classes[4]}>{nodeId}</td>
+      <td class={classes[4]}>{sessionNodeId}</td>
       <td class={classes[5]}>
         <Rate value={client.publishedPerSecond} />
       </td>

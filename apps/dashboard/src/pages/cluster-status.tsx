@@ -69,7 +69,7 @@ const describeMembers = ({ items, quorum, message }: MemberList): string =>
 function quorumClass(quorum: Quorum | undefined): string {
   if (quorum === undefined) return '';
   if (!quorum.available) return 'st lost';
-  return quorum.healthyVoters < quorum.voters ? 'st wait' : 'st';
+  return quorum.healthyVoterCount < quorum.voterCount ? 'st wait' : 'st';
 }
 
 function JournalState({ node: { online, draining, failedDisks } }: { node: JournalNode }): JSX.Element {
@@ -81,9 +81,9 @@ function JournalState({ node: { online, draining, failedDisks } }: { node: Journ
 const JOURNAL_COLUMNS: readonly Column<JournalNode>[] = [
   { name: 'Journal node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
   { name: 'State', cell: (node) => <JournalState node={node} /> },
-  { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicas) },
-  { name: 'Shards written', isNumeric: true, cell: (node) => formatInteger(node.writtenShards) },
-  { name: 'Unreplicated shards', isNumeric: true, cell: (node) => formatInteger(node.unreplicatedShards) },
+  { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicaCount) },
+  { name: 'Shards written', isNumeric: true, cell: (node) => formatInteger(node.writtenShardCount) },
+  { name: 'Unreplicated shards', isNumeric: true, cell: (node) => formatInteger(node.unreplicatedShardCount) },
 ];
 
 /** Renders nothing if no node runs the journal. */

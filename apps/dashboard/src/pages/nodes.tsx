@@ -57,9 +57,9 @@ export function Nodes(): JSX.Element {
 }
 
 function NodeLine({ row, canDrain }: { row: NodeSummary; canDrain: boolean }): JSX.Element {
-  const { nodeId, ready, drained, roles, connectedClients: clients, diskUsageRatio: diskUsed, version } = row;
+  const { nodeId, status, roles, connectedClients: clients, dataDiskUsageRatio: diskUsed, version } = row;
   return (
-    <tr class={ready || drained ? '' : 'gone'}>
+    <tr class={status === 'ready' || status === 'drained' ? '' : 'gone'}>
       <td>
         <b>node {nodeId}</b>
       </td>
@@ -84,9 +84,9 @@ function NodeLine({ row, canDrain }: { row: NodeSummary; canDrain: boolean }): J
 }
 
 /** The button that drains a node or returns it to service. */
-function DrainButton({ row: { nodeId, connectedClients: clients = 0, drained } }: { row: NodeSummary }): JSX.Element {
+function DrainButton({ row: { nodeId, connectedClients: clients = 0, status } }: { row: NodeSummary }): JSX.Element {
   const command = (action: 'drain' | 'resume') => () => change('POST', `/nodes/{nodeId}/${action}`, { nodeId });
-  if (drained)
+  if (status === 'drained')
     return (
       <Confirm
         label="Resume…"

@@ -42,7 +42,9 @@ function Welcome({ state }: { state: State }): JSX.Element {
     <>
       <Problems all />
       <div class="first">
-        <h1>{state.nodes.some(({ ready }) => ready) && 'The broker is running. '}No client is connected.</h1>
+        <h1>
+          {state.nodes.some(({ status }) => status === 'ready') && 'The broker is running. '}No client is connected.
+        </h1>
         <FirstSteps state={state} />
         {state.backup?.lastSuccess && <LastBackup backup={state.backup} />}
         <h2>What you will see here</h2>
@@ -186,7 +188,7 @@ const FIGURES: readonly FigureKind[] = [
   { name: 'connectedClients', label: 'Clients', unit: '', page: 'clients', show: formatInteger },
   { name: 'publishedPerSecond', label: 'Messages in', unit: '/s', page: 'topics', show: rate },
   { name: 'deliveredPerSecond', label: 'Messages out', unit: '/s', page: 'clients', show: rate },
-  { name: 'ackLatencyMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
+  { name: 'slowestNodeAckLatencyMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
 ];
 
 type Span = '15min' | 'day';
@@ -316,7 +318,7 @@ function NodeSummary({ state }: { state: State }): JSX.Element {
               </td>
               <td class="num">{node.connectedClients === undefined ? '–' : formatInteger(node.connectedClients)}</td>
               <td class="num">
-                {node.diskUsageRatio === undefined ? '–' : `${Math.round(node.diskUsageRatio * 100)} %`}
+                {node.dataDiskUsageRatio === undefined ? '–' : `${Math.round(node.dataDiskUsageRatio * 100)} %`}
               </td>
             </tr>
           ))}

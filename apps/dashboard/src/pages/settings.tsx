@@ -16,7 +16,7 @@ export function Settings(): JSX.Element {
   return (
     <section>
       <div class="title">
-        <h2>Settings{data && ` of node ${data.nodeId}`}</h2>
+        <h2>Settings{data && ` of node ${data.respondingNodeId}`}</h2>
         <button type="button" class="plain push" onClick={reload}>
           Reload configuration
         </button>

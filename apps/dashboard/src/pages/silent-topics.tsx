@@ -40,7 +40,8 @@ function useSilentTopics() {
 /** The alarm or dismissal of a topic, or the number of silent topics in a branch. */
 export function TopicSilence({ name }: { name: string }): JSX.Element | null {
   const { data, button } = useSilentTopics();
-  const rows = data?.items.flatMap(({ clientId, topics }) => topics.map((row) => ({ ...row, clientId }))) ?? [];
+  const rows =
+    data?.items.flatMap(({ publisherClientId: clientId, topics }) => topics.map((row) => ({ ...row, clientId }))) ?? [];
   const own = rows.find(({ topic }) => topic === name);
   const below = rows.filter(({ topic }) => topic.startsWith(`${name}/`)).length;
   const isForgotten = data?.forgottenTopics?.includes(name);
@@ -99,7 +100,7 @@ export function SilentTopics(): JSX.Element {
         <code>mqtt.topics.watch</code>. A bridge can forward the alarms with <code>out = ["$silent/#"]</code>.
       </p>
       <ErrorText error={error} />
-      {data?.items.map(({ clientId, topicCount, topics }) => (
+      {data?.items.map(({ publisherClientId: clientId, topicCount, topics }) => (
         <section key={topics[0]?.topic}>
           <div class="title">
             <h2>

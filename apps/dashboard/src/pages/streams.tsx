@@ -24,7 +24,7 @@ export function Streams(): JSX.Element {
       <Problems />
       <h1 class="unseen">Streams</h1>
       <ErrorText error={error} />
-      {data && <PendingChanges changes={data.pendingChanges} />}
+      {data && <PendingChanges changes={data.pendingConfigChanges} />}
       {data?.items.length === 0 && <NoStream />}
       <DataTable columns={columnsFor(chosen)} items={data?.items ?? []} keyOf={(stream) => stream.name} />
       {data?.items.some(({ state }) => state === 'removed') && (
@@ -80,7 +80,7 @@ function PendingChanges({ changes }: { changes: readonly PendingStreamChange[] }
   if (changes.length === 0) return null;
   return (
     <section class="problems" aria-label="Pending changes">
-      {(own.length > 0 ? own : changes.slice(0, 1)).map(({ nodeId, changes: list, reason }) => (
+      {(own.length > 0 ? own : changes.slice(0, 1)).map(({ nodeId, changes: list, message }) => (
         <div key={nodeId} class="problem soft">
           <span class="st wait" />
           <p>
@@ -88,7 +88,7 @@ function PendingChanges({ changes }: { changes: readonly PendingStreamChange[] }
               A change is pending on node {nodeId}
               {list.length > 0 && ` (${list.join(', ')})`}:
             </b>{' '}
-            {reason}.
+            {message}.
           </p>
         </div>
       ))}

@@ -37,8 +37,8 @@ listen({
   topic: (now) => {
     topic.value = now;
   },
-  messages: ({ items, skippedMessages }) => {
-    skipped.value += skippedMessages;
+  messages: ({ items, skippedMessageCount }) => {
+    skipped.value += skippedMessageCount;
     const oldest = Date.now() - SPAN_MS;
     messages.value = [...items.toReversed(), ...messages.value]
       .filter((message) => Date.parse(message.publishedAt) > oldest)
@@ -185,12 +185,12 @@ function Value({ topicName, message, isRetained, readings }: ValueProps): JSX.El
         {single && <strong class={single.text.length > 12 ? 'many' : ''}>{single.text}</strong>}
         <p>
           {ago(message.publishedAt, nowMs.value)}
-          {message.clientId && (
+          {message.publisherClientId && (
             <>
               {' '}
               by{' '}
-              <a href={link('clients', { id: message.clientId })}>
-                <bdi>{truncateMiddle(message.clientId, 100)}</bdi>
+              <a href={link('clients', { id: message.publisherClientId })}>
+                <bdi>{truncateMiddle(message.publisherClientId, 100)}</bdi>
               </a>
             </>
           )}

@@ -170,8 +170,8 @@ function openAbove(path: string): void {
 /** Shows the fraction of published messages that the nodes sample. */
 function SamplingNote(): JSX.Element | null {
   if (!tree.sampling) return null;
-  const { publishedPerSecond: rate, sampleRatio, untrackedTopics } = tree.sampling;
-  const untracked = untrackedTopics > 0 && `, ${plural(untrackedTopics, 'more topic')} not listed`;
+  const { publishedPerSecond: rate, sampleRatio, untrackedTopicCount } = tree.sampling;
+  const untracked = untrackedTopicCount > 0 && `, ${plural(untrackedTopicCount, 'more topic')} not listed`;
   return (
     <>
       {sampleRatio < 1

@@ -39,4 +39,3 @@ export const Bridges = z.object({
   orphaned: z.array(OrphanedQueue).optional().describe('The queues of renamed or removed bridges, if any.'),
   missing,
 });
-export type Bridges = z.infer<typeof Bridges>;

@@ -10,14 +10,12 @@ export const WhyRequest = z.strictObject({
   does: z.enum(['get', 'publish', 'subscribe', 'connect']).describe('The action that fails.'),
   topic: z.string().optional().describe('The topic, or the filter for `subscribe`. Required except for `connect`.'),
 });
-export type WhyRequest = z.input<typeof WhyRequest>;
 
 export const WhyStep = z.object({
   outcome: z.enum(['yes', 'waits', 'no']).describe('Whether the message or client passes this check.'),
   what: z.string().describe('The name of the check: "Access rule 2 of 10-devices".'),
   say: z.string().describe('The result of the check.'),
 });
-export type WhyStep = z.infer<typeof WhyStep>;
 
 export const Why = z.object({
   say: z.string().describe('The conclusion.'),

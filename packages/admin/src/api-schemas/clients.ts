@@ -12,7 +12,6 @@ import { ApiEvent } from './events.js';
  *   - `losing`: connected, and its messages are being dropped.
  */
 export const ClientState = z.enum(['now', 'away', 'slow', 'losing']);
-export type ClientState = z.infer<typeof ClientState>;
 
 export const ClientsQuery = z.strictObject({
   matching: z
@@ -28,7 +27,6 @@ export const ClientsQuery = z.strictObject({
     .describe('Sorts by this value in descending order, instead of by id.'),
   ...PAGE,
 });
-export type ClientsQuery = z.input<typeof ClientsQuery>;
 
 export const ClientRow = z.object({
   id: z
@@ -53,10 +51,8 @@ export const Clients = z.object({
   next,
   missing,
 });
-export type Clients = z.infer<typeof Clients>;
 
 export const ClientQuery = z.strictObject({ id: z.string().describe('The client id.') });
-export type ClientQuery = z.input<typeof ClientQuery>;
 
 /** The route returns 404 NO_CLIENT if the client is not connected and has no session. */
 export const Client = ClientRow.extend({
@@ -88,7 +84,5 @@ export const EndClientQuery = z.strictObject({
   id: z.string().describe('The client id.'),
   session: z.stringbool().default(false).describe('Also deletes the session and its queued messages.'),
 });
-export type EndClientQuery = z.input<typeof EndClientQuery>;
 
 export const EndedClient = z.object({ say: z.string().describe('A description of the result.') });
-export type EndedClient = z.infer<typeof EndedClient>;

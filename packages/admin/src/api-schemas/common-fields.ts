@@ -1,5 +1,4 @@
-// Fields shared by several routes under /api/v1. This directory only describes the API: the server validates requests
-// with these schemas, and apps/dashboard imports the types.
+// Fields shared by several routes under /api/v1.
 
 import * as z from 'zod';
 

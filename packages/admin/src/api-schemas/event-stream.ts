@@ -9,7 +9,6 @@ import { Flow, Seen, Topic, TopicMessage, TopicRow } from './topics.js';
 import { TraceEntry } from './traces.js';
 
 export const LivePart = z.enum(['overview', 'events', 'topics', 'topic', 'messages', 'flow', 'trace']);
-export type LivePart = z.infer<typeof LivePart>;
 
 const several = z.union([z.string(), z.array(z.string())]).transform((given) => [given].flat());
 
@@ -39,7 +38,6 @@ export const LiveQuery = z.strictObject({
   group: z.stringbool().default(false).describe('For `flow`: same as in `GET /flow`.'),
   id: z.string().optional().describe('For `trace`: the id of the trace.'),
 });
-export type LiveQuery = z.input<typeof LiveQuery>;
 
 /** `POST /live/pong`: confirms that the reader of a stream is alive. */
 export const LivePong = z.strictObject({ id: z.string().max(64).describe('The value from the `ping` event.') });

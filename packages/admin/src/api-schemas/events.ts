@@ -36,7 +36,6 @@ export const EventsQuery = z.strictObject({
   ...PAGE,
   after: z.coerce.number().optional().describe('`next` from the previous response. Returns only earlier events.'),
 });
-export type EventsQuery = z.input<typeof EventsQuery>;
 
 export const completeSinceMs = atMs
   .optional()

@@ -1,4 +1,4 @@
-// The schemas of the HTTP API under /api/v1. They import no Node.js modules, so that apps/dashboard can use them.
+// The schemas of the HTTP API under /api/v1.
 
 export { BridgeName, BridgeRow, Bridges, OrphanedQueue } from './bridges.js';
 export { Why, WhyRequest, WhyStep } from './client-diagnosis.js';

@@ -19,4 +19,3 @@ export const Login = z.object({
   role: Role,
   version: z.string().describe('The version of the responding server, such as 1.4.0.'),
 });
-export type Login = z.infer<typeof Login>;

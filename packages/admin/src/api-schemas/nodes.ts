@@ -9,21 +9,18 @@ export const BrokerOrder = z.strictObject({
     .enum(['drain', 'serve'])
     .describe('`drain`: move the clients to other nodes and refuse new connections. `serve`: accept clients again.'),
 });
-export type BrokerOrder = z.infer<typeof BrokerOrder>;
 
 export const Setting = z.object({
   key: z.string().describe('The dotted name of the setting, such as `mqtt.acl.default`.'),
   value: z.string().describe('The value as TOML. Secrets are redacted.'),
   from: z.string().describe('The source of the value: a file and line, an environment variable, or a flag.'),
 });
-export type Setting = z.infer<typeof Setting>;
 
 /** The settings of the node that received the request. */
 export const Settings = z.object({
   node: z.number(),
   items: z.array(Setting).describe('The settings that are set explicitly. All other settings have their defaults.'),
 });
-export type Settings = z.infer<typeof Settings>;
 
 /** `POST /reload`: the node that receives the request reloads its configuration. */
 export const Reloaded = z.object({
@@ -35,4 +32,3 @@ export const Reloaded = z.object({
   waiting: z.array(z.string()).describe('Changed settings that require a restart.'),
   say: z.string().describe('A summary of the lists.'),
 });
-export type Reloaded = z.infer<typeof Reloaded>;

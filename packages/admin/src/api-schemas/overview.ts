@@ -88,7 +88,6 @@ export const OverviewQuery = z.strictObject({
     .default('15min')
     .describe('The time range: 15 minutes in steps of 5 seconds, or one day in steps of 5 minutes.'),
 });
-export type OverviewQuery = z.input<typeof OverviewQuery>;
 
 export const Overview = OverviewNow.extend({
   answeredBy: z.number().describe('The id of the responding node.'),
@@ -104,4 +103,3 @@ export const Overview = OverviewNow.extend({
       .describe('Nodes that started within the range, with the time of their first data.'),
   }),
 });
-export type Overview = z.infer<typeof Overview>;

@@ -2,15 +2,13 @@
 
 import * as z from 'zod';
 import { missing, qos } from './common-fields.js';
+import { HALF_CHARACTER, isWellFormed } from './v2/common-fields.js';
 
 /** Accepts both alphabets, optional padding, and the line breaks that the `base64` command writes. */
 export function isBase64(text: string): boolean {
   const [, digits] = /^([\w+/-]*)={0,2}$/.exec(text.replace(/[\r\n]/g, '')) ?? [];
   return digits !== undefined && digits.length % 4 !== 1;
 }
-
-const isWellFormed = (text: string): boolean => !/\p{Cs}/u.test(text);
-const HALF_CHARACTER = 'contains half of a surrogate pair, which UTF-8 cannot encode';
 
 export const PublishRequest = z.strictObject({
   topic: z
@@ -27,11 +25,9 @@ export const PublishRequest = z.strictObject({
   qos: qos.default(1),
   retain: z.boolean().default(false).describe('The retain flag. An empty payload deletes the retained message.'),
 });
-export type PublishRequest = z.input<typeof PublishRequest>;
 
 /** `got`: sent to the client. `will`: queued for the client. `not`: not delivered. */
 export const Outcome = z.enum(['got', 'will', 'not']);
-export type Outcome = z.infer<typeof Outcome>;
 
 export const Published = z.object({
   say: z.string().describe('A summary: "Delivered to 2 clients, queued for 1, dropped for 1."'),

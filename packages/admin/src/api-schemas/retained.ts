@@ -6,7 +6,6 @@ import { atMs, missing, next, PAGE, Payload, qos, topicFilter } from './common-f
 const filter = topicFilter.default('#').describe('A topic, or a filter with + or #.');
 
 export const RetainedQuery = z.strictObject({ filter, ...PAGE });
-export type RetainedQuery = z.input<typeof RetainedQuery>;
 
 export const RetainedRow = z.object({
   topic: z.string(),
@@ -27,7 +26,6 @@ export const RetainedList = z.object({
   next,
   missing,
 });
-export type RetainedList = z.infer<typeof RetainedList>;
 
 /** `DELETE /retained`: deletes all matching messages. */
 export const RemoveRetainedQuery = z.strictObject({
@@ -38,4 +36,3 @@ export const RemoveRetainedQuery = z.strictObject({
     .min(0)
     .describe('`total` from the list. The messages are removed only if the count still matches.'),
 });
-export type RemoveRetainedQuery = z.input<typeof RemoveRetainedQuery>;

@@ -9,7 +9,6 @@ export const RewindRequest = z.strictObject({
   stream: z.string().max(1024).optional().describe('Rewinds only this stream.'),
   dryRun: z.boolean().default(false).describe('Counts the messages, and changes nothing.'),
 });
-export type RewindRequest = z.input<typeof RewindRequest>;
 
 /** Errors: 404 NO_CLIENT; 409 NOT_REWINDABLE; 503 NODE_UNAVAILABLE. */
 export const Rewind = z.object({

@@ -13,7 +13,6 @@ export const HistoryQuery = z.strictObject({
     .describe('The path of a numeric field in a JSON payload, such as `field=soil&field=moisture`.'),
   since: z.coerce.number().int().min(0).describe('The start time, in milliseconds since the Unix epoch.'),
 });
-export type HistoryQuery = z.input<typeof HistoryQuery>;
 
 export const HistoryPoint = z.object({
   atMs: atMs.describe('The publish time of the first message in the interval.'),
@@ -21,7 +20,6 @@ export const HistoryPoint = z.object({
   least: z.number(),
   most: z.number(),
 });
-export type HistoryPoint = z.infer<typeof HistoryPoint>;
 
 export const TopicHistory = z.object({
   points: z
@@ -39,4 +37,3 @@ export const TopicHistory = z.object({
     .describe('Messages were sampled because the rate was too high. Peaks may be missing.'),
   untilMs: atMs.optional().describe('The response reached its message limit and ends at this time.'),
 });
-export type TopicHistory = z.infer<typeof TopicHistory>;

@@ -22,7 +22,6 @@ export const TopicsQuery = z.strictObject({
   sort: z.enum(['name', 'rate']).default('name'),
   ...PAGE,
 });
-export type TopicsQuery = z.input<typeof TopicsQuery>;
 
 /** A node of the topic tree: a topic, a branch, or both. */
 export const TopicRow = z.object({
@@ -57,10 +56,8 @@ export const Seen = z.object({
 export type Seen = z.infer<typeof Seen>;
 
 export const Topics = z.object({ items: z.array(TopicRow), next, seen: Seen, missing });
-export type Topics = z.infer<typeof Topics>;
 
 export const TopicQuery = z.strictObject({ name: z.string().describe('A full topic name, without + and #.') });
-export type TopicQuery = z.input<typeof TopicQuery>;
 
 export const TopicMessage = z.object({
   atMs: atMs.describe('The publish time.'),
@@ -90,7 +87,6 @@ export const FlowQuery = z.strictObject({
   filter: topicFilter.default('#').describe('`#`: the whole cluster. `garden/#`: a branch. `garden/valve`: a topic.'),
   group: z.stringbool().default(false).describe('Merges many small publishers by the prefix of their client ids.'),
 });
-export type FlowQuery = z.input<typeof FlowQuery>;
 
 /**
  * The flow diagram: publishers on the left, topics in the middle, receivers on the right. For `#`, the middle column

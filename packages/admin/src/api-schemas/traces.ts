@@ -4,7 +4,6 @@ import * as z from 'zod';
 import { atMs, missing, next, Payload, topicFilter } from './common-fields.js';
 
 export const TraceOf = z.enum(['client', 'user', 'address', 'topic']);
-export type TraceOf = z.infer<typeof TraceOf>;
 
 /** `POST /traces`: starts recording packets. A trace may start before its client connects. */
 export const BeginTrace = z
@@ -18,7 +17,6 @@ export const BeginTrace = z
     path: ['value'],
     error: 'invalid topic filter: + must occupy an entire level, and # must be the last level',
   });
-export type BeginTrace = z.input<typeof BeginTrace>;
 
 export const Trace = z.object({
   id: z.string(),
@@ -31,10 +29,8 @@ export const Trace = z.object({
 export type Trace = z.infer<typeof Trace>;
 
 export const Traces = z.object({ items: z.array(Trace), missing });
-export type Traces = z.infer<typeof Traces>;
 
 export const EndTraceQuery = z.strictObject({ id: z.string() });
-export type EndTraceQuery = z.input<typeof EndTraceQuery>;
 
 export const TraceQuery = z.strictObject({
   id: z.string(),
@@ -44,7 +40,6 @@ export const TraceQuery = z.strictObject({
     .default('')
     .describe('`next` from the previous response. Returns only newer entries.'),
 });
-export type TraceQuery = z.input<typeof TraceQuery>;
 
 export const TraceEntry = z.object({
   id: z.string().describe('Unique in the cluster.'),
@@ -62,4 +57,3 @@ export type TraceEntry = z.infer<typeof TraceEntry>;
 
 /** `GET /trace`. Each node retains 10,000 entries across all traces, including recently ended traces. */
 export const TraceEntries = z.object({ items: z.array(TraceEntry).describe('Oldest first.'), next, missing });
-export type TraceEntries = z.infer<typeof TraceEntries>;

@@ -10,10 +10,8 @@ export const User = z.object({
   name: z.string(),
   role: Role.optional().describe('The dashboard role. A user without a role can authenticate only over MQTT.'),
 });
-export type User = z.infer<typeof User>;
 
 export const Users = z.object({ items: z.array(User).describe('Sorted by name.') });
-export type Users = z.infer<typeof Users>;
 
 /** `POST /users`: adds or updates a user. */
 export const SetUser = z.strictObject({
@@ -29,7 +27,6 @@ export const SetUser = z.strictObject({
     .optional()
     .describe('If omitted, the role is unchanged.'),
 });
-export type SetUser = z.infer<typeof SetUser>;
 
 export const Named = z.strictObject({ name });
 
@@ -42,7 +39,6 @@ export const RuleSet = z.object({
   name: z.string().describe('Rule sets are evaluated in name order.'),
   rules: z.array(z.string()).describe('In evaluation order. The first matching rule applies.'),
 });
-export type RuleSet = z.infer<typeof RuleSet>;
 
 const warnings = z
   .array(z.string())
@@ -60,11 +56,9 @@ export const Rules = z.object({
     .optional()
     .describe('There are no rules, and the first rule will change `otherwise` to `deny` (mqtt.acl.default).'),
 });
-export type Rules = z.infer<typeof Rules>;
 
 /** `POST /rules`: adds or replaces the named rule set. */
 export const SetRules = z.strictObject({ name, rules: z.array(z.string().max(65_535)).max(10_000) });
-export type SetRules = z.infer<typeof SetRules>;
 
 /** `POST /rules/try`: a dry run of `POST /rules`, or of `DELETE /rules` if no rules are given. */
 export const TriedRules = z.object({
@@ -91,7 +85,6 @@ export const TriedRules = z.object({
 export type TriedRules = z.infer<typeof TriedRules>;
 
 export const BanKind = z.enum(['client', 'user', 'address']);
-export type BanKind = z.infer<typeof BanKind>;
 
 export const Ban = z.object({
   kind: BanKind,
@@ -99,10 +92,8 @@ export const Ban = z.object({
   untilMs: atMs.optional().describe('Absent if the ban is permanent.'),
   reason: z.string(),
 });
-export type Ban = z.infer<typeof Ban>;
 
 export const Bans = z.object({ items: z.array(Ban) });
-export type Bans = z.infer<typeof Bans>;
 
 /** A hundred years. */
 const YEARS_MS_MAX = 100 * 365 * 86_400_000;
@@ -119,7 +110,6 @@ export const AddBan = z.strictObject({
     .describe('The duration in milliseconds. If omitted, the ban is permanent.'),
   reason: z.string().max(1000).default('banned by an operator'),
 });
-export type AddBan = z.input<typeof AddBan>;
 
 export const BanQuery = z.strictObject({ kind: BanKind, value: name });
 
@@ -132,7 +122,6 @@ export const Change = z.object({
 export type Change = z.infer<typeof Change>;
 
 export const Changes = z.object({ items: z.array(Change).describe('Newest first, up to 200.') });
-export type Changes = z.infer<typeof Changes>;
 
 /** The response of every mutating route. */
 export const Done = z.object({ say: z.string().describe('A description of the result.'), warnings });

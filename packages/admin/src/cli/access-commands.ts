@@ -213,11 +213,11 @@ function tryRulesCommand(open: Open): AdminCommand {
       const { setRuleSet } = await import('../operations/access-rules.js');
       const { toV1TriedRules } = await import('../http-api/v1/access-control.js');
       const preview = await client.preview(setRuleSet, { name: given.name, rules: given.rules ?? [] });
-      const { permissionChanges, omittedCount, warnings, unreachableNodes } = preview;
+      const { permissionChanges, omittedChangeCount, warnings, unreachableNodes } = preview;
       const v1 = toV1TriedRules(preview); // its summary ends with the first warning
       const lines = permissionChanges.map(({ change, message }) => `  ${change === 'lost' ? '-' : '+'} ${message}`);
       result(withV1Fields(preview, v1), [v1.say, ...lines]);
-      if (omittedCount > 0) remark(`and ${omittedCount} more`);
+      if (omittedChangeCount > 0) remark(`and ${omittedChangeCount} more`);
       return warn({ warnings: warnings?.slice(1), unreachableNodes });
     },
   });

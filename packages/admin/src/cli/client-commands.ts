@@ -175,7 +175,7 @@ export function formatKickResult(clientId: string, found: Reports['clients'] | u
   return isComplete ? `${clientId} was not connected` : `${clientId} is disconnected, if it was connected`;
 }
 
-function formatClient(client: Client, state = `connected to node ${client.nodeId}`): string[] {
+function formatClient(client: Client, state = `connected to node ${client.sessionNodeId}`): string[] {
   const { protocolVersion, keepAliveSeconds, queuedMessages, oldestQueuedAt, sessionExpirySeconds: expiry } = client;
   const oldest = oldestQueuedAt ? `, the oldest since ${new Date(oldestQueuedAt).toLocaleString('en-GB')}` : '';
   const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;

@@ -90,8 +90,8 @@ const publishCommand = (open: Open): AdminCommand =>
       const input = { topic, payload, qos, retain };
       const output = await (retain && !payload ? client.call(publish, input) : client.callConfirmed(publish, input));
       const lines = output.subscribers.map(
-        ({ clientId, sharedSubscription, outcome, reason }) =>
-          `  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${reason ? `: ${reason}` : ''}`,
+        ({ clientId, sharedSubscription, outcome, details }) =>
+          `  ${sharedSubscription ?? clientId} ${OUTCOMES[outcome]}${details ? `: ${details}` : ''}`,
       );
       result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
       warn(output);

@@ -74,28 +74,37 @@ const withAliases = (node: JournalNode): object => ({
   node: node.nodeId,
   mode: node.draining ? 'drains' : 'serves',
   standing: node.online ? 'live' : 'gone',
-  segments: node.segmentReplicas,
-  shards: node.writtenShards,
-  isSpare: node.redundant,
-  alone: node.unreplicatedShards,
-  filesToRemove: node.filesToDelete,
+  segments: node.segmentReplicaCount,
+  shards: node.writtenShardCount,
+  isSpare: node.replicatedElsewhere,
+  alone: node.unreplicatedShardCount,
+  filesToRemove: node.obsoleteFileCount,
   deadDisks: node.failedDisks,
 });
 
 /** Formats a journal node as one line. */
 export function describeNode(node: JournalNode): string {
-  const { nodeId, online, draining, segmentReplicas, writtenShards, redundant, filesToDelete, failedDisks } = node;
-  const has = `${segmentReplicas} segments, writer of ${writtenShards} shards`;
-  if (draining && segmentReplicas + writtenShards === 0) {
-    if (!online || filesToDelete === 0) return `node ${nodeId} is drained: nothing is left`;
+  const {
+    nodeId,
+    online,
+    draining,
+    segmentReplicaCount,
+    writtenShardCount,
+    replicatedElsewhere,
+    obsoleteFileCount,
+    failedDisks,
+  } = node;
+  const has = `${segmentReplicaCount} segments, writer of ${writtenShardCount} shards`;
+  if (draining && segmentReplicaCount + writtenShardCount === 0) {
+    if (!online || obsoleteFileCount === 0) return `node ${nodeId} is drained: nothing is left`;
     // Files count as pending until they are deleted from all of the node's disks.
     if (failedDisks.length > 0)
       return `node ${nodeId} is drained: all its data is replicated elsewhere. Files remain in ${failedDisks.join(', ')}, where the disk has failed`;
-    return `node ${nodeId} is draining: all its data is replicated elsewhere, and ${filesToDelete} files remain to be deleted`;
+    return `node ${nodeId} is draining: all its data is replicated elsewhere, and ${obsoleteFileCount} files remain to be deleted`;
   }
-  if (redundant && !online)
+  if (replicatedElsewhere && !online)
     return `node ${nodeId} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`journal forget ${nodeId}\``;
-  if (redundant && draining && writtenShards === 0)
+  if (replicatedElsewhere && draining && writtenShardCount === 0)
     return `node ${nodeId} is drained: all its data is replicated elsewhere, and no further node is available for its replicas. Stop it`;
   const status = draining ? 'is draining' : 'is active';
   return online ? `node ${nodeId} ${status}: ${has}` : `node ${nodeId} is offline: ${has}`;

@@ -81,10 +81,10 @@ async function subscribe(
   remark(`waiting for messages on ${topicFilter}; press Ctrl-C to stop`);
   let left = count;
   while (page !== undefined) {
-    const { items, skippedMessages, nextCursor }: NonNullable<typeof page> = page;
+    const { items, skippedMessageCount, nextCursor }: NonNullable<typeof page> = page;
     for (const message of items.slice(0, left))
       item(withV1Fields(message, toV1Message(message, undefined)), `${message.topic} ${payloadText(message.payload)}`);
-    if (skippedMessages > 0) remark(`and ${skippedMessages} more, skipped because the rate is too high`);
+    if (skippedMessageCount > 0) remark(`and ${skippedMessageCount} more, skipped because the rate is too high`);
     left -= items.length;
     if (left <= 0) return;
     await pause(systemClock, POLL_INTERVAL_MS, stop);

@@ -107,8 +107,8 @@ function pollEvents(cluster: ClusterQueries, clock: Clock): Poller<'events'> {
     }
     beforeMs = nowMs;
     const { items } = await findEvents(cluster, { limit: EVENTS_MAX, sinceMs });
-    const changed = items.filter(({ id, count }) => reported.get(id) !== count);
-    for (const { id, count } of changed) reported.set(id, count);
+    const changed = items.filter(({ id, occurrences }) => reported.get(id) !== occurrences);
+    for (const { id, occurrences } of changed) reported.set(id, occurrences);
     for (const id of reported.keys()) if (reported.size > 4 * EVENTS_MAX) reported.delete(id); // evict the oldest
     sinceMs = Math.max(
       sinceMs,
@@ -121,7 +121,7 @@ function pollEvents(cluster: ClusterQueries, clock: Clock): Poller<'events'> {
 }
 
 /** Follows a list by its cursor. The first result is sent even if it is empty, to confirm that the nodes listen. */
-function follow<Page extends { items: unknown[]; nextCursor: string; skippedMessages?: number }>(
+function follow<Page extends { items: unknown[]; nextCursor: string; skippedMessageCount?: number }>(
   read: (cursor: string | undefined) => Promise<Page>,
 ) {
   let cursor: string | undefined;
@@ -129,7 +129,7 @@ function follow<Page extends { items: unknown[]; nextCursor: string; skippedMess
     const isFirst = cursor === undefined;
     const { nextCursor, ...page } = await read(cursor);
     cursor = nextCursor;
-    return isFirst || page.items.length > 0 || page.skippedMessages ? page : undefined;
+    return isFirst || page.items.length > 0 || page.skippedMessageCount ? page : undefined;
   };
 }
 
@@ -153,7 +153,7 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
   /** The paths of rows that may have changed since they were sent, oldest first. */
   const due = new Set<string>();
   let allMs = Number.NEGATIVE_INFINITY;
-  let about: Pick<StreamEvents['topics'], 'omittedCounts' | 'sampling'> | undefined;
+  let about: Pick<StreamEvents['topics'], 'omittedSubtopicCounts' | 'sampling'> | undefined;
   let isFirst = true;
 
   /** Fetches changed rows, and periodically all rows. Returns the paths that have disappeared. */
@@ -175,7 +175,7 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
     }
     const sampling = samplingOf(answers);
     sampling.publishedPerSecond = roundedRate(sampling.publishedPerSecond);
-    about = { omittedCounts: omittedCounts(answers), sampling };
+    about = { omittedSubtopicCounts: omittedSubtopicCounts(answers), sampling };
     if (!isAll) return [];
     const exists = (path: string) => Array.from(byNode.values()).some(({ rows }) => rows.has(path));
     return [...reported.keys()].filter((path) => !exists(path));
@@ -202,7 +202,7 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
   };
 }
 
-function omittedCounts(responses: readonly QueryResult<'topics'>[]): Record<string, number> {
+function omittedSubtopicCounts(responses: readonly QueryResult<'topics'>[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const { more } of responses)
     for (const { branch, count } of more) counts[branch ?? ''] = Math.max(counts[branch ?? ''] ?? 0, count);

@@ -2,12 +2,12 @@
 
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
-import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { Result, type RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
+import { ALL_ITEMS, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { Result, RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
 import { describePermission, describePermissionChanges, plural } from '../peer-queries/status-descriptions.js';
 import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
 import { type Context, defineOperation } from './operation.js';
-import { asInvalidField, OperationError } from './operation-error.js';
+import { asInvalidField, OperationError, requireItem } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
@@ -38,6 +38,24 @@ export const listRuleSets = defineOperation({
       defaultDecision: decision,
       firstRuleDeniesByDefault: decision === 'allow' && acl.default === 'deny-with-rules',
     };
+  },
+});
+
+const getRuleSet = defineOperation({
+  name: 'getRuleSet',
+  summary: 'Returns a set of access rules',
+  method: 'GET',
+  path: '/acl-rules/{name}',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({ name }),
+  output: RuleSet,
+  run: async (input, context) => {
+    const { items } = await listRuleSets.run(ALL_ITEMS, context);
+    return requireItem(
+      items.find((one) => one.name === input.name),
+      `rule set ${input.name}`,
+    );
   },
 });
 
@@ -125,9 +143,9 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
     wouldDelete: {},
     warnings: await warningsOf(set, context),
     permissionChanges,
-    omittedCount: lost.length + gained.length + beyond - permissionChanges.length,
+    omittedChangeCount: lost.length + gained.length + beyond - permissionChanges.length,
     unreachableNodes: toUnreachableNodes(missing),
   };
 }
 
-export const accessRuleOperations = [listRuleSets, setRuleSet, deleteRuleSet];
+export const accessRuleOperations = [listRuleSets, getRuleSet, setRuleSet, deleteRuleSet];

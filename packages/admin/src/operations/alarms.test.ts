@@ -4,14 +4,18 @@ import { alarmsOf, backupAlarms } from './alarms.js';
 
 const META = ['meta'];
 const BROKER = ['broker', 'journal'];
-const there = (node: number, roles: string[]) => ({
+const there = (node: number, roles: string[]): NodeSummary => ({
   nodeId: node,
   roles,
-  ready: true,
   status: 'ready',
   version: '1.0.0',
 });
-const silent = (node: number, roles: string[]) => ({ nodeId: node, roles, ready: false, status: 'unreachable' });
+const silent = (node: number, roles: string[]): NodeSummary => ({
+  nodeId: node,
+  roles,
+  status: 'unreachable',
+  message: 'unreachable',
+});
 
 /** Returns the consequence of unreachable nodes, from the first problem. */
 const follows = (...nodes: NodeSummary[]) => alarmsOf(nodes, [])[0]?.details;
@@ -58,7 +62,11 @@ it('shows failing writes once for all nodes with the same cause, with a remedy',
 });
 
 it('reports why a node is not ready, with a remedy', () => {
-  const node = { ...there(1, BROKER), ready: false, status: 'not ready: registration: late; storage: it is full' };
+  const node: NodeSummary = {
+    ...there(1, BROKER),
+    status: 'notReady',
+    message: 'not ready: registration: late; storage: it is full',
+  };
   const [problem, ...others] = alarmsOf([node], [{ node: 1, problems: ['it is full. Free 3 MiB', 'late'] }]);
   expect([problem?.message, problem?.recommendations[0], others]).toEqual([
     'Node 1 is not ready: it is full',
@@ -71,10 +79,10 @@ it('reports a failed or overdue backup, but not the absence of backups', () => {
   const [createdAt, failedAt] = ['2026-11-24T18:00:00.000Z', '2026-11-25T18:00:00.000Z'];
   const lastSuccess = { name: 'n', location: '/b', createdAt, sizeBytes: 1 };
   expect([undefined, {}, { lastSuccess }].flatMap((report) => backupAlarms(report))).toEqual([]);
-  expect(backupAlarms({ lastSuccess, problem: 'overdue' })).toMatchObject([
+  expect(backupAlarms({ lastSuccess, status: 'overdue' })).toMatchObject([
     { id: 'backup-overdue', activeSince: createdAt },
   ]);
-  expect(backupAlarms({ lastSuccess, lastFailure: { failedAt, error: 'disk full' }, problem: 'failed' })).toMatchObject(
-    [{ id: 'backup-failed', details: 'Cause: disk full.', occurredAt: failedAt }],
-  );
+  expect(backupAlarms({ lastSuccess, lastFailure: { failedAt, error: 'disk full' }, status: 'failed' })).toMatchObject([
+    { id: 'backup-failed', details: 'Cause: disk full.', occurredAt: failedAt },
+  ]);
 });

@@ -21,7 +21,7 @@ export function alarmsOf(
   reports: readonly NodeReport[],
   underReplicatedSegments = 0,
 ): Alarm[] {
-  const full = nodes.filter(({ diskUsageRatio = 0 }) => diskUsageRatio > FULL);
+  const full = nodes.filter(({ dataDiskUsageRatio = 0 }) => dataDiskUsageRatio > FULL);
   const dropping = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
     ...failingNodes(nodes, reports),
@@ -36,13 +36,13 @@ export function alarmsOf(
   ];
 }
 
-export function backupAlarms({ lastSuccess, lastFailure: failure, problem }: BackupStatus = {}): Alarm[] {
-  if (problem === undefined) return [];
+export function backupAlarms({ status, lastSuccess, lastFailure: failure }: Partial<BackupStatus> = {}): Alarm[] {
+  if (status !== 'failed' && status !== 'overdue') return [];
   const recommendations = [
     { message: 'Check the schedule and the log of the backup job, then run it again. See docs/backup.md.' },
     { message: 'If this is intended, raise backup.max_age_ms, or set it to 0.' },
   ];
-  if (problem === 'failed' && failure) {
+  if (status === 'failed' && failure) {
     const details = failure.error.endsWith('.') ? failure.error : `${failure.error}.`;
     const message = 'The last backup failed';
     return [
@@ -98,10 +98,10 @@ function pendingStreamChange(reports: readonly NodeReport[]): Alarm[] {
   ];
 }
 
-const diskFull = ({ nodeId: node, diskUsageRatio = 0 }: NodeSummary): Alarm => ({
+const diskFull = ({ nodeId: node, dataDiskUsageRatio = 0 }: NodeSummary): Alarm => ({
   id: `node-${node}-disk`,
   severity: 'warning',
-  message: `The disk of node ${node} is ${Math.floor(100 * diskUsageRatio)} % full`,
+  message: `The disk of node ${node} is ${Math.floor(100 * dataDiskUsageRatio)} % full`,
   details: 'A node with a full disk rejects messages that must be stored.',
   recommendations: [{ message: 'Free disk space, or shorten the retention period. See docs/disks.md.' }],
 });
@@ -157,7 +157,7 @@ function droppingClient({ client, reason, sinceMs }: NonNullable<NodeReport['los
   };
 }
 
-const isFailing = ({ ready, status }: NodeSummary): boolean => !ready && !status.startsWith('standing by');
+const isFailing = ({ status, message }: NodeSummary): boolean => message !== undefined && status !== 'standby';
 
 function failingNodes(nodes: readonly NodeSummary[], reports: readonly NodeReport[]): Alarm[] {
   const failing = nodes.filter(isFailing);
@@ -196,9 +196,9 @@ function unreachableNodes(unreachable: readonly NodeSummary[], all: readonly Nod
   };
 }
 
-function notReady({ nodeId: node, status }: NodeSummary, reports: readonly NodeReport[]): Alarm {
+function notReady({ nodeId: node, message: state = '' }: NodeSummary, reports: readonly NodeReport[]): Alarm {
   const cause = reports.find((one) => one.node === node)?.problems?.[0];
-  const { message, recommendations } = splitAdvice(cause ?? status.replace(/^not ready: /, ''));
+  const { message, recommendations } = splitAdvice(cause ?? state.replace(/^not ready: /, ''));
   return {
     id: `node-${node}-not-ready`,
     severity: 'critical',
@@ -223,7 +223,7 @@ function describeConsequence(unreachable: readonly NodeSummary[], all: readonly 
   const quorum = quorumOf(voters.length);
   if (voters.length > 0 && left < quorum)
     return `${left} of ${voters.length} metadata nodes are reachable: the cluster needs a quorum of ${quorum}.`;
-  const isServed = all.some((node) => node.ready && node.roles.includes('broker'));
+  const isServed = all.some((node) => node.status === 'ready' && node.roles.includes('broker'));
   const clients = isServed ? 'The other nodes serve its clients.' : 'No node is ready for clients.';
   const isNext = left === quorum && left < voters.length;
   return [

@@ -6,11 +6,12 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { readBackupStatus } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
-import { PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { ALL_ITEMS, PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
 import { Backup, BackupList, BackupProgress, BackupRun } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { OperationError, requireItem, unavailable } from './operation-error.js';
+import { toLastSuccess } from './overview.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 
 const toBackupRun = (run: StoredRun): BackupRun => ({
@@ -37,7 +38,7 @@ export const listBackups = defineOperation({
   run: async ({ limit, cursor }, { node: { loaded, config, context } }) => {
     const after = decodeCursor(cursor);
     if (config.backup.location === undefined)
-      return { items: [], nodeId: config.node_id, warnings: [`${NO_LOCATION} ${SET_LOCATION}`] };
+      return { items: [], respondingNodeId: config.node_id, warnings: [`${NO_LOCATION} ${SET_LOCATION}`] };
     const { findBackups } = await import('@robustmq/backup');
     const found = await findBackups(loaded, { after, limit: limit + 1 }, context.stopSignal).catch(asRefusal);
     const items = found.rows.slice(0, limit).map((row) => Backup.parse(row)); // drops the fields of the command
@@ -46,9 +47,27 @@ export const listBackups = defineOperation({
       items,
       nextCursor: last && encodeCursor(last.name),
       location: found.location,
-      nodeId: config.node_id,
+      respondingNodeId: config.node_id,
       warnings: [...found.warnings],
     };
+  },
+});
+
+const getBackup = defineOperation({
+  name: 'getBackup',
+  summary: 'Returns a backup in backup.location',
+  method: 'GET',
+  path: '/backups/{name}',
+  role: 'admin',
+  needs: 'node',
+  input: z.strictObject({ name: Backup.shape.name }),
+  output: Backup,
+  run: async (input, context) => {
+    const { items } = await listBackups.run(ALL_ITEMS, context);
+    return requireItem(
+      items.find((one) => one.name === input.name),
+      `backup ${input.name}`,
+    );
   },
 });
 
@@ -65,16 +84,7 @@ export const getBackupStatus = defineOperation({
     const { readBackupRun } = await import('@robustmq/backup');
     const run = await readBackupRun(await meta());
     const { success } = (await readBackupStatus(await meta())) ?? {};
-    return {
-      latestRun: run && toBackupRun(run),
-      lastSuccess: success && {
-        name: success.name,
-        location: success.location,
-        createdAt: toTimestamp(success.createdMs),
-        sizeBytes: success.bytes,
-        restoredAt: toTimestamp(success.restoredMs),
-      },
-    };
+    return { latestRun: run && toBackupRun(run), lastSuccess: success && toLastSuccess(success) };
   },
 });
 
@@ -147,4 +157,4 @@ function asRefusal(error: unknown): never {
   throw error.code === 'BACKUP_FAILED' ? unavailable(message) : new OperationError('CONFLICT', message);
 }
 
-export const backupOperations = [listBackups, getBackupStatus, startBackup];
+export const backupOperations = [listBackups, getBackup, getBackupStatus, startBackup];

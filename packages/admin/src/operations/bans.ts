@@ -1,10 +1,10 @@
 import { loadClockSteps } from '@robustmq/meta-raft/client';
 import { BanStore, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
-import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { ALL_ITEMS, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { Ban, BanList, CreatedBan, Result } from '../api-schemas/v2/index.js';
 import { defineOperation } from './operation.js';
-import { asInvalidField, OperationError } from './operation-error.js';
+import { asInvalidField, OperationError, requireItem } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { nameWarning, presentWarnings } from './user-name-warnings.js';
 
@@ -39,6 +39,24 @@ export const listBans = defineOperation({
     const store = new BanStore(meta, clock);
     const bans = await (input.includeExpired ? store.listKept() : store.list());
     return pageOf(bans.map(toBan), input, ({ kind, value }) => `${kind}/${value}`);
+  },
+});
+
+const getBan = defineOperation({
+  name: 'getBan',
+  summary: 'Returns a ban',
+  method: 'GET',
+  path: '/bans/{kind}/{value}',
+  role: 'operate',
+  needs: 'metadata',
+  input: Target,
+  output: Ban,
+  run: async ({ kind, value }, context) => {
+    const { items } = await listBans.run({ includeExpired: false, limit: ALL_ITEMS.limit }, context);
+    return requireItem(
+      items.find((one) => one.kind === kind && one.value === value),
+      `ban of the ${kind} ${value}`,
+    );
   },
 });
 
@@ -88,4 +106,4 @@ export const deleteBan = defineOperation({
   audit: ({ kind, value }) => `removed the ban of the ${kind} ${value}`,
 });
 
-export const banOperations = [listBans, createBan, deleteBan];
+export const banOperations = [listBans, getBan, createBan, deleteBan];

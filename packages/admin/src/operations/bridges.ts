@@ -2,12 +2,12 @@
 
 import { BridgeMetadataStore, clusterOrphans, type NodeBridges } from '@robustmq/roles';
 import * as z from 'zod';
-import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { type Bridge, BridgeList, type OrphanedBridgeQueue, Result } from '../api-schemas/v2/index.js';
+import { ALL_ITEMS, PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { Bridge, BridgeList, type OrphanedBridgeQueue, Result } from '../api-schemas/v2/index.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { OperationError, requireItem, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const name = z.string().max(256);
@@ -21,7 +21,7 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   retryInMs: bridge.nextMs,
   lastError: bridge.why,
   lagMs: bridge.behindMs,
-  rejectedMessages: bridge.refused,
+  rejectedMessageCount: bridge.refused,
 });
 
 export const toOrphanedQueue = (queue: ReturnType<typeof clusterOrphans>[number]): OrphanedBridgeQueue => ({
@@ -54,6 +54,25 @@ export const listBridges = defineOperation({
       orphanedQueues: clusterOrphans(answers).map(toOrphanedQueue),
       unreachableNodes: toUnreachableNodes(missing),
     };
+  },
+});
+
+const getBridge = defineOperation({
+  name: 'getBridge',
+  summary: 'Returns a bridge',
+  method: 'GET',
+  path: '/bridges/{name}',
+  role: 'view',
+  needs: 'cluster',
+  input: OfBridge,
+  output: Bridge,
+  run: async (input, context) => {
+    const { items, unreachableNodes } = await listBridges.run(ALL_ITEMS, context);
+    return requireItem(
+      items.find((one) => one.name === input.name),
+      `bridge ${input.name}`,
+      unreachableNodes,
+    );
   },
 });
 
@@ -178,4 +197,11 @@ async function findOrphan(former: string, { cluster }: Context<'cluster'>) {
   );
 }
 
-export const bridgeOperations = [listBridges, retryBridge, resendDeadLetters, assignBridgeQueue, deleteBridgeQueue];
+export const bridgeOperations = [
+  listBridges,
+  getBridge,
+  retryBridge,
+  resendDeadLetters,
+  assignBridgeQueue,
+  deleteBridgeQueue,
+];

@@ -1,7 +1,15 @@
 import type { MissingNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { clientId, nodeId, PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { Client, ClientList, ClientState, type ClientSummary, Result } from '../api-schemas/v2/index.js';
+import {
+  Client,
+  ClientList,
+  ClientState,
+  type ClientSummary,
+  Result,
+  Session,
+  SessionList,
+} from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
@@ -31,7 +39,7 @@ export const listClients = defineOperation({
   input: z.strictObject({
     search: z.string().max(1024).default('').describe('A part of the client id, user name or address.'),
     connected: z.boolean().optional(),
-    state: ClientState.optional(),
+    deliveryState: ClientState.optional(),
     nodeId: nodeId.optional(),
     sortBy: z
       .enum(['publishedPerSecond', 'deliveredPerSecond', 'queuedMessages'])
@@ -40,10 +48,10 @@ export const listClients = defineOperation({
     ...PAGE,
   }),
   output: ClientList,
-  run: async ({ search, connected, state, nodeId: only, sortBy, limit, cursor }, { cluster }) => {
+  run: async ({ search, connected, deliveryState: state, nodeId: only, sortBy, limit, cursor }, { cluster }) => {
     const query = { matching: search, top: sortBy && PEER_ORDERS[sortBy], after: decodeCursor(cursor), limit };
     if (connected !== undefined && state !== undefined && connected === (state === 'offline'))
-      throw invalidField('state', `contradicts connected=${connected}`);
+      throw invalidField('deliveryState', `contradicts connected=${connected}`);
     // Nodes of earlier versions filter by one state only.
     const isAny = state !== undefined || connected === undefined;
     const states = isAny ? [state] : ClientState.options.filter((one) => connected === (one !== 'offline'));
@@ -115,6 +123,34 @@ export const disconnectClient = defineOperation({
   audit: ({ clientId: id }) => `disconnected the client ${id}`,
 });
 
+const listSessions = defineOperation({
+  name: 'listSessions',
+  summary: 'Lists the sessions of connected and offline clients',
+  method: 'GET',
+  path: '/sessions',
+  role: 'view',
+  needs: 'cluster',
+  input: listClients.input.pick({ search: true, connected: true, limit: true, cursor: true }),
+  output: SessionList,
+  run: async (input, context) => {
+    return SessionList.parse(await listClients.run(input, context)); // drops the fields of the connection
+  },
+});
+
+const getSession = defineOperation({
+  name: 'getSession',
+  summary: 'Returns the session of a client, with its subscriptions',
+  method: 'GET',
+  path: '/sessions/{clientId}',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({ clientId }),
+  output: Session,
+  run: async (input, context) => {
+    return Session.parse(await getClient.run(input, context)); // drops the fields of the connection
+  },
+});
+
 export const deleteSession = defineOperation({
   name: 'deleteSession',
   summary: 'Deletes the session of a client, with its subscriptions and queued messages',
@@ -136,7 +172,7 @@ export const deleteSession = defineOperation({
   audit: ({ clientId: id }) => `deleted the session of the client ${id}`,
 });
 
-export const clientOperations = [listClients, getClient, disconnectClient, deleteSession];
+export const clientOperations = [listClients, getClient, disconnectClient, listSessions, getSession, deleteSession];
 
 /** Errors: CLIENT_NOT_FOUND, NODE_UNAVAILABLE. */
 async function endClient(id: string, what: 'connection' | 'session', context: Context<'cluster'>): Promise<Result> {
@@ -193,9 +229,9 @@ function toSummary(client: QueryResult<'clients'>['clients'][number], node: numb
   return {
     clientId: client.id,
     username: client.user,
-    nodeId: node,
+    sessionNodeId: node,
     connected,
-    state: CLIENT_STATES[client.state],
+    deliveryState: CLIENT_STATES[client.state],
     remoteAddress: client.address,
     protocolVersion: client.mqtt,
     [connected ? 'connectedAt' : 'disconnectedAt']: toTimestamp(client.sinceMs),

@@ -57,23 +57,23 @@ async function allLosses({ meta, clock }: Context<'metadata'>): Promise<DataLoss
 }
 
 function fromDamage(loss: Loss): DataLoss {
-  const { kind: type, why: reason } = loss;
+  const { kind: type, why: details } = loss;
   const detectedAt = toTimestamp(loss.atMs);
-  const found = `found ${detectedAt}${reason === undefined ? '' : `: ${reason}`}`;
-  if (loss.kind === 'metadata') return { type, detectedAt, reason, message: `the latest metadata changes, ${found}` };
+  const found = `found ${detectedAt}${details === undefined ? '' : `: ${details}`}`;
+  if (loss.kind === 'metadata') return { type, detectedAt, details, message: `the latest metadata changes, ${found}` };
   if (loss.kind === 'session') {
     const { clientId } = loss;
     return {
       type,
       detectedAt,
-      reason,
+      details,
       clientId,
       message: `the session of client ${JSON.stringify(clientId)}, ${found}`,
     };
   }
   const { shard, from, to } = loss;
   const message = `${to - from} messages of ${shard}, offsets ${from} to ${to - 1}, ${found}`;
-  return { type, detectedAt, reason, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
+  return { type, detectedAt, details, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
 }
 
 function fromLostRange({ shard, from, to, end, atMs }: LostRange): DataLoss {

@@ -110,7 +110,7 @@ function withPluginRefusal(
   if (action === 'connect' || client === undefined || failed.some((name) => name !== 'Subscriptions')) return verdict;
   const isSubscribe = action === 'subscribe' || (action === 'receive' && failed.length > 0);
   const handler = isSubscribe ? 'authorizeSubscribe' : action === 'receive' ? 'authorizeForward' : 'authorizePublish';
-  const event = events.find(({ reason }) => isByPlugin(reason) && reason?.includes(`: ${handler} `));
+  const event = events.find(({ details }) => isByPlugin(details) && details?.includes(`: ${handler} `));
   if (event === undefined) return verdict;
   const what = {
     authorizePublish: `A message from ${client} to ${event.topic} was refused`,
@@ -119,7 +119,7 @@ function withPluginRefusal(
   }[handler];
   const checks = verdict.checks.filter(({ name }) => name !== 'Plug-ins');
   return {
-    message: `${what} by ${event.reason}.`,
+    message: `${what} by ${event.details}.`,
     checks: [...checks, { result: 'failed', name: 'Plug-ins', message: event.message }],
     recommendations: [PLUGIN_ADVICE],
   };
@@ -164,7 +164,7 @@ async function explainNoConnection(
   if (refused !== undefined && refused.type !== 'refused') {
     const how = refused.type === 'disconnected' ? 'disconnected' : 'was disconnected by the broker';
     return {
-      message: `${client} was connected, and ${how}: ${refused.reason}.`,
+      message: `${client} was connected, and ${how}: ${refused.details}.`,
       checks: [...checks, { result: 'passed', name: 'Login', message: 'Its last connection was accepted.' }],
       recommendations: [{ message: 'Check that the client application is running: it has not tried to reconnect.' }],
     };
@@ -178,10 +178,10 @@ async function explainNoConnection(
       ],
     };
   return {
-    message: `The last connection attempt of ${client} was refused: ${refused.reason}.`,
+    message: `The last connection attempt of ${client} was refused: ${refused.details}.`,
     checks: [...checks, { result: 'failed', name: 'Login', message: refused.message }],
     recommendations: [
-      isByPlugin(refused.reason)
+      isByPlugin(refused.details)
         ? PLUGIN_ADVICE
         : {
             message: 'If its user name or password is wrong, reset the password.',

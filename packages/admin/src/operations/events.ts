@@ -90,12 +90,16 @@ export async function findEvents(
   };
 }
 
+/** The reason of other events is text, as is that of a message that a plug-in has dropped. */
+const hasStableReason = ({ kind, reason }: PeerEvent): boolean =>
+  (kind === 'dropped' || kind === 'limit') && /^\w+$/.test(reason);
+
 const toBrokerEvent = (event: PeerEvent, nodeId: number): BrokerEvent => ({
   id: `${nodeId}-${event.number}`,
   type: EVENT_TYPES[event.kind],
   message: describeEvent(event),
-  reason: event.reason,
-  count: event.count,
+  [hasStableReason(event) ? 'reason' : 'details']: event.reason,
+  occurrences: event.count,
   firstOccurredAt: toTimestamp(event.atMs),
   lastOccurredAt: toTimestamp(event.lastMs),
   nodeId,

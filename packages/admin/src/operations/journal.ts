@@ -10,18 +10,12 @@ import {
 } from '@robustmq/journal-engine/client';
 import { countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
 import * as z from 'zod';
-import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
-import {
-  JournalDrain,
-  type JournalNode,
-  JournalNodeList,
-  JournalReplication,
-  Result,
-} from '../api-schemas/v2/index.js';
+import { ALL_ITEMS, nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
+import { JournalDrain, JournalNode, JournalNodeList, JournalReplication, Result } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError } from './operation-error.js';
+import { OperationError, requireItem } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const REPLICA_COUNT_MS_MAX = 5_000;
@@ -32,11 +26,11 @@ const toJournalNode = (holdings: JournalNodeHoldings): JournalNode => ({
   nodeId: holdings.node,
   online: holdings.standing === 'live',
   draining: holdings.mode === 'drains',
-  segmentReplicas: holdings.segments,
-  writtenShards: holdings.shards,
-  unreplicatedShards: holdings.alone,
-  redundant: holdings.isSpare,
-  filesToDelete: holdings.filesToRemove,
+  segmentReplicaCount: holdings.segments,
+  writtenShardCount: holdings.shards,
+  unreplicatedShardCount: holdings.alone,
+  replicatedElsewhere: holdings.isSpare,
+  obsoleteFileCount: holdings.filesToRemove,
   failedDisks: [...holdings.deadDisks],
 });
 
@@ -51,6 +45,24 @@ export const listJournalNodes = defineOperation({
   output: JournalNodeList,
   run: async (page, { meta }) =>
     pageOf((await listHoldings(await meta())).map(toJournalNode), page, (node) => node.nodeId),
+});
+
+const getJournalNode = defineOperation({
+  name: 'getJournalNode',
+  summary: 'Returns a journal node',
+  method: 'GET',
+  path: '/journal/nodes/{nodeId}',
+  role: 'view',
+  needs: 'metadata',
+  input: OfNode,
+  output: JournalNode,
+  run: async (input, context) => {
+    const { items } = await listJournalNodes.run(ALL_ITEMS, context);
+    return requireItem(
+      items.find((one) => one.nodeId === input.nodeId),
+      `journal node ${input.nodeId}`,
+    );
+  },
 });
 
 const getJournalReplication = defineOperation({
@@ -195,6 +207,7 @@ function describeSoleReplicas(node: number, shards: number): string {
 
 export const journalOperations = [
   listJournalNodes,
+  getJournalNode,
   getJournalReplication,
   drainJournalNode,
   resumeJournalNode,

@@ -15,8 +15,8 @@ import {
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import { quorumOf } from '@robustmq/roles';
 import * as z from 'zod';
-import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
-import { LeadershipTransfer, type Member, MemberList, Result } from '../api-schemas/v2/index.js';
+import { ALL_ITEMS, nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
+import { LeadershipTransfer, Member, MemberList, Result } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import {
   assertAllowed,
@@ -27,7 +27,7 @@ import {
   readMembership,
 } from './membership.js';
 import { type Context, Download, defineOperation } from './operation.js';
-import { invalidField, OperationError } from './operation-error.js';
+import { invalidField, OperationError, requireItem } from './operation-error.js';
 import { pageOf } from './paging.js';
 import * as quorum from './quorum-checks.js';
 
@@ -63,25 +63,43 @@ export const listMembers = defineOperation({
     const members = status.members.map((member) => toMember(member, status));
     const voters = quorum.votersOf(status).length;
     const tolerance = quorum.failureTolerance(status);
-    const requiredVoters = quorumOf(voters);
+    const requiredVoterCount = quorumOf(voters);
     const spare = tolerance > 0 ? `${plural(tolerance, 'more voter')} may fail` : 'no further voter may fail';
     const refusal = quorum.checkLeader(status);
     return {
       ...pageOf(members, page, (member) => member.nodeId),
       backend: 'embedded' as const,
-      leaderId: status.leader,
+      leaderNodeId: status.leader,
       term: status.term,
       quorum: {
         available: refusal === undefined,
-        voters,
-        requiredVoters,
-        healthyVoters: tolerance + requiredVoters,
+        voterCount: voters,
+        requiredVoterCount,
+        healthyVoterCount: tolerance + requiredVoterCount,
         failureTolerance: Math.max(0, tolerance),
       },
       message: refusal
         ? `${refusal.reason} ${refusal.advice}`
-        : `The quorum is ${requiredVoters} of ${plural(voters, 'voter')}; ${spare}.`,
+        : `The quorum is ${requiredVoterCount} of ${plural(voters, 'voter')}; ${spare}.`,
     };
+  },
+});
+
+const getMember = defineOperation({
+  name: 'getMember',
+  summary: 'Returns a metadata member',
+  method: 'GET',
+  path: '/members/{nodeId}',
+  role: 'view',
+  needs: 'metadata',
+  input: z.strictObject({ nodeId }),
+  output: Member,
+  run: async (input, context) => {
+    const { items } = await listMembers.run(ALL_ITEMS, context);
+    return requireItem(
+      items.find((one) => one.nodeId === input.nodeId),
+      `metadata member ${input.nodeId}`,
+    );
   },
 });
 
@@ -205,15 +223,15 @@ export const transferLeadership = defineOperation({
         hint: 'See `members list`.',
       });
     if (target.id === status.leader)
-      return { message: `Node ${target.id} is already the leader.`, leaderId: target.id, changed: false };
+      return { message: `Node ${target.id} is already the leader.`, leaderNodeId: target.id, changed: false };
     assertAllowed(quorum.checkTransfer(status, target));
     await moveLeader(target.id, leader, context).catch(asRefusal);
-    const { leader: leaderId = target.id } = (await membershipWithLeader(context)).status;
-    const warnings = leaderId === target.id ? [] : [`Node ${target.id} did not win the election.`];
-    return { message: `Node ${leaderId} is the leader.`, warnings, leaderId, changed: true };
+    const { leader: leaderNodeId = target.id } = (await membershipWithLeader(context)).status;
+    const warnings = leaderNodeId === target.id ? [] : [`Node ${target.id} did not win the election.`];
+    return { message: `Node ${leaderNodeId} is the leader.`, warnings, leaderNodeId, changed: true };
   },
-  audit: (_, { leaderId, changed }) =>
-    changed ? `transferred the leadership of the metadata to node ${leaderId}` : undefined,
+  audit: (_, { leaderNodeId, changed }) =>
+    changed ? `transferred the leadership of the metadata to node ${leaderNodeId}` : undefined,
 });
 
 export const getSnapshot = defineOperation({
@@ -256,4 +274,12 @@ function asRefusal(error: unknown): never {
   throw isRefused ? new OperationError('CONFLICT', error.message) : error;
 }
 
-export const memberOperations = [listMembers, addMember, updateMember, removeMember, transferLeadership, getSnapshot];
+export const memberOperations = [
+  listMembers,
+  getMember,
+  addMember,
+  updateMember,
+  removeMember,
+  transferLeadership,
+  getSnapshot,
+];

@@ -65,7 +65,7 @@ async function currentFlow(
       clientCount: groupSize(clientId, publishers),
     })),
     otherPublishers: {
-      count: [...publishers.filter(({ client }) => !leftShown.has(client)), ...others].reduce(
+      clientCount: [...publishers.filter(({ client }) => !leftShown.has(client)), ...others].reduce(
         (sum, { count = 1 }) => sum + count,
         0,
       ),
@@ -78,7 +78,7 @@ async function currentFlow(
       ...deliveryStateOf(received.filter((one) => one.client === client)),
     })),
     otherSubscribers: {
-      count: receiving.answers.reduce((sum, { more }) => sum + more, right.more.count),
+      clientCount: receiving.answers.reduce((sum, { more }) => sum + more, right.more.count),
       messagesPerSecond: round(right.more.rate),
     },
     publishEdges: edges(
@@ -141,7 +141,7 @@ function deliveryStateOf(received: QueryResult<'flow'>['receivers']) {
   if (outcomes.has('away') || outcomes.has('not kept')) state = 'offline';
   if ([...outcomes].some((outcome) => DROP_OUTCOMES.has(outcome))) state = 'dropping';
   return {
-    state,
+    deliveryState: state,
     queuedMessages,
     droppedWhileOffline: state === 'offline' && !outcomes.has('away') && queuedMessages === 0,
   };

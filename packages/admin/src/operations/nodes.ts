@@ -11,7 +11,7 @@ import { aboveAverage } from './client-balance.js';
 import { removeNode } from './node-removal.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError } from './operation-error.js';
+import { OperationError, requireItem } from './operation-error.js';
 import { listNodeSummaries } from './overview.js';
 import { pageOf } from './paging.js';
 
@@ -42,9 +42,11 @@ const getNode = defineOperation({
   input: OfNode,
   output: NodeSummary,
   run: async (input, context) => {
-    const found = (await listNodeSummaries(context)).nodes.find((node) => node.nodeId === input.nodeId);
-    if (found === undefined) throw new OperationError('NOT_FOUND', `Node ${input.nodeId} not found.`);
-    return found;
+    const { nodes } = await listNodeSummaries(context);
+    return requireItem(
+      nodes.find((node) => node.nodeId === input.nodeId),
+      `node ${input.nodeId}`,
+    );
   },
 });
 
@@ -138,9 +140,18 @@ export const listSettings = defineOperation({
   input: z.strictObject({}),
   output: SettingList,
   run: async (_, { node: { config, loaded } }) => ({
-    nodeId: config.node_id,
+    respondingNodeId: config.node_id,
     items: givenSettings(loaded).map(({ key, value, origin }) => ({ key, value, source: origin })),
   }),
 });
 
-export const nodeOperations = [listNodes, getNode, drainNode, resumeNode, rebalanceClients, forgetNode, removeNode, listSettings];
+export const nodeOperations = [
+  listNodes,
+  getNode,
+  drainNode,
+  resumeNode,
+  rebalanceClients,
+  forgetNode,
+  removeNode,
+  listSettings,
+];

@@ -3,7 +3,7 @@
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { z } from 'zod';
-import { ERRORS, type ErrorCode, type ProblemDetails } from '../api-schemas/v2/common-fields.js';
+import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
 
 interface Details {
   /** One sentence of advice. */
@@ -58,6 +58,18 @@ export const asInvalidField =
 
 export const unavailable = (detail: string, hint?: string): OperationError =>
   new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, ...(hint === undefined ? {} : { hint }) });
+
+/** Returns an item that was looked up by its id. Errors: NOT_FOUND; UNAVAILABLE if an unreachable node may have it. */
+export function requireItem<Item>(
+  item: Item | undefined,
+  description: string,
+  unreachableNodes: readonly UnreachableNode[] = [],
+): Item {
+  if (item !== undefined) return item;
+  if (unreachableNodes.length === 0) throw new OperationError('NOT_FOUND', `There is no ${shortText(description)}.`);
+  const nodes = unreachableNodes.map(({ nodeId }) => `node ${nodeId}`).join(', ');
+  throw unavailable(`No responding node has the ${shortText(description)}; no response from ${nodes}.`);
+}
 
 const FIELDS_NAMED_MAX = 20;
 

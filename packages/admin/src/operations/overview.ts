@@ -70,7 +70,7 @@ const UNKNOWN: Metrics = {
   connectedClients: null,
   publishedPerSecond: null,
   deliveredPerSecond: null,
-  ackLatencyMs: null,
+  slowestNodeAckLatencyMs: null,
 };
 
 export const getMetricsHistory = defineOperation({
@@ -149,26 +149,28 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
       connectedClients: sum(({ clients }) => clients),
       publishedPerSecond: sum(({ now }) => now.in),
       deliveredPerSecond: sum(({ now }) => now.out),
-      ackLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
+      slowestNodeAckLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
     },
     offlineSessions: sum(({ away }) => away),
-    silentTopics: silence?.silent,
+    silentTopicCount: silence?.silent,
     nodes,
     backup,
     unreachableNodes,
   };
 }
 
+export const toLastSuccess = (last: NonNullable<BackupReport['last']>): BackupStatus['lastSuccess'] => ({
+  name: last.name,
+  location: last.location,
+  createdAt: toTimestamp(last.createdMs),
+  sizeBytes: last.bytes,
+  restoredAt: toTimestamp(last.restoredMs),
+});
+
 const toBackupStatus = ({ last, failure, problem }: BackupReport): BackupStatus => ({
-  lastSuccess: last && {
-    name: last.name,
-    location: last.location,
-    createdAt: toTimestamp(last.createdMs),
-    sizeBytes: last.bytes,
-    restoredAt: toTimestamp(last.restoredMs),
-  },
+  status: problem ?? (last ? 'upToDate' : 'noBackup'),
+  lastSuccess: last && toLastSuccess(last),
   lastFailure: failure && { failedAt: toTimestamp(failure.atMs), error: failure.error },
-  problem,
 });
 
 /** Returns all nodes, including unreachable ones, and the responses of the others. */
@@ -180,20 +182,20 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
   const { metadata, lostRedundancy } = facts.clusterHealth ?? {};
   // A later entry replaces an earlier one. A lost node that responds has only lost the metadata.
   const byId = new Map<number, Omit<NodeSummary, 'nodeId'>>();
-  for (const { node, reason } of missing) byId.set(node, { ready: false, status: `unreachable: ${reason}`, roles: [] });
+  for (const { node, reason } of missing)
+    byId.set(node, { status: 'unreachable', message: `unreachable: ${reason}`, roles: [] });
   for (const node of offlineVoters(lostRedundancy?.metadata))
-    byId.set(node, { ready: false, status: 'offline', roles: ['meta'] });
+    byId.set(node, { status: 'unreachable', message: 'offline', roles: ['meta'] });
   for (const { node, since, roles } of lost)
-    byId.set(node, { ready: false, status: 'unreachable', unreachableSince: since, roles: [...roles] });
+    byId.set(node, { status: 'unreachable', message: 'unreachable', unreachableSince: since, roles: [...roles] });
   for (const { node, isReady, state, roles, version, clients, diskUsed, isDrained = false } of answers)
     byId.set(node, {
-      ready: isReady,
-      status: state,
+      status: isDrained ? 'drained' : statusOf(state),
+      message: isReady ? undefined : state,
       roles,
       version,
       connectedClients: clients,
-      diskUsageRatio: diskUsed,
-      drained: isDrained,
+      dataDiskUsageRatio: diskUsed,
     });
   const { voters = [], learners = [] } = metadata ?? {};
   const metadataRoleOf = (id: number): NodeSummary['metadataRole'] => {
@@ -207,6 +209,11 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
   );
   nodes.sort((one, other) => one.nodeId - other.nodeId);
   return { nodes, unreachableNodes: toUnreachableNodes(missing), answers };
+}
+
+function statusOf(state: string): NodeSummary['status'] {
+  if (state === 'ready') return 'ready';
+  return state.startsWith('standing by') ? 'standby' : 'notReady';
 }
 
 const detectors = new WeakMap<ClusterQueries, MassDisconnects>();
@@ -250,7 +257,8 @@ function sumSamples(responses: readonly QueryResult<'history'>[]): Sample[] {
         connectedClients: (sum?.connectedClients ?? 0) + point.clients,
         publishedPerSecond: (sum?.publishedPerSecond ?? 0) + point.in,
         deliveredPerSecond: (sum?.deliveredPerSecond ?? 0) + point.out,
-        ackLatencyMs: sum?.ackLatencyMs == null ? point.ackMs : Math.max(sum.ackLatencyMs, point.ackMs ?? 0),
+        slowestNodeAckLatencyMs:
+          sum?.slowestNodeAckLatencyMs == null ? point.ackMs : Math.max(sum.slowestNodeAckLatencyMs, point.ackMs ?? 0),
       });
     }
   return [...sums.values()].sort((one, other) => one.atMs - other.atMs);

@@ -62,7 +62,7 @@ export const publish = defineOperation({
         ...(group === undefined ? { clientId: client } : { sharedSubscription: group.name }),
         nodeId: node,
         outcome: OUTCOMES[fate].outcome,
-        reason: OUTCOMES[fate].reason ?? (group && `delivered to one of ${plural(group.members, 'client')}`),
+        details: OUTCOMES[fate].reason ?? (group && `delivered to one of ${plural(group.members, 'client')}`),
       })),
     );
     const count = (outcome: string) => subscribers.filter((one) => one.outcome === outcome).length;

@@ -18,7 +18,7 @@ const toRetainedMessage = (message: Stored, bytesMax?: number): RetainedMessage 
   topic: message.topicName,
   payload: toPayload(message.payload, bytesMax),
   qos: message.qos,
-  clientId: message.publisherId || undefined,
+  publisherClientId: message.publisherId || undefined,
   publishedAt: toTimestamp(message.publishedAtMs),
 });
 

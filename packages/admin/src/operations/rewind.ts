@@ -93,7 +93,7 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
         const effect = request.dryRun ? 'Nothing was changed.' : 'The client may or may not have been rewound.';
         throw new OperationError('NODE_UNAVAILABLE', `Node ${node} has the session, but failed: ${reason}. ${effect}`);
       }
-      if (result.outcome !== 'refused') return { ...describe(name, result), nodeId: node, from: request.from };
+      if (result.outcome !== 'refused') return { ...describe(name, result), sessionNodeId: node, from: request.from };
       if (result.reason === 'not-persistent') throw cannot(result.message, await hint(cluster, request.id));
       if (result.reason !== 'busy' && result.reason !== 'unknown') throw cannot(result.message);
     } else if (missing.length > 0) {

@@ -25,7 +25,7 @@ import { describeMissing, plural } from '../peer-queries/status-descriptions.js'
 import { defineOperation } from './operation.js';
 import { invalidField, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor, pageOf } from './paging.js';
-import { fromPeerPayload } from './payloads.js';
+import { toMessage } from './topics.js';
 
 /** Even when escaped, a page fits in a response between nodes. */
 const maxPayloadBytes = z
@@ -39,14 +39,8 @@ const maxPayloadBytes = z
 const streamName = z.string().max(255).describe('The name of a stream.');
 
 const toStoredMessage = (message: PeerMessage): StoredMessage => ({
-  topic: message.topic,
-  payload: fromPeerPayload(message.payload),
-  qos: message.qos,
-  retain: message.isRetained,
-  clientId: message.publisher,
-  publishedAt: toTimestamp(message.atMs),
+  ...toMessage(message, message.topic),
   expiresAt: toTimestamp(message.expiresAtMs),
-  properties: message.properties,
 });
 
 /** Returns the numbers in a cursor that matches the pattern. Errors: INVALID_REQUEST. */
@@ -61,9 +55,9 @@ function numbersIn(cursor: string, pattern: RegExp): number[] {
 
 const listQueuedMessages = defineOperation({
   name: 'listQueuedMessages',
-  summary: 'Lists the queued and in-flight messages of a client, without consuming them',
+  summary: 'Lists the queued and in-flight messages of a session, without consuming them',
   method: 'GET',
-  path: '/clients/{clientId}/messages',
+  path: '/sessions/{clientId}/messages',
   role: 'read',
   needs: 'cluster',
   input: z.strictObject({ clientId, maxPayloadBytes, ...PAGE }),
@@ -82,7 +76,7 @@ const listQueuedMessages = defineOperation({
     return {
       items: page.messages.map((message) => ({ state: message.state, ...toStoredMessage(message) })),
       nextCursor: page.next && encodeCursor(page.next.join('-')),
-      nodeId: node,
+      sessionNodeId: node,
       warnings: [
         page.unlistedInflight > 0 && `${inflight} not listed, because a clean session keeps no copy of them.`,
         page.hasSharedSubscription && 'The backlog of a shared subscription belongs to its group, and is not listed.',
@@ -124,7 +118,9 @@ const listStreams = defineOperation({
     const { answer, status } = await askOneBroker(cluster, 'streams', {});
     return {
       ...pageOf(answer.streams, input, ({ name }) => name),
-      pendingChanges: status.answers.flatMap(({ node, pending }) => (pending ? { nodeId: node, ...pending } : [])),
+      pendingConfigChanges: status.answers.flatMap(({ node, pending }) =>
+        pending ? { nodeId: node, ...pending } : [],
+      ),
       unreachableNodes: toUnreachableNodes(status.missing),
     };
   },

@@ -25,7 +25,9 @@ const listSubscriptions = defineOperation({
   run: async ({ limit, cursor, ...filters }, { cluster }) => {
     const query = { ...filters, after: decodeCursor(cursor), limit: limit + 1 };
     const { answers, missing } = await cluster.query('subscriptions', query);
-    const all = answers.flatMap(({ node, subscriptions }) => subscriptions.map((one) => ({ ...one, nodeId: node })));
+    const all = answers.flatMap(({ node, subscriptions }) =>
+      subscriptions.map((one) => ({ ...one, sessionNodeId: node })),
+    );
     return { ...pageOf(all, { limit, cursor }, keyOf), unreachableNodes: toUnreachableNodes(missing) };
   },
 });
@@ -46,7 +48,7 @@ const listClientSubscriptions = defineOperation({
       topicFilter: filter,
       qos,
       noLocal,
-      nodeId: node,
+      sessionNodeId: node,
     }));
     return { ...pageOf(all, input, keyOf), unreachableNodes: toUnreachableNodes(missing) };
   },

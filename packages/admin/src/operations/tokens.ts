@@ -1,9 +1,16 @@
 import * as z from 'zod';
-import { HALF_CHARACTER, isWellFormed, PAGE, timeInput, toTimestamp } from '../api-schemas/v2/common-fields.js';
-import { type ApiToken, ApiTokenList, CreatedApiToken, Result, Role } from '../api-schemas/v2/index.js';
+import {
+  ALL_ITEMS,
+  HALF_CHARACTER,
+  isWellFormed,
+  PAGE,
+  timeInput,
+  toTimestamp,
+} from '../api-schemas/v2/common-fields.js';
+import { ApiToken, ApiTokenList, CreatedApiToken, Result, Role } from '../api-schemas/v2/index.js';
 import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
 import { defineOperation } from './operation.js';
-import { invalidField, OperationError } from './operation-error.js';
+import { invalidField, OperationError, requireItem } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const name = z
@@ -26,7 +33,7 @@ export const listTokens = defineOperation({
   name: 'listTokens',
   summary: 'Lists API tokens, without their secrets',
   method: 'GET',
-  path: '/tokens',
+  path: '/api-tokens',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject(PAGE),
@@ -37,11 +44,29 @@ export const listTokens = defineOperation({
   },
 });
 
+const getToken = defineOperation({
+  name: 'getToken',
+  summary: 'Returns an API token, without its secret',
+  method: 'GET',
+  path: '/api-tokens/{name}',
+  role: 'admin',
+  needs: 'metadata',
+  input: z.strictObject({ name }),
+  output: ApiToken,
+  run: async (input, context) => {
+    const { items } = await listTokens.run(ALL_ITEMS, context);
+    return requireItem(
+      items.find((one) => one.name === input.name),
+      `token ${input.name}`,
+    );
+  },
+});
+
 export const createToken = defineOperation({
   name: 'createToken',
   summary: 'Creates an API token, and returns its secret once',
   method: 'POST',
-  path: '/tokens',
+  path: '/api-tokens',
   status: 201,
   role: 'admin',
   needs: 'metadata',
@@ -77,14 +102,13 @@ export const revokeToken = defineOperation({
   name: 'revokeToken',
   summary: 'Revokes an API token',
   method: 'DELETE',
-  path: '/tokens/{name}',
+  path: '/api-tokens/{name}',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject({ name }),
   output: Result,
-  preview: async (input, { meta }) => {
-    const tokens = await new ApiTokenStore(await meta()).list();
-    if (!tokens.some((token) => token.name === input.name)) throw notFound(input.name);
+  preview: async (input, context) => {
+    await getToken.run(input, context);
     const message = `The token ${input.name} would be revoked, and programs that use it would lose their access.`;
     return { message, wouldDelete: { tokens: 1 } };
   },
@@ -95,4 +119,4 @@ export const revokeToken = defineOperation({
   audit: (input) => `revoked the API token ${input.name}`,
 });
 
-export const tokenOperations = [listTokens, createToken, revokeToken];
+export const tokenOperations = [listTokens, getToken, createToken, revokeToken];

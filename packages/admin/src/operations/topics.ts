@@ -79,7 +79,7 @@ export const listLiveMessages = defineOperation({
     return {
       items: messages.map((message) => toMessage(message, name)),
       nextCursor: encodePositions(positions),
-      skippedMessages: answers.reduce((sum, { more }) => sum + more, 0),
+      skippedMessageCount: answers.reduce((sum, { more }) => sum + more, 0),
       unreachableNodes: toUnreachableNodes(missing),
     };
   },
@@ -123,12 +123,12 @@ export async function getTopicDetails(cluster: ClusterQueries, topic: string): P
 }
 
 /** A node omits the topic of a message if it equals the one that was requested. */
-const toMessage = (message: QueryResult<'messages'>['messages'][number], requested: string): Message => ({
+export const toMessage = (message: QueryResult<'messages'>['messages'][number], requested: string): Message => ({
   topic: message.topic ?? requested,
   payload: fromPeerPayload(message.payload),
   qos: message.qos,
   retain: message.isRetained,
-  clientId: message.publisher,
+  publisherClientId: message.publisher,
   publishedAt: toTimestamp(message.atMs),
   properties: message.properties,
 });
@@ -178,7 +178,9 @@ export function samplingOf(responses: readonly QueryResult<'topics'>[]): TopicSa
   return {
     publishedPerSecond: responses.reduce((sum, { rate }) => sum + rate, 0),
     sampleRatio: 1 / Math.max(1, ...responses.map(({ oneOf }) => oneOf)),
-    untrackedTopics: mergeTopicCounts(responses.map((one) => ({ count: one.uncounted, sample: one.uncountedSample }))),
+    untrackedTopicCount: mergeTopicCounts(
+      responses.map((one) => ({ count: one.uncounted, sample: one.uncountedSample })),
+    ),
   };
 }
 

@@ -5,8 +5,8 @@ import * as z from 'zod';
 import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
-import { defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { Download, defineOperation } from './operation.js';
+import { OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodePositions, encodePositions, pageOf } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
 
@@ -46,6 +46,24 @@ export const listTraces = defineOperation({
       ...pageOf(traces, page, ({ expiresAt, id }) => expiresAt + id),
       unreachableNodes: toUnreachableNodes(missing),
     };
+  },
+});
+
+const getTrace = defineOperation({
+  name: 'getTrace',
+  summary: 'Returns a running packet trace',
+  method: 'GET',
+  path: '/traces/{traceId}',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ traceId }),
+  output: Trace,
+  run: async ({ traceId: id }, { cluster }) => {
+    const { traces } = await runningTraces(cluster);
+    return requireItem(
+      traces.find((one) => one.id === id),
+      `running trace ${id}`,
+    );
   },
 });
 
@@ -144,7 +162,35 @@ export const listTraceEntries = defineOperation({
   },
 });
 
-export const traceOperations = [listTraces, startTrace, stopTrace, listTraceEntries];
+/** Ends the download of a trace that keeps growing. */
+const DOWNLOAD_PAGES_MAX = 200;
+
+const downloadTrace = defineOperation({
+  name: 'downloadTrace',
+  summary: 'Downloads the entries of a trace as JSON Lines',
+  method: 'GET',
+  path: '/traces/{traceId}/download',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ traceId }),
+  output: Download,
+  run: async ({ traceId: id }, context) => {
+    const read = (cursor?: string) => listTraceEntries.run({ traceId: id, limit: 1000, cursor }, context);
+    let page = await read();
+    if (page.items.length === 0) await getTrace.run({ traceId: id }, context); // refuses an unknown id
+    async function* lines() {
+      for (let left = DOWNLOAD_PAGES_MAX; left > 0 && page.items.length > 0; left--) {
+        yield Buffer.from(page.items.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
+        page = await read(page.nextCursor);
+      }
+      const { unreachableNodes } = page;
+      if (unreachableNodes.length > 0) yield Buffer.from(`${JSON.stringify({ unreachableNodes })}\n`);
+    }
+    return { filename: `trace-${id}.jsonl`, content: lines() };
+  },
+});
+
+export const traceOperations = [listTraces, getTrace, startTrace, stopTrace, listTraceEntries, downloadTrace];
 
 async function runningTraces(cluster: ClusterQueries) {
   const { answers, missing } = await cluster.query('traces', {});

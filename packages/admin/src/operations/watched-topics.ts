@@ -2,14 +2,14 @@
 
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
-import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { PAGE, topicFilter, topicName, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Result, SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, pageOf } from './paging.js';
 
 const AFTERWARDS =
@@ -38,7 +38,7 @@ export const listSilentTopics = defineOperation({
       state: report.state,
       silentTopicCount: report.silent,
       items: items.map(([, { clientId, topicCount, topics }]) => ({
-        clientId: clientId || undefined,
+        publisherClientId: clientId || undefined,
         topicCount,
         topics: topics.map(({ topic, say, lastPublishedAtMs, silentMs, limitMs }) => ({
           topic,
@@ -82,6 +82,21 @@ const listWatchedTopics = defineOperation({
     const last = page.items.length > limit ? page.items[limit - 1] : undefined;
     const items = page.items.slice(0, limit);
     return { items, nextCursor: last && encodeCursor(last.topic), total: page.total, rules: page.rules };
+  },
+});
+
+const getWatchedTopic = defineOperation({
+  name: 'getWatchedTopic',
+  summary: 'Returns a topic that is watched for silence',
+  method: 'GET',
+  path: '/watched-topics/{topic}',
+  role: 'view',
+  needs: 'cluster',
+  input: z.strictObject({ topic: topicName }),
+  output: WatchedTopic,
+  run: async ({ topic }, context) => {
+    const { items } = await listWatchedTopics.run({ topicFilter: topic, limit: 1 }, context);
+    return requireItem(items[0], `watched topic ${topic}`);
   },
 });
 
@@ -147,4 +162,10 @@ export const resumeWatchedTopics = defineOperation({
   audit: ({ topicFilter: filter }) => `resumed watching the topics of ${filter}`,
 });
 
-export const watchedTopicOperations = [listSilentTopics, listWatchedTopics, forgetWatchedTopics, resumeWatchedTopics];
+export const watchedTopicOperations = [
+  listSilentTopics,
+  listWatchedTopics,
+  getWatchedTopic,
+  forgetWatchedTopics,
+  resumeWatchedTopics,
+];

@@ -24,7 +24,7 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
   },
   'stream status': async () => {
     const status = runningBroker(node)?.streams.status;
-    const pending = status?.pending && { changes: [...status.pending.changes], reason: status.pending.reason };
+    const pending = status?.pending && { changes: [...status.pending.changes], message: status.pending.reason };
     return { isServing: status !== undefined, pending };
   },
   streams: async () => ({ streams: (await streamsOf(node).list()).map(toStream) }),
@@ -85,5 +85,5 @@ const toWatchedTopic = (
   limitSource: topic.limitMs ? topic.limitSource : undefined,
   usualIntervalSeconds: toSeconds(topic.intervalMs),
   lastPublishedAt: toTimestamp(topic.lastPublishedAtMs),
-  clientId: topic.clientId || undefined,
+  publisherClientId: topic.clientId || undefined,
 });

@@ -47,7 +47,7 @@ export const RuleSetPreview = Preview.extend({
     .describe(
       'For clients that are connected, have a session, or were denied in the last hour. Up to 100 lost permissions, followed by up to 100 gained permissions.',
     ),
-  omittedCount: z.number().describe('The number of changes that are not listed.'),
+  omittedChangeCount: z.number().describe('The number of changes that are not listed.'),
   unreachableNodes,
 });
 export type RuleSetPreview = z.infer<typeof RuleSetPreview>;

@@ -21,7 +21,7 @@ export const DataLoss = z.object({
     .describe('What was found damaged. `replicas`: the messages were stored only on nodes that were declared lost.'),
   detectedAt: timestamp,
   message: z.string(),
-  reason: z.string().optional(),
+  details: z.string().optional().describe('The cause.'),
   clientId: z.string().optional(),
   shard: z.string().optional(),
   startOffset: z.number().optional(),

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { listOf, nodeId, timestamp } from './common-fields.js';
+import { listOf, nodeId, respondingNodeId, timestamp } from './common-fields.js';
 import { BackupStatus } from './overview.js';
 
 const counts = z.object({
@@ -27,7 +27,7 @@ export type Backup = z.infer<typeof Backup>;
 export const BackupList = listOf(Backup)
   .extend({
     location: z.string().optional().describe('`backup.location`. If it is not set, the list is empty.'),
-    nodeId: nodeId.describe('The responding node. A directory is on its machine.'),
+    respondingNodeId: respondingNodeId.describe('A directory is on the machine of this node.'),
     warnings: z.array(z.string()),
   })
   .describe('Newest first.');

@@ -12,7 +12,7 @@ export const Bridge = z.object({
   retryInMs: z.number().optional(),
   lastError: z.string().optional(),
   lagMs,
-  rejectedMessages: z.number().describe('The messages that the target has rejected since the node started.'),
+  rejectedMessageCount: z.number().describe('The messages that the target has rejected since the node started.'),
 });
 export type Bridge = z.infer<typeof Bridge>;
 

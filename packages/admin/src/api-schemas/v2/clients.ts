@@ -2,11 +2,11 @@ import * as z from 'zod';
 import {
   clientId,
   listOf,
-  nodeId,
   Payload,
   Preview,
   qos,
   Result,
+  sessionNodeId,
   timestamp,
   total,
   unreachableNodes,
@@ -23,14 +23,14 @@ const measuredRate = z.number().optional().describe('Measured between two reques
 export const ClientSummary = z.object({
   clientId,
   username: z.string().optional(),
-  nodeId: nodeId.describe('The node that has the connection or session.'),
+  sessionNodeId,
   connected: z.boolean(),
-  state: ClientState,
+  deliveryState: ClientState,
   remoteAddress: z.string().optional().describe('host:port.'),
   protocolVersion: z.string().optional().describe('3.1, 3.1.1 or 5.0.'),
   connectedAt: timestamp.optional(),
   disconnectedAt: timestamp.optional(),
-  queuedMessages: z.number(),
+  queuedMessages: z.number().describe('The messages that wait to be sent. In-flight messages are not counted.'),
   publishedPerSecond: measuredRate,
   deliveredPerSecond: measuredRate,
 });
@@ -39,7 +39,7 @@ export type ClientSummary = z.infer<typeof ClientSummary>;
 export const ClientList = listOf(ClientSummary).extend({ total, unreachableNodes });
 export type ClientList = z.infer<typeof ClientList>;
 
-export const Subscription = z.object({ clientId, topicFilter: z.string(), qos, noLocal: z.boolean(), nodeId });
+export const Subscription = z.object({ clientId, topicFilter: z.string(), qos, noLocal: z.boolean(), sessionNodeId });
 export type Subscription = z.infer<typeof Subscription>;
 
 export const SubscriptionList = listOf(Subscription).extend({ unreachableNodes });
@@ -49,7 +49,7 @@ export const Client = ClientSummary.extend({
   keepAliveSeconds: z.number().optional(),
   sessionExpirySeconds: z.number().nullable().describe('`null` if the session never expires.'),
   oldestQueuedAt: timestamp.optional().describe('The publish time of the oldest queued message.'),
-  subscriptions: z.array(Subscription.omit({ clientId: true, nodeId: true })),
+  subscriptions: z.array(Subscription.omit({ clientId: true, sessionNodeId: true })),
   willMessage: z
     .object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload.optional() })
     .optional()
@@ -59,9 +59,24 @@ export const Client = ClientSummary.extend({
 });
 export type Client = z.infer<typeof Client>;
 
+const SessionSummary = ClientSummary.pick({
+  clientId: true,
+  username: true,
+  sessionNodeId: true,
+  connected: true,
+  disconnectedAt: true,
+  queuedMessages: true,
+});
+
+export const SessionList = listOf(SessionSummary).extend({ total, unreachableNodes });
+
+export const Session = SessionSummary.extend(
+  Client.pick({ sessionExpirySeconds: true, oldestQueuedAt: true, subscriptions: true, unreachableNodes: true }).shape,
+);
+
 export const Rewind = Result.extend({
   rewound: z.boolean().describe('False for a dry run, and if there is no message to deliver.'),
-  nodeId: nodeId.describe('The node that has the session.'),
+  sessionNodeId,
   from: z.string().describe('The start in absolute form. Send it as `from` to confirm a dry run.'),
   messageCount: z.number().describe('The number of messages from the start on, including those still queued.'),
   messageCountIsExact: z.boolean().describe('If false, counting stopped at its limit, and there are more messages.'),

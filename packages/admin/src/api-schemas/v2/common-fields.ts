@@ -21,6 +21,10 @@ export function toTimestamp(ms: number | undefined): string | undefined {
 
 export const nodeId = z.number().int().describe('The id of a node.');
 
+export const sessionNodeId = nodeId.describe('The node that has the session, and the connection if there is one.');
+
+export const respondingNodeId = nodeId.describe('The node that handled the request.');
+
 export const clientId = z.string().max(65_535).describe('The MQTT client id.');
 
 export const isWellFormed = (text: string): boolean => !/\p{Cs}/u.test(text);

@@ -40,12 +40,12 @@ export const StreamEvents = z
       .object({
         items: z.array(TopicSummary).describe('Each replaces the item with the same `topic`.'),
         removedTopics: z.array(z.string()),
-        omittedCounts: z.record(z.string(), z.number()).describe('By parent topic. `""` is the first level.'),
+        omittedSubtopicCounts: z.record(z.string(), z.number()).describe('By parent topic. `""` is the first level.'),
         sampling: TopicSampling,
       })
       .describe('Changes to the topic tree, in batches of up to 250. The tree has at most 2,000 items.'),
     topic: Topic.describe('Sent when the topic changes, at most four times a second.'),
-    messages: LiveMessages.pick({ items: true, skippedMessages: true }).describe(
+    messages: LiveMessages.pick({ items: true, skippedMessageCount: true }).describe(
       'The first event confirms that the nodes are listening.',
     ),
     flow: MessageFlow.describe('Sent once a second.'),

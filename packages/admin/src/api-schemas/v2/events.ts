@@ -18,8 +18,15 @@ export const BrokerEvent = z.object({
   id: z.string().describe('Unique in the cluster. It does not change when the event repeats.'),
   type: EventType,
   message: z.string(),
-  reason: z.string().optional().describe('For a dropped message, it equals the metric label.'),
-  count: z.number().describe('Events with the same client, topic and reason within ten seconds are merged.'),
+  reason: z
+    .string()
+    .optional()
+    .describe('A stable value, such as `queueFull`, for a dropped message or a limit. It equals the metric label.'),
+  details: z
+    .string()
+    .optional()
+    .describe('The cause alone, as text, if the event has no `reason`. `message` includes it.'),
+  occurrences: z.number().describe('Events with the same client, topic and reason within ten seconds are merged.'),
   firstOccurredAt: timestamp,
   lastOccurredAt: timestamp,
   nodeId,

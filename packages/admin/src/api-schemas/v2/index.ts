@@ -31,6 +31,8 @@ export {
   ClientSummary,
   Rewind,
   RewindPreview,
+  Session,
+  SessionList,
   Subscription,
   SubscriptionList,
 } from './clients.js';

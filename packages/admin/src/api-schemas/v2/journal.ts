@@ -5,11 +5,13 @@ export const JournalNode = z.object({
   nodeId,
   online: z.boolean(),
   draining: z.boolean(),
-  segmentReplicas: z.number().describe('The segments of which the node stores a replica.'),
-  writtenShards: z.number().describe('The shards whose appends the node coordinates.'),
-  unreplicatedShards: z.number().describe('The shards that have their only replica on this node.'),
-  redundant: z.boolean().describe('The other nodes have enough replicas of all its segments to do without it.'),
-  filesToDelete: z.number().describe('Obsolete files that the node has not deleted yet.'),
+  segmentReplicaCount: z.number().describe('The segments of which the node stores a replica.'),
+  writtenShardCount: z.number().describe('The shards whose appends the node coordinates.'),
+  unreplicatedShardCount: z.number().describe('The shards that have their only replica on this node.'),
+  replicatedElsewhere: z
+    .boolean()
+    .describe('The other nodes have enough replicas of all its segments to do without it.'),
+  obsoleteFileCount: z.number().describe('Obsolete files that the node has not deleted yet.'),
   failedDisks: z.array(z.string()).describe('The directories of its failed disks.'),
 });
 export type JournalNode = z.infer<typeof JournalNode>;

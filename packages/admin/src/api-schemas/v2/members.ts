@@ -17,9 +17,9 @@ export type Member = z.infer<typeof Member>;
 
 export const Quorum = z.object({
   available: z.boolean().describe('Whether the metadata has a leader and accepts changes.'),
-  voters: z.number(),
-  requiredVoters: z.number(),
-  healthyVoters: z.number(),
+  voterCount: z.number(),
+  requiredVoterCount: z.number(),
+  healthyVoterCount: z.number(),
   failureTolerance: z.number().describe('How many more voters may fail.'),
 });
 export type Quorum = z.infer<typeof Quorum>;
@@ -27,7 +27,7 @@ export type Quorum = z.infer<typeof Quorum>;
 export const MemberList = listOf(Member)
   .extend({
     backend: z.enum(['embedded', 'etcd']).describe('With an external etcd, there are no members.'),
-    leaderId: nodeId.optional().describe('Absent while there is no leader.'),
+    leaderNodeId: nodeId.optional().describe('Absent while there is no leader.'),
     term: z.number().optional().describe('The Raft term, which increases with every election.'),
     quorum: Quorum.optional().describe('Absent with an external etcd.'),
     message: z.string().describe('A summary, with advice if the quorum is lost.'),
@@ -36,7 +36,7 @@ export const MemberList = listOf(Member)
 export type MemberList = z.infer<typeof MemberList>;
 
 export const LeadershipTransfer = Result.extend({
-  leaderId: nodeId,
+  leaderNodeId: nodeId,
   changed: z.boolean().describe('False if the node was already the leader.'),
 });
 export type LeadershipTransfer = z.infer<typeof LeadershipTransfer>;

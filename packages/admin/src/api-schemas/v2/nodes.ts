@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { listOf, nodeId, Result, unreachableNodes } from './common-fields.js';
+import { listOf, nodeId, Result, respondingNodeId, unreachableNodes } from './common-fields.js';
 import { NodeSummary } from './overview.js';
 
 export const NodeList = listOf(NodeSummary)
@@ -27,6 +27,6 @@ export const Setting = z.object({
 export type Setting = z.infer<typeof Setting>;
 
 export const SettingList = z
-  .object({ nodeId, items: z.array(Setting) })
+  .object({ respondingNodeId, items: z.array(Setting) })
   .describe('The settings of the responding node that are set explicitly. All others have their defaults.');
 export type SettingList = z.infer<typeof SettingList>;

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { listOf, nodeId, timestamp, unreachableNodes } from './common-fields.js';
+import { listOf, nodeId, respondingNodeId, timestamp, unreachableNodes } from './common-fields.js';
 import { recentlyStartedNodes } from './events.js';
 
 export const Recommendation = z.object({
@@ -28,7 +28,10 @@ export const Metrics = z
     connectedClients: z.number().nullable(),
     publishedPerSecond: z.number().nullable(),
     deliveredPerSecond: z.number().nullable(),
-    ackLatencyMs: z.number().nullable().describe('The mean acknowledgement latency of QoS 1 and 2 messages.'),
+    slowestNodeAckLatencyMs: z
+      .number()
+      .nullable()
+      .describe('The mean acknowledgement latency of QoS 1 and 2 messages, on the node where it is highest.'),
   })
   .describe('Totals over all responding nodes. `null` means unknown.');
 export type Metrics = z.infer<typeof Metrics>;
@@ -46,19 +49,28 @@ export type MetricsHistory = z.infer<typeof MetricsHistory>;
 
 export const NodeSummary = z.object({
   nodeId,
-  ready: z.boolean(),
-  status: z.string().describe('`ready`, or the reason why the node is not ready.'),
+  status: z
+    .enum(['ready', 'standby', 'drained', 'notReady', 'unreachable'])
+    .describe(
+      '`standby`: it takes over if the active broker fails. `drained`: an operator has moved its clients away.',
+    ),
+  message: z.string().optional().describe('Why the node is not ready.'),
   unreachableSince: timestamp.optional(),
   roles: z.array(z.string()),
   version: z.string().optional(),
   connectedClients: z.number().optional(),
-  diskUsageRatio: z.number().optional().describe('From 0 to 1.'),
-  drained: z.boolean().optional().describe('An operator has drained the node, and it refuses new connections.'),
+  dataDiskUsageRatio: z
+    .number()
+    .optional()
+    .describe('The fullest disk of data_path and journal.data_dirs, from 0 to 1.'),
   metadataRole: z.enum(['leader', 'voter', 'learner']).optional().describe('Present if there are several members.'),
 });
 export type NodeSummary = z.infer<typeof NodeSummary>;
 
 export const BackupStatus = z.object({
+  status: z
+    .enum(['noBackup', 'upToDate', 'failed', 'overdue'])
+    .describe('`overdue`: the last backup is older than `backup.max_age_ms`.'),
   lastSuccess: z
     .object({
       name: z.string(),
@@ -72,20 +84,19 @@ export const BackupStatus = z.object({
     .object({ failedAt: timestamp, error: z.string() })
     .optional()
     .describe('The last attempt, if it failed.'),
-  problem: z.enum(['failed', 'overdue']).optional().describe('`overdue`: older than `backup.max_age_ms`.'),
 });
 export type BackupStatus = z.infer<typeof BackupStatus>;
 
 export const Overview = z.object({
   clusterName: z.string(),
-  respondingNodeId: nodeId,
+  respondingNodeId,
   measuredAt: timestamp,
   listeners: z.array(z.string()).describe('The URLs of the responding node, such as `mqtt://127.0.0.1:1883`.'),
   authenticationPolicy: z.string(),
   alarms: z.array(Alarm).describe('Most severe first. Empty if the cluster is healthy.'),
   metrics: Metrics,
   offlineSessions: z.number(),
-  silentTopics: z.number().optional().describe('The number of watched topics whose messages are overdue.'),
+  silentTopicCount: z.number().optional().describe('The number of watched topics whose messages are overdue.'),
   nodes: z.array(NodeSummary).describe('Includes unreachable nodes.'),
   backup: BackupStatus.optional(),
   unreachableNodes,

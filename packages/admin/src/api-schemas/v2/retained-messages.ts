@@ -5,7 +5,7 @@ export const RetainedMessage = z.object({
   topic: z.string(),
   payload: Payload,
   qos,
-  clientId: z.string().optional().describe('The publisher, if known.'),
+  publisherClientId: z.string().optional().describe('Absent if it is not known.'),
   publishedAt: timestamp,
 });
 export type RetainedMessage = z.infer<typeof RetainedMessage>;

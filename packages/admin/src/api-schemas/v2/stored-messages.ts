@@ -1,18 +1,10 @@
 // Streams, and the messages in streams and in the queues of sessions.
 
 import * as z from 'zod';
-import { listOf, nodeId, Payload, qos, timestamp, unreachableNodes } from './common-fields.js';
+import { listOf, nodeId, sessionNodeId, timestamp, unreachableNodes } from './common-fields.js';
+import { Message } from './topics.js';
 
-export const StoredMessage = z.object({
-  topic: z.string(),
-  payload: Payload,
-  qos,
-  retain: z.boolean(),
-  clientId: z.string().optional().describe('The publisher, if known.'),
-  publishedAt: timestamp,
-  expiresAt: timestamp.optional(),
-  properties: z.record(z.string(), z.string()).optional().describe('MQTT 5 properties and user properties, by name.'),
-});
+export const StoredMessage = Message.extend({ expiresAt: timestamp.optional() });
 export type StoredMessage = z.infer<typeof StoredMessage>;
 
 const PARTIAL = 'A page is bounded in size and scan time, so it may be short or empty and still have a `nextCursor`.';
@@ -23,7 +15,7 @@ export const QueuedMessage = StoredMessage.extend({
 export type QueuedMessage = z.infer<typeof QueuedMessage>;
 
 export const QueuedMessageList = listOf(QueuedMessage)
-  .extend({ nodeId, warnings: z.array(z.string()).describe('What is not listed.') })
+  .extend({ sessionNodeId, warnings: z.array(z.string()).describe('What is not listed.') })
   .describe(`In delivery order, with the QoS of the delivery. Plug-ins are not applied. ${PARTIAL}`);
 export type QueuedMessageList = z.infer<typeof QueuedMessageList>;
 
@@ -47,11 +39,16 @@ export type Stream = z.infer<typeof Stream>;
 export const PendingStreamChange = z.object({
   nodeId,
   changes: z.array(z.string()).describe('Such as `add logs`. Empty if only the configuration of other nodes differs.'),
-  reason: z.string().describe('What the change waits for.'),
+  message: z.string().describe('What the change waits for.'),
 });
 export type PendingStreamChange = z.infer<typeof PendingStreamChange>;
 
-export const StreamList = listOf(Stream).extend({ pendingChanges: z.array(PendingStreamChange), unreachableNodes });
+export const StreamList = listOf(Stream).extend({
+  pendingConfigChanges: z
+    .array(PendingStreamChange)
+    .describe('Changes to mqtt.topics.streams that are not in effect yet.'),
+  unreachableNodes,
+});
 export type StreamList = z.infer<typeof StreamList>;
 
 export const StreamMessage = StoredMessage.extend({ offset: z.number() });

@@ -21,7 +21,9 @@ export type TopicSummary = z.infer<typeof TopicSummary>;
 export const TopicSampling = z.object({
   publishedPerSecond: z.number().describe('All messages that clients publish.'),
   sampleRatio: z.number().describe('The share of messages that are counted: 1 is all, 0.125 is one in eight.'),
-  untrackedTopics: z.number().describe('Topics beyond the tracking limit. Their messages are counted in their parent.'),
+  untrackedTopicCount: z
+    .number()
+    .describe('Topics beyond the tracking limit. Their messages are counted in their parent.'),
 });
 export type TopicSampling = z.infer<typeof TopicSampling>;
 
@@ -30,28 +32,32 @@ export type TopicList = z.infer<typeof TopicList>;
 
 export const Message = z.object({
   topic: z.string(),
-  payload: Payload.describe('Truncated to 1 MiB.'),
+  payload: Payload,
   qos,
   retain: z.boolean(),
-  clientId: z.string().optional().describe('The publisher, if known.'),
+  publisherClientId: z.string().optional().describe('Absent if it is not known.'),
   publishedAt: timestamp,
-  properties: z.record(z.string(), z.string()).optional().describe('The MQTT 5 properties, as text.'),
+  properties: z.record(z.string(), z.string()).optional().describe('MQTT 5 properties and user properties, by name.'),
 });
 export type Message = z.infer<typeof Message>;
 
 export const Topic = z.object({
   topic: z.string(),
   messagesPerSecond,
-  lastMessage: Message.optional().describe('The latest message since counting started.'),
+  lastMessage: Message.optional().describe(
+    'The latest message since counting started. Payloads are truncated to 1 MiB.',
+  ),
   retainedMessage: Message.optional(),
   unreachableNodes,
 });
 export type Topic = z.infer<typeof Topic>;
 
 export const LiveMessages = z.object({
-  items: z.array(Message).describe('Oldest first; up to 100 per second from each node.'),
+  items: z
+    .array(Message)
+    .describe('Oldest first; up to 100 per second from each node. Payloads are truncated to 1 MiB.'),
   nextCursor: z.string().describe('Pass it as `cursor` to get the messages that follow.'),
-  skippedMessages: z.number(),
+  skippedMessageCount: z.number(),
   unreachableNodes,
 });
 export type LiveMessages = z.infer<typeof LiveMessages>;
@@ -69,7 +75,9 @@ export const TopicHistory = z.object({
 });
 export type TopicHistory = z.infer<typeof TopicHistory>;
 
-const others = z.object({ count: z.number(), messagesPerSecond }).describe('The clients beyond the eight busiest.');
+const others = z
+  .object({ clientCount: z.number(), messagesPerSecond })
+  .describe('The clients beyond the eight busiest.');
 const edges = z
   .array(z.object({ clientId: z.string().nullable(), topic: z.string(), messagesPerSecond }))
   .describe('`clientId` is null for the clients beyond the eight busiest.');
@@ -91,7 +99,7 @@ export const MessageFlow = z.object({
     z.object({
       clientId: z.string(),
       messagesPerSecond,
-      state: ClientState,
+      deliveryState: ClientState,
       queuedMessages: z.number(),
       droppedWhileOffline: z.boolean().describe('The client is offline, and these messages are not queued for it.'),
     }),
@@ -114,7 +122,7 @@ export const PublishResult = Result.extend({
         sharedSubscription: z.string().optional().describe('Replaces `clientId` if one of a group gets the message.'),
         nodeId,
         outcome: z.enum(['delivered', 'queued', 'dropped']),
-        reason: z.string().optional(),
+        details: z.string().optional().describe('Why the message is not delivered immediately.'),
       }),
     )
     .describe('Up to 100, starting with those that do not receive the message.'),

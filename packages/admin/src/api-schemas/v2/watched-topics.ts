@@ -14,7 +14,7 @@ export const SilentTopic = z.object({
 export type SilentTopic = z.infer<typeof SilentTopic>;
 
 export const SilenceAlarm = z.object({
-  clientId: publisher,
+  publisherClientId: publisher,
   topicCount: z.number(),
   topics: z.array(SilentTopic).describe('At most 1,000 on all pages together.'),
 });
@@ -41,7 +41,7 @@ export const WatchedTopic = z.object({
   limitSource: z.enum(['learned', 'configured']).optional(),
   usualIntervalSeconds: z.number().optional(),
   lastPublishedAt: timestamp.optional(),
-  clientId: publisher,
+  publisherClientId: publisher,
 });
 export type WatchedTopic = z.infer<typeof WatchedTopic>;
 

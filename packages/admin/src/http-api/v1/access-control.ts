@@ -66,7 +66,7 @@ export const toV1TriedRules = (preview: RuleSetPreview): TriedRules => ({
     topic,
     say: message,
   })),
-  more: preview.omittedCount,
+  more: preview.omittedChangeCount,
   missing: toMissing(preview.unreachableNodes),
 });
 

@@ -19,12 +19,12 @@ const RESULTS = { passed: 'yes', pending: 'waits', failed: 'no' } as const;
 
 const toV1ClientRow = (client: v2.ClientSummary): v1.ClientRow => ({
   id: client.clientId,
-  node: client.nodeId,
+  node: client.sessionNodeId,
   user: client.username,
   address: client.remoteAddress,
   mqtt: client.protocolVersion,
-  state: PEER_STATES[client.state],
-  say: describeState(client.state, client.queuedMessages),
+  state: PEER_STATES[client.deliveryState],
+  say: describeState(client.deliveryState, client.queuedMessages),
   in: client.publishedPerSecond,
   out: client.deliveredPerSecond,
   waiting: client.queuedMessages,
@@ -43,12 +43,12 @@ export const toV1Client = ({ willMessage: will, ...client }: v2.Client): v1.Clie
 });
 
 export function toV1Rewind(rewind: v2.Rewind): v1.Rewind {
-  const { message, rewound, nodeId, from, messageCount, messageCountIsExact, warnings } = rewind;
+  const { message, rewound, sessionNodeId, from, messageCount, messageCountIsExact, warnings } = rewind;
   const outcome = rewound ? 'rewound' : messageCount === 0 && messageCountIsExact ? 'unchanged' : 'dry-run';
   return {
     say: message,
     outcome,
-    node: nodeId,
+    node: sessionNodeId,
     from,
     messages: messageCount,
     isCountComplete: messageCountIsExact,
@@ -76,7 +76,7 @@ export const clientRoutes = [
     handle: async ({ matching, state, node, top, limit, after }, { run }) => {
       const { items, total, nextCursor, unreachableNodes } = await run(listClients, {
         search: matching,
-        state: state && CLIENT_STATES[state],
+        deliveryState: state && CLIENT_STATES[state],
         nodeId: node,
         sortBy: top && ORDERS[top],
         limit,

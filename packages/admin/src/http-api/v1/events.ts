@@ -7,14 +7,14 @@ export const toV1Event = (event: BrokerEvent): ApiEvent => ({
   id: event.id,
   atMs: Date.parse(event.firstOccurredAt),
   lastMs: Date.parse(event.lastOccurredAt),
-  count: event.count,
+  count: event.occurrences,
   kind: kindOf(event.type) ?? 'closed',
   node: event.nodeId,
   client: event.clientId,
   user: event.username,
   address: event.remoteAddress,
   topic: event.topic,
-  reason: event.reason,
+  reason: event.reason ?? event.details,
   say: event.message,
 });
 

@@ -13,16 +13,16 @@ function formatFor(topic: string | undefined): EventFormat {
   const mappers: { [Name in keyof StreamEvents]: (data: StreamEvents[Name]) => LiveEvents[keyof LiveEvents] } = {
     overview: toV1OverviewNow,
     events: ({ items }) => ({ items: items.map(toV1Event) }),
-    topics: ({ items, removedTopics, omittedCounts, sampling }) => ({
+    topics: ({ items, removedTopics, omittedSubtopicCounts, sampling }) => ({
       items: items.map(toV1TopicRow),
       gone: removedTopics,
-      more: omittedCounts,
+      more: omittedSubtopicCounts,
       seen: toV1Seen(sampling),
     }),
     topic: toV1Topic,
-    messages: ({ items, skippedMessages }) => ({
+    messages: ({ items, skippedMessageCount }) => ({
       items: items.map((one) => toV1Message(one, topic)),
-      more: skippedMessages,
+      more: skippedMessageCount,
     }),
     flow: toV1Flow,
     trace: ({ items }) => ({ items: items.map(toV1TraceEntry) }),

@@ -19,7 +19,7 @@ const toV1Bridge = (bridge: Bridge): BridgeRow => ({
   nextMs: bridge.retryInMs,
   why: bridge.lastError,
   behindMs: bridge.lagMs,
-  refused: bridge.rejectedMessages,
+  refused: bridge.rejectedMessageCount,
   node: bridge.nodeId,
 });
 
@@ -55,7 +55,7 @@ export const nodeAndBridgeRoutes = [
     input: z.strictObject({}),
     output: Settings,
     handle: async (_, { run }) => {
-      const { nodeId, items } = await run(listSettings, {});
+      const { respondingNodeId: nodeId, items } = await run(listSettings, {});
       return { node: nodeId, items: items.map(({ key, value, source }) => ({ key, value, from: source })) };
     },
   }),

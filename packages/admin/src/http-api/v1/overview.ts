@@ -8,7 +8,7 @@ const toV1Figures = (metrics: v2.Metrics): v1.Figures => ({
   clients: metrics.connectedClients,
   in: metrics.publishedPerSecond,
   out: metrics.deliveredPerSecond,
-  ackMs: metrics.ackLatencyMs,
+  ackMs: metrics.slowestNodeAckLatencyMs,
 });
 
 const toV1Problem = (alarm: v2.Alarm): v1.Problem => ({
@@ -24,18 +24,18 @@ const toV1Problem = (alarm: v2.Alarm): v1.Problem => ({
 
 const toV1Node = (node: v2.NodeSummary): v1.NodeRow => ({
   node: node.nodeId,
-  isReady: node.ready,
-  state: node.status.replace(/^unreachable/, 'silent'),
+  isReady: node.message === undefined,
+  state: node.message?.replace(/^unreachable/, 'silent') ?? 'ready',
   sinceMs: toMs(node.unreachableSince),
   roles: node.roles,
   version: node.version,
   clients: node.connectedClients,
-  diskUsed: node.diskUsageRatio,
-  isDrained: node.drained || undefined,
+  diskUsed: node.dataDiskUsageRatio,
+  isDrained: node.status === 'drained' || undefined,
   metaRole: node.metadataRole,
 });
 
-const toV1Backup = ({ lastSuccess: last, lastFailure: failure, problem }: v2.BackupStatus): v1.BackupReport => ({
+const toV1Backup = ({ lastSuccess: last, lastFailure: failure, status }: v2.BackupStatus): v1.BackupReport => ({
   last: last && {
     name: last.name,
     location: last.location,
@@ -44,7 +44,7 @@ const toV1Backup = ({ lastSuccess: last, lastFailure: failure, problem }: v2.Bac
     restoredMs: toMs(last.restoredAt),
   },
   failure: failure && { atMs: Date.parse(failure.failedAt), error: failure.error },
-  problem,
+  problem: status === 'failed' || status === 'overdue' ? status : undefined,
 });
 
 export const toV1OverviewNow = (overview: v2.Overview): v1.OverviewNow => ({
@@ -52,7 +52,7 @@ export const toV1OverviewNow = (overview: v2.Overview): v1.OverviewNow => ({
   problems: overview.alarms.map(toV1Problem),
   now: toV1Figures(overview.metrics),
   away: overview.offlineSessions,
-  silentTopics: overview.silentTopics,
+  silentTopics: overview.silentTopicCount,
   nodes: overview.nodes.map(toV1Node),
   missing: toMissing(overview.unreachableNodes),
   backup: overview.backup && toV1Backup(overview.backup),

@@ -3,11 +3,17 @@ import type { RetainedMessage } from '../../api-schemas/v2/index.js';
 import { deleteRetainedMessages, listRetainedMessages } from '../../operations/retained-messages.js';
 import { toCursor, toNext, toV1Payload, v1Route } from './adapter.js';
 
-export const toV1Retained = ({ topic, publishedAt, qos, clientId, payload }: RetainedMessage): RetainedRow => ({
+export const toV1Retained = ({
+  topic,
+  publishedAt,
+  qos,
+  publisherClientId,
+  payload,
+}: RetainedMessage): RetainedRow => ({
   topic,
   atMs: Date.parse(publishedAt),
   qos,
-  publisher: clientId,
+  publisher: publisherClientId,
   payload: toV1Payload(payload),
 });
 

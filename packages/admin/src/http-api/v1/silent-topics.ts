@@ -10,7 +10,7 @@ export const toV1SilentTopics = (list: SilentTopicList): SilentTopics => ({
   notes: list.notes,
   state: list.state,
   silent: list.silentTopicCount,
-  items: list.items.map(({ clientId = '', topicCount, topics }) => ({
+  items: list.items.map(({ publisherClientId: clientId = '', topicCount, topics }) => ({
     clientId,
     topicCount,
     topics: topics.map(({ topic, message, lastPublishedAt, silentSeconds, limitSeconds }) => ({

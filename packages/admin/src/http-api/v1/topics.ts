@@ -24,17 +24,17 @@ export const toV1TopicRow = (topic: v2.TopicSummary): v1.TopicRow => ({
   isRetained: topic.hasRetainedMessage,
 });
 
-export const toV1Seen = ({ publishedPerSecond, sampleRatio, untrackedTopics }: v2.TopicSampling): v1.Seen => ({
+export const toV1Seen = ({ publishedPerSecond, sampleRatio, untrackedTopicCount }: v2.TopicSampling): v1.Seen => ({
   rate: publishedPerSecond,
   oneOf: Math.round(1 / sampleRatio),
-  uncounted: untrackedTopics,
+  uncounted: untrackedTopicCount,
 });
 
 /** The topic is omitted if it is the one that was requested. */
 export const toV1Message = (message: v2.Message, requested: string | undefined): v1.TopicMessage => ({
   atMs: Date.parse(message.publishedAt),
   topic: message.topic === requested ? undefined : message.topic,
-  publisher: message.clientId,
+  publisher: message.publisherClientId,
   qos: message.qos,
   isRetained: message.retain,
   payload: toV1Payload(message.payload),
@@ -56,7 +56,7 @@ export const toV1Topic = ({
 });
 
 export function toV1Flow(flow: v2.MessageFlow): v1.Flow {
-  const others = ({ count, messagesPerSecond }: v2.MessageFlow['otherPublishers']) => ({
+  const others = ({ clientCount: count, messagesPerSecond }: v2.MessageFlow['otherPublishers']) => ({
     count,
     rate: messagesPerSecond,
   });
@@ -71,14 +71,16 @@ export function toV1Flow(flow: v2.MessageFlow): v1.Flow {
     })),
     morePublishers: others(flow.otherPublishers),
     topics: flow.topics.map(({ topic, messagesPerSecond }) => ({ path: topic, rate: messagesPerSecond })),
-    receivers: flow.subscribers.map(({ clientId, messagesPerSecond, state, queuedMessages, droppedWhileOffline }) => ({
-      client: clientId,
-      rate: messagesPerSecond,
-      state: PEER_STATES[state],
-      say: droppedWhileOffline ? 'offline, QoS 0 is dropped' : describeState(state, queuedMessages),
-      waiting: queuedMessages || undefined,
-      isDiscarded: droppedWhileOffline || undefined,
-    })),
+    receivers: flow.subscribers.map(
+      ({ clientId, messagesPerSecond, deliveryState: state, queuedMessages, droppedWhileOffline }) => ({
+        client: clientId,
+        rate: messagesPerSecond,
+        state: PEER_STATES[state],
+        say: droppedWhileOffline ? 'offline, QoS 0 is dropped' : describeState(state, queuedMessages),
+        waiting: queuedMessages || undefined,
+        isDiscarded: droppedWhileOffline || undefined,
+      }),
+    ),
     moreReceivers: others(flow.otherSubscribers),
     published: edges(flow.publishEdges),
     received: edges(flow.deliveryEdges),
@@ -91,7 +93,7 @@ export const toV1Published = (result: v2.PublishResult): v1.Published => ({
   got: result.delivered,
   will: result.queued,
   not: result.dropped,
-  receivers: result.subscribers.map(({ clientId = '', sharedSubscription, nodeId, outcome, reason }) => ({
+  receivers: result.subscribers.map(({ clientId = '', sharedSubscription, nodeId, outcome, details: reason }) => ({
     client: sharedSubscription ?? clientId,
     node: nodeId,
     outcome: OUTCOMES[outcome],
