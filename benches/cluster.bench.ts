@@ -61,7 +61,6 @@ export async function run(context: BenchContext): Promise<Report> {
   const alone = new Samples(DURABLE_ROWS, rounds);
   const earlier = process.env['BENCH_EARLIER_SERVER'];
   const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : []), ...nats()];
-  const idling: { readonly name: string; readonly nodes: Nodes; readonly record: Recorder }[] = [];
   pinToClientCore();
 
   for (const [contender, round] of interleave(contenders, rounds)) {
@@ -100,7 +99,18 @@ export async function run(context: BenchContext): Promise<Report> {
       await removeCluster(nodes);
     });
 
-  // The clusters of all rounds run at the same time, so that their idle periods overlap.
+  await measureIdleAndPause(contenders, samples, context);
+  const markdown = `One node:\n\n${alone.byRow()}\n\nThree nodes:\n\n${samples.byRow()}`;
+  return { markdown, comparison: samples.comparison() };
+}
+
+/** The clusters of all rounds run at the same time, so that their idle periods overlap. */
+async function measureIdleAndPause(
+  contenders: readonly Contender[],
+  samples: Samples<keyof typeof ROWS>,
+  { quick, rounds }: BenchContext,
+): Promise<void> {
+  const idling: { readonly name: string; readonly nodes: Nodes; readonly record: Recorder }[] = [];
   for (const [contender, round] of interleave(contenders, rounds)) {
     const nodes = await attempt(`${contender.name}, startup`, () => startCluster(contender));
     if (nodes !== undefined)
@@ -123,8 +133,6 @@ export async function run(context: BenchContext): Promise<Report> {
       await removeCluster(nodes);
     }),
   );
-  const markdown = `One node:\n\n${alone.byRow()}\n\nThree nodes:\n\n${samples.byRow()}`;
-  return { markdown, comparison: samples.comparison() };
 }
 
 function build(name: string, launcher?: string): Contender {
