@@ -188,7 +188,10 @@ tests:
               description: "Run robust-server bridges list."
   - interval: 1m
     input_series:
-      - { series: 'kafka_group_lag_seconds{job="robustmq",instance="a",group="lake",stream="sensors"}', values: 0x5 600x10 }
+      - {
+          series: 'kafka_group_lag_seconds{job="robustmq",instance="a",group="lake",stream="sensors"}',
+          values: 0x5 600x10,
+        }
     alert_rule_test:
       - { alertname: RobustMQKafkaGroupLagging, eval_time: 8m }
       - alertname: RobustMQKafkaGroupLagging

@@ -121,11 +121,9 @@ it('every command with a result has --json, and every other server command is ru
     .filter(({ flags }) => 'url' in flags)
     .map(nameOf)
     .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
-  expect(untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka) /.test(name)).sort()).toEqual([
-    'stop',
-    'subscribe',
-    'trace',
-  ]);
+  expect(untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka) /.test(name)).sort()).toEqual(
+    ['stop', 'subscribe', 'trace'],
+  );
 });
 
 describe.each([

@@ -87,7 +87,9 @@ export const brokerCommands = (open: Open): AdminCommand[] => [
 async function list({ json }: TerminalFlags, { client, result, warn }: CommandContext): Promise<undefined> {
   const { answers, missing, silentNodes = [] } = await client.report('brokers');
   // The report also works with a server of an earlier version, which lacks this operation.
-  const nodes = json ? await client.call((await operations()).listNodes, { limit: 1000 }).catch(() => undefined) : undefined;
+  const nodes = json
+    ? await client.call((await operations()).listNodes, { limit: 1000 }).catch(() => undefined)
+    : undefined;
   result({ ...nodes, answers, missing, silentNodes }, [
     ...answers.map(describe),
     ...silentNodes.map((silent) => describeUnreachable(silent, clock.wallTime())),
