@@ -14,6 +14,7 @@ const LONG_TESTS = {
     'test/redis',
     'test/postgres-operators',
     'src/routed/routed-shard-storage',
+    'src/level/level-shard-storage',
   ],
   'packages/journal-engine': [
     'test/crash',
@@ -57,6 +58,9 @@ const LONG_TESTS = {
     'test/membership',
     'test/core-simulation',
     'test/peer-transport',
+    'test/meta-clients',
+    'src/state/kv-state-machine',
+    'src/storage/persistent-state-machine',
   ],
   'packages/mqtt-broker': [
     'test/plugin-loops',
@@ -106,8 +110,8 @@ const LONG_TESTS = {
     'test/cluster-large-messages',
   ],
   'packages/roles': ['test/shared-claim', 'test/broker-restart'],
-  'packages/backup': ['test/backup-s3-store', 'test/apply-recovery'],
-  'packages/mosquitto-import': ['test/import-differential'],
+  'packages/backup': ['test/backup-s3-store', 'test/apply-recovery', 'test/backup-restore'],
+  'packages/mosquitto-import': ['test/import-differential', 'test/import-command'],
   'packages/admin': [
     'test/dashboard-live',
     'test/dashboard-access',
@@ -118,10 +122,13 @@ const LONG_TESTS = {
     'test/access-commands',
     'test/command-table',
     'test/dashboard-clients',
+    'test/dashboard-silent',
     'test/node-removal',
     'test/api-tokens',
   ],
   'apps/robust-bench': ['test/load'],
+  'packages/wal': ['test/faults', 'test/crash'],
+  'packages/node-runtime': ['test/rpc-tls'],
 };
 
 /** Every test in these directories starts servers or runs a simulation. Only the `short` tests run in `npm test`. */
