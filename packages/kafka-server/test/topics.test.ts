@@ -317,6 +317,21 @@ describe('the other APIs', () => {
     expect(await names(client)).toEqual(['renamed', 'secret']);
   });
 
+  it.each([
+    ['shows no denied message', 'deny subscribe hidden/#', []],
+    ['skips no allowed message', 'deny subscribe sensors/b', [0]],
+  ])('a fetch that waits while the filter changes %s', async (_, rule, offsets) => {
+    await using server = await startMemoryServer({ auth: { acl: { rules: [rule, 'allow all #'] } } });
+    const client = server.connect();
+    const waiting = client.fetch(0, { maxWaitMs: 500 });
+    await server.mqtt.idle();
+    await server.mqtt.broker.streams.set(['sensors hidden/#']);
+    await server.publish(['hidden/1']);
+    await server.mqtt.advance(500);
+    expect(await waiting).toMatchObject({ offsets: [], marker: undefined });
+    expect((await client.fetch(0)).offsets).toEqual(offsets);
+  });
+
   it('describe the retention of a topic, and an empty log directory', async () => {
     await using server = await startMemoryServer();
     const client = server.connect();

@@ -207,7 +207,7 @@ class PendingFetch {
 
   /** Scans from the position of one cursor. Every other cursor joins when the scan reaches its position. */
   async #scan(requested: KnownTopic, leader: PartitionCursor, filter: MessageFilter): Promise<void> {
-    const { budget, limits, stats, clock } = this.#deps;
+    const { topics, budget, limits, stats, clock } = this.#deps;
     const { signal } = this.#context.client;
     while (
       leader.errorCode === 0 &&
@@ -219,6 +219,11 @@ class PendingFetch {
       const from = leader.position;
       const page = await this.#read(requested, leader);
       if (page === undefined || page.next <= from || !this.#hasRoom()) return;
+      // The client was authorized for the old filters, which may not cover this page. Its next Fetch uses the new ones.
+      if (!topics.hasSameFilters(requested.topic)) {
+        this.#isComplete = true;
+        return;
+      }
       const before = this.#bytes;
       const cursors = requested.cursors.filter(
         ({ errorCode, isFull, position }) =>

@@ -42,6 +42,12 @@ export class TopicDirectory {
     return this.#streams.streams().map((stream) => ({ ...stream, topicId: this.#topicIdOf(stream) }));
   }
 
+  /** Whether the stream still has the filters that it had when the topic was listed. */
+  hasSameFilters({ id, topicFilters }: Topic): boolean {
+    const current = this.#streams.streams().find((stream) => stream.id === id);
+    return JSON.stringify(current?.topicFilters) === JSON.stringify(topicFilters);
+  }
+
   /** Finds out which former streams have become empty, so that they are not listed. */
   async refresh(): Promise<void> {
     await Promise.allSettled(

@@ -23,7 +23,7 @@ export interface StreamInfo {
   readonly id: string;
   /** The number of its shard. */
   readonly shard: number;
-  /** The last filter, followed by the earlier ones under which the stream stored messages. */
+  /** The last filter, followed by the others under which the stream may have stored messages. */
   readonly topicFilters: readonly string[];
   /** `former`: the stream was removed or renamed, and receives no more messages. */
   readonly state: 'active' | 'former';
@@ -92,7 +92,9 @@ export class StreamReader {
       const start = this.#described.get(stream.shard)?.logStart ?? 0;
       const earlier = former.filter(({ shard, end }) => shard === stream.shard && end > start);
       if (found.has(stream.name) || (stream.state === 'former' && earlier.length === 0)) return;
-      const topicFilters = [...new Set([topicFilter, ...earlier.map((one) => one.topicFilter)])];
+      // Other brokers may already append under the filter of a change in progress.
+      const next = streams.next.filter(({ shard }) => shard === stream.shard);
+      const topicFilters = [...new Set([topicFilter, ...[...next, ...earlier].map((one) => one.topicFilter)])];
       found.set(stream.name, { ...stream, id: at(ids, stream.shard), topicFilters });
     };
     for (const { name, shard, topicFilter, retentionMs, retentionBytes } of streams.active)
