@@ -10,6 +10,7 @@ export interface GroupTopic {
   readonly partitions: number;
   /** Increases with each change of the partition count. */
   readonly epoch: number;
+  /** 0 means unlimited. */
   readonly retentionMs: number;
 }
 

@@ -137,7 +137,7 @@ export class Coordinator {
   #isExpired(usedMs: number, offsets: readonly TopicOffsets[]): boolean {
     const { clock, topics, restoredMs } = this.#deps;
     const read = topics().filter(({ id }) => offsets.some((one) => one.id === id));
-    const expiryMs = Math.max(EXPIRY_MS, ...read.map(({ retentionMs }) => retentionMs));
+    const expiryMs = Math.max(EXPIRY_MS, ...read.map(({ retentionMs }) => retentionMs || Number.POSITIVE_INFINITY));
     return ageOf(clock, Math.max(usedMs, restoredMs)) > (offsets.length === 0 ? EXPIRY_WITHOUT_OFFSETS_MS : expiryMs);
   }
 
@@ -175,7 +175,7 @@ export class Coordinator {
     const group = new Group(id, claimed, {
       store,
       clock,
-      topic: (name) => topics().find((topic) => topic.name === name),
+      topics,
       partitionsUnchanged,
       onRebalanced: () => this.rebalances++,
       onClosed: (cause) => {

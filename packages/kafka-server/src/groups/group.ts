@@ -21,7 +21,7 @@ const USED_RESOLUTION_MS = 3_600_000;
 export interface GroupDeps {
   readonly store: GroupStore;
   readonly clock: Clock;
-  readonly topic: (name: string) => GroupTopic | undefined;
+  readonly topics: () => readonly GroupTopic[];
   /** Holds while the partition counts are those under which the group was loaded. */
   readonly partitionsUnchanged: Compare;
   readonly onRebalanced: () => void;
@@ -97,13 +97,11 @@ export class Group {
 
   /** Removes the members if one of their topics has changed. To be called before and after each request. */
   update(): void {
-    const { clock, topic, onRebalanced } = this.#deps;
+    const { clock, topics, onRebalanced } = this.#deps;
     const { membership } = this;
     if (!this.isOpen) return;
-    const layoutOf = (name: string): string | undefined => {
-      const found = topic(name);
-      return found && `${found.id} ${found.epoch}`;
-    };
+    const layouts = new Map(topics().map(({ name, id, epoch }) => [name, `${id} ${epoch}`]));
+    const layoutOf = (name: string): string | undefined => layouts.get(name);
     if (this.#layouts.some(([name, layout]) => (layoutOf(name) ?? layout) !== layout))
       membership.removeAll('UNKNOWN_MEMBER_ID', clock.now());
     const known = new Map(this.#layouts);

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import {
   DeleteGroups,
   DescribeGroups,
@@ -354,6 +354,25 @@ describe('offsets', () => {
     expect(await listed()).toEqual(['lake']);
     await pass(60);
     expect(await listed()).toEqual([]);
+  });
+
+  test('an empty group does not expire while its stream has no retention time', async () => {
+    cluster.streams = [streamOf('sensors', 'sensors', 0)];
+    await new Consumer().commit(5);
+    await cluster.stop(1);
+    cluster.clock.advance(1000 * DAY_MS);
+    await cluster.start(1);
+    await pass(10);
+    expect(await listed()).toEqual(['lake']);
+  });
+
+  test('a request does not list the streams once for each subscribed topic', async () => {
+    const metadata = subscription(Array.from({ length: 1000 }, (_, n) => `t${n}`));
+    const listings = jest.spyOn(cluster.node(1).directory, 'countOf');
+    const request = { groupId: 'lake', memberId: '', sessionTimeoutMs: 10_000, protocolType: 'consumer' };
+    const joined = cluster.send(JoinGroup, { ...request, protocols: [{ name: 'range', metadata }] }, { version: 0 });
+    expect((await cluster.finish(joined)).errorCode).toBe(0);
+    expect(listings.mock.calls.length).toBeLessThan(100);
   });
 
   test('stored members that never return are removed', async () => {
