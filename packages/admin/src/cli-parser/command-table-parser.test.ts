@@ -118,6 +118,14 @@ describe('a command line', () => {
     },
   );
 
+  it('refuses a value of a boolean flag that would be misread as false', async () => {
+    for (const value of ['yes', '1', 'True'])
+      await expect(read(`start --fast=${value}`)).rejects.toThrow(`--fast must be true or false, not "${value}"`);
+    for (const value of ['false', 'no', '0'])
+      expect(await read(`start --fast=${value}`)).toMatchObject({ fast: false });
+    expect(await read('start --fast=true --data-path=yes')).toMatchObject({ fast: true, dataPath: 'yes' });
+  });
+
   it('runs list for a group without a subcommand, and asks for one if the group has no list', async () => {
     for (const line of ['users', 'users --set users', '--set users users']) expect(await read(line)).toBe('listed');
     const program = { ...PROGRAM, commands: PROGRAM.commands.slice(0, 2) };

@@ -9,7 +9,7 @@ import yargs, {
   type PositionalOptions,
 } from 'yargs';
 import { firstWord, formatSections, type Listed, type Section } from './help-sections.js';
-import { splitArguments } from './split-arguments.js';
+import { knownFlag, splitArguments } from './split-arguments.js';
 import { explainUsageError } from './usage-errors.js';
 
 export interface Example {
@@ -87,6 +87,7 @@ export async function parseCommand<Result>(
   let chosen: (() => Result) | undefined;
   const choose = (one: Command<Result>, given: object) => {
     rejectInvalidValues(one, given);
+    rejectInvalidBooleans(one, argv);
     chosen = () => one.run(withoutLiteralMarks(given));
   };
   const parser = yargs().scriptName(program.name).usage(`$0 <command>\n\n${program.about}`).detectLocale(false);
@@ -240,5 +241,16 @@ function rejectInvalidValues({ args, flags }: Command<unknown>, given: object): 
     if (Number.isNaN(value)) throw new RuntimeError('USAGE', `${label} must be a number`);
     if (options && !options.array && Array.isArray(value))
       throw new RuntimeError('USAGE', `${label} is given more than once`);
+  }
+}
+
+/** yargs reads every value other than `true` as false, so `--dry-run=yes` would apply the change. */
+function rejectInvalidBooleans({ flags }: Command<unknown>, argv: readonly string[]): void {
+  for (const word of argv) {
+    if (word === '--') return;
+    const [, label, name = '', value = ''] = /^(--?([^=]+))=(.+)$/.exec(word) ?? [];
+    const isUnderstood = value === 'true' || /^(false|no|off|0)$/i.test(value);
+    if (knownFlag(flags, name)?.type === 'boolean' && !isUnderstood)
+      throw new RuntimeError('USAGE', `${label} must be true or false, not "${value}"`);
   }
 }
