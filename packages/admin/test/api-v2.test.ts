@@ -65,6 +65,12 @@ it.each<[string, RequestInit, string]>([
   expect(await response.json()).toMatchObject({ type: 'urn:robustmq:error:INVALID_REQUEST', status: 400, detail });
 });
 
+it('does not apply a POST to /api/v1 with dryRun in its query', async () => {
+  const { body } = await api.ask('/rules?dryRun=true', { body: { name: 'closed', rules: ['deny all #'] } });
+  expect(body).toMatchObject({ status: 400, fields: [{ field: 'dryRun' }] });
+  expect((await get('/acl-rules')).items).toEqual([]);
+});
+
 it('pages through the clients, subscriptions and events of all nodes', async () => {
   const sorted = IDS.toSorted();
   expect((await pages('/clients', { connected: true })).map((one) => one.clientId)).toEqual(sorted);

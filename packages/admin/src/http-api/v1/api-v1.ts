@@ -1,6 +1,7 @@
 // /api/v1. It gets no new routes.
 
 import * as schemas from '../../api-schemas/index.js';
+import { invalidField } from '../../operations/operation-error.js';
 import type { EventStreams } from '../event-stream.js';
 import type { LoginApi } from '../login.js';
 import { jsonBody, queryOf } from '../request-validation.js';
@@ -37,8 +38,10 @@ export const apiV1 = (login: LoginApi, streams: EventStreams, version: string): 
   errorSchema: schemas.ApiError,
   formatError: toV1Error,
   notFoundHint: (routes) => `Available routes: ${[...new Set(routes.map(({ path }) => `/api/v1${path}`))].join(', ')}.`,
-  readInput: async ({ method }, _segments, request) => ({
-    input: method === 'POST' ? await jsonBody(request) : queryOf(request),
-    isDryRun: false,
-  }),
+  readInput: async ({ method }, _segments, request) => {
+    // A POST ignores its query, so a dry run in the form of /api/v2 would apply the change.
+    if (method === 'POST' && /[?&]dry[-_]?run(?!=false)(=|&|$)/i.test(request.url ?? ''))
+      throw invalidField('dryRun', 'is not supported in the query: use /api/v2');
+    return { input: method === 'POST' ? await jsonBody(request) : queryOf(request), isDryRun: false };
+  },
 });
