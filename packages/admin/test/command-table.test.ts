@@ -230,3 +230,9 @@ it('stop with --url is audited before the node is signalled', async () => {
   expect(kill).toHaveBeenCalledWith(process.pid, 'SIGTERM');
   expect(await latestEntry()).toMatchObject({ who: 'token:deploy', what: 'stopped node 1' });
 });
+
+it('does not lend the metadata credentials of the node to a gRPC caller, to create a token', async () => {
+  const caller = { name: 'ann', role: 'admin', address: 'localhost' };
+  const request = { operation: 'createToken', input: { name: 'lent', role: 'admin' }, dryRun: false, caller };
+  await expect(node.facts.ask?.('command', request)).rejects.toThrow('does not support this operation');
+});

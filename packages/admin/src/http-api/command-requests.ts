@@ -39,7 +39,9 @@ export function commandHandler(node: Node, cluster: ClusterQueries): (given: unk
     }
     const { input, dryRun, caller } = request;
     const operation = OPERATIONS.find(({ name }) => name === request.operation);
-    if (operation === undefined) throw new RuntimeError('USAGE', 'its version does not support this operation');
+    // A command changes users and tokens with its own credentials. Those of the node may be for an external etcd.
+    if (operation === undefined || operation.needs === 'metadata')
+      throw new RuntimeError('USAGE', 'its version does not support this operation');
     if (operation.needs !== 'node' && node.facts.meta === undefined)
       throw new RuntimeError('USAGE', 'it is still starting');
     try {
