@@ -747,7 +747,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retained.unfollow();
     await cluster.close();
     losses.close();
-    queries.close();
+    queries.close(); // ends the packet traces
   };
 
   // Serving the peers

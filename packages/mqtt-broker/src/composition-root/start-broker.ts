@@ -6,9 +6,10 @@
 //   closeBroker()            their shutdown order
 //   createConnectionDeps()   the objects that all connections share
 //
-// A component calls only what is named in its arguments here. Components are created in dependency order. If an earlier
-// one must call a later one, it receives a callback, which no constructor calls. A component that is in no shutdown
-// order has nothing to close, unless a comment names its closer. A component creates and closes its private helpers.
+// A component calls only its arguments here, and the sessions and connections that it is given later. Components are
+// created in dependency order. If an earlier one must call a later one, it receives a callback, which no constructor
+// calls. A component that is in no shutdown order has nothing to close, unless a comment names its closer. A component
+// creates and closes its private helpers.
 
 import { randomBytes } from 'node:crypto';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
@@ -192,8 +193,11 @@ async function openBroker(
   // These clocks are corrected if the system time is implausible.
   const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, datedBy });
   const clock = clocks.access;
+  // It creates the EventLog, whose PacketTraces reach the data path through DeliveryStats and the FlushScheduler. The
+  // engine's queries.close() ends the traces.
   const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger);
   const claimed = [storage, ...Object.values(storages ?? {})];
+  // The facade creates and closes the connections to peers (PeerConnectionPool), and what is sent over them.
   // A single-node cluster uses the caller's uncorrected clock, because `soleUntilWallMs` is measured on that clock.
   const cluster = place
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
@@ -347,6 +351,7 @@ function createConnectionDeps(options: ResolvedBrokerOptions, deps: CreateConnec
     hooks: new HookRunner(hookDeps),
     topics,
     timerWheel: new TimerWheel(clock),
+    // Each connection's write buffer calls it. The Broker reads its counters for $SYS and the metrics.
     flushScheduler: new FlushScheduler(clock, outboundMemory, events.traces),
     readScheduler: new ReadScheduler(clock),
     closeQueue: new TimeSlicedQueue(clock),
