@@ -71,8 +71,8 @@ test('pinned charts are parsed from arbitrary stored text', () => {
 
 const row = (path: string, more: Partial<TopicSummary> = {}): TopicSummary => ({
   topic: path,
-  messagesPerSecond: 1,
-  topicCount: 1,
+  subtreeMessagesPerSecond: 1,
+  subtreeTopicCount: 1,
   hasSubtopics: false,
   hasRetainedMessage: false,
   ...more,
@@ -144,7 +144,7 @@ describe('the topic tree', () => {
 
   test('removes deleted rows, and sorts search results by rate', () => {
     const tree = new TopicTree();
-    take(tree, [row('a/1', { messagesPerSecond: 1 }), row('a/2', { messagesPerSecond: 9 }), row('a/3')]);
+    take(tree, [row('a/1', { subtreeMessagesPerSecond: 1 }), row('a/2', { subtreeMessagesPerSecond: 9 }), row('a/3')]);
     take(tree, [], {}, ['a/3']);
     expect(foundLines(tree, 'messagesPerSecond').map((line) => 'row' in line && line.name)).toEqual(['a/2', 'a/1']);
   });

@@ -135,8 +135,8 @@ const ODD_TOPICS: readonly (readonly [string, string])[] = [
 const topicsOf = (topics: readonly (readonly [string, string])[], nowMs: number): TopicSummary[] =>
   topics.map(([topic, text], index) => ({
     topic,
-    messagesPerSecond: 0.5 + index / 4,
-    topicCount: 1,
+    subtreeMessagesPerSecond: 0.5 + index / 4,
+    subtreeTopicCount: 1,
     hasSubtopics: false,
     lastPayload: textPayload(text),
     lastPublishedAt: timeOf(nowMs - 700 * (index + 1)),
@@ -154,14 +154,14 @@ export function expandedRows({ topics }: Scene, expanded: readonly string[]): To
       const before = rows.get(topic);
       if (depth === levels.length) rows.set(topic, { ...leaf, hasSubtopics: before?.hasSubtopics ?? false });
       else {
-        const messagesPerSecond = (before?.messagesPerSecond ?? 0) + leaf.messagesPerSecond;
-        const topicCount = (before?.topicCount ?? 0) + 1;
+        const subtreeMessagesPerSecond = (before?.subtreeMessagesPerSecond ?? 0) + leaf.subtreeMessagesPerSecond;
+        const subtreeTopicCount = (before?.subtreeTopicCount ?? 0) + 1;
         rows.set(topic, {
           hasRetainedMessage: false,
           ...before,
           topic,
-          messagesPerSecond,
-          topicCount,
+          subtreeMessagesPerSecond,
+          subtreeTopicCount,
           hasSubtopics: true,
         });
       }

@@ -142,5 +142,5 @@ const byName = (one: TopicSummary, other: TopicSummary): number => names.compare
 const ORDER = {
   topic: byName,
   messagesPerSecond: (one: TopicSummary, other: TopicSummary): number =>
-    other.messagesPerSecond - one.messagesPerSecond || byName(one, other),
+    other.subtreeMessagesPerSecond - one.subtreeMessagesPerSecond || byName(one, other),
 };

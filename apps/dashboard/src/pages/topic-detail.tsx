@@ -155,11 +155,11 @@ function NoMessage({ row, isKnown }: { row: TopicSummary | undefined; isKnown: b
   if (!row) return <p>This topic has no retained message, and none has been published since the page was opened.</p>;
   return (
     <div class="value">
-      <strong>{formatCompact(row.messagesPerSecond)}</strong>
+      <strong>{formatCompact(row.subtreeMessagesPerSecond)}</strong>
       <p>
         messages per second
         <br />
-        in {plural(row.topicCount, 'topic')}
+        in {plural(row.subtreeTopicCount, 'topic')}
       </p>
     </div>
   );

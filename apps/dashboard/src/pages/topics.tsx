@@ -51,8 +51,10 @@ function autoExpand(lines: ReturnType<typeof linesOf>): void {
   if (Date.now() - firstMs > FIRST_MS) return;
   const closed = rows.filter(({ topic, hasSubtopics }) => hasSubtopics && !open.value.has(topic));
   let room = FIRST_LINES - lines.length;
-  for (const { topic: path, topicCount } of closed.sort((one, other) => one.topicCount - other.topicCount)) {
-    room -= topicCount;
+  for (const { topic: path, subtreeTopicCount } of closed.sort(
+    (one, other) => one.subtreeTopicCount - other.subtreeTopicCount,
+  )) {
+    room -= subtreeTopicCount;
     if (room >= 0) setOpen(path, true);
   }
 }

@@ -103,9 +103,9 @@ async function listTopics(
   await poll(); // starts the counting
   await pause(systemClock, COUNT_MS);
   const { items, unreachableNodes } = await poll();
-  const lines = items.map(({ topic, messagesPerSecond, lastPayload }) => {
+  const lines = items.map(({ topic, subtreeMessagesPerSecond, lastPayload }) => {
     const value = lastPayload === undefined ? '' : `  ${oneLine(payloadText(lastPayload))}`;
-    return `${messagesPerSecond.toFixed(1).padStart(9)}/s  ${topic}${value}`;
+    return `${subtreeMessagesPerSecond.toFixed(1).padStart(9)}/s  ${topic}${value}`;
   });
   result(withV1Fields(items, items.map(toV1TopicRow)), lines);
   if (items.length === 0) remark('no messages were published during sampling, and none are retained');

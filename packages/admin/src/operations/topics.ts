@@ -186,8 +186,8 @@ export function samplingOf(responses: readonly QueryResult<'topics'>[]): TopicSa
 
 export const toTopicSummary = (row: Row, role: Role): TopicSummary => ({
   topic: row.path,
-  messagesPerSecond: row.rate,
-  topicCount: row.topics,
+  subtreeMessagesPerSecond: row.rate,
+  subtreeTopicCount: row.topics,
   hasSubtopics: row.isBranch,
   hasRetainedMessage: row.isRetained,
   lastPayload: role === 'view' ? undefined : row.value && fromPeerPayload(row.value),

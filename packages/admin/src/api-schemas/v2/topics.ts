@@ -9,8 +9,8 @@ const messagesPerSecond = z.number();
 
 export const TopicSummary = z.object({
   topic: z.string().describe('The full name, such as `garden/north/temperature`.'),
-  messagesPerSecond: messagesPerSecond.describe('Includes the subtopics.'),
-  topicCount: z.number().describe('The topics in this subtree. With several nodes, it is an estimate above 64.'),
+  subtreeMessagesPerSecond: messagesPerSecond.describe('The rate of this topic and its subtopics.'),
+  subtreeTopicCount: z.number().describe('With several nodes, it is an estimate above 64.'),
   hasSubtopics: z.boolean(),
   hasRetainedMessage: z.boolean(),
   lastPayload: Payload.optional().describe('Truncated to 1 KiB. Requires the role read.'),
