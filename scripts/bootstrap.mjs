@@ -23,6 +23,8 @@ if (task === 'start') {
   runInForeground(launcherOf('robust-server'), ['start', ...rest]);
 } else if (task === 'build') {
   buildServer(rest[0] ?? 'robust-server');
+} else if (task === 'install') {
+  installAll();
 } else if (task === 'example') {
   runExample(rest[0]);
 } else {
@@ -31,7 +33,7 @@ if (task === 'start') {
   else if (task === 'test-all') finish('all', await testAll(rest));
   else if (task === 'package' || task === 'release')
     run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
-  else fail(64, `usage: bootstrap.mjs start|build|example|test|test-all|package|release, not "${task ?? ''}"`);
+  else fail(64, `usage: bootstrap.mjs start|build|install|example|test|test-all|package|release, not "${task ?? ''}"`);
 }
 
 function requireNode() {
