@@ -73,9 +73,12 @@ describe('released names still exist', () => {
 
   it('commands and their flags', () => {
     const rows = read('docs/reference/commands.md').split('\n');
+    // The reference lists it once. The command table test of admin shows that each command has it.
+    const common = rows.some((row) => row.startsWith('| `--json`')) ? ['json'] : [];
     const missing = Object.entries<string[]>(promised.commands).flatMap(([command, flags]) => {
       const row = rows.find((each) => each.startsWith(`| \`${command}\``) || each.startsWith(`| \`${command} `));
-      return row === undefined ? [command] : flags.filter((flag) => !row.includes(`\`--${flag}\``));
+      if (row === undefined) return [command];
+      return flags.filter((flag) => !common.includes(flag) && !row.includes(`\`--${flag}\``));
     });
     expect(missing).toEqual([]);
   });
