@@ -202,7 +202,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'frames-of-the-dead',
     what: 'messages from a deregistered broker are still applied',
-    from: 158,
+    from: 196,
     seconds: 1,
     file: `${CLUSTER}/peer-connection-pool.ts`,
     changes: [['peer.dismiss();\n      this.#deps.onPeerLeft(peer);', 'this.#deps.onPeerLeft(peer);']],

@@ -70,10 +70,12 @@ const LOST_FROM_SEED = 1_001;
 const CHECKPOINTS_FROM_SEED = 500;
 /** In each five hundred seeds, the streams of active-active brokers change from this seed on. */
 const STREAMS_FROM_SEED = 400;
-/** In each hundred seeds, storage sends pages with the log ends from this seed on, as the journal does. */
-const PAGES_FROM_SEED = 70;
-/** In each hundred seeds, session writes wait to share a transaction from this seed on, as on a server. */
-const GATHERING_FROM_SEED = 72;
+/** In these of each 200 seeds, storage sends pages with the log ends, as the journal does. */
+const PAGE_SEEDS = { from: 70, to: 130 };
+/** In these of each 200 seeds, session writes wait to share a transaction, as on a server. */
+const GATHERING_SEEDS = { from: 72, to: 130 };
+
+const isInRange = (seed: number, { from, to }: typeof PAGE_SEEDS): boolean => seed % 200 >= from && seed % 200 < to;
 /** From this seed on, a client is rewound. The remainder of the seed selects the other variants. */
 const REWINDS_FROM_SEED = 10_000;
 /** All clients must be served within this time after the last fault. */
@@ -109,7 +111,7 @@ class BrokerSimulation {
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
-    const gathersWrites = seed % 100 >= GATHERING_FROM_SEED;
+    const gathersWrites = isInRange(seed, GATHERING_SEEDS);
     const program: BrokerProgram = (life) =>
       PROGRAMS[serving]({ ...life, checkpoints, gathersWrites, streams: this.#streams, rewinder: this.#rewinder });
     this.#options = options;
@@ -120,7 +122,7 @@ class BrokerSimulation {
     const owners = new Owners((what) => this.#violate(what));
     const far = { world, network: this.#network, prng: this.#prng.fork('services'), owners };
     this.#storage = new SharedStorage(far, newHost(STORAGE, 1));
-    this.#storage.sendsPages = seed % 100 >= PAGES_FROM_SEED;
+    this.#storage.sendsPages = isInRange(seed, PAGE_SEEDS);
     this.#meta = new SharedMeta(far, newHost(META, 1), seed);
     const say = (who: string, text: string) => this.#say(who, text);
     const find = (process: string) => this.#nodes.find((node) => node.process === process);
