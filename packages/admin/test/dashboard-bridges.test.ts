@@ -1,4 +1,5 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
+import { deleteBridgeQueue } from '../src/operations/bridges.js';
 import { DashboardFixture } from './dashboard-fixture.js';
 
 it('the bridges of all nodes form one list, each with its problem', async () => {
@@ -23,4 +24,17 @@ it('a retry or resend for a bridge that no node runs is rejected', async () => {
       status: 400,
       body: { detail: 'Bridge "erp" is not running; running: none.' },
     });
+});
+
+it('audits the deletion of a queue that its node does not confirm', async () => {
+  await using api = await DashboardFixture.start();
+  const orphaned = [{ name: 'erp', filters: ['orders/#'], queued: 3, behindMs: 0 }];
+  const query = async (name: string) =>
+    name === 'bridges'
+      ? { answers: [{ node: 2, bridges: [], orphaned }], missing: [] }
+      : { answers: [], missing: [{ node: 2, reason: 'timed out' }] };
+  const audit = jest.fn();
+  const context = { cluster: { query }, meta: async () => api.meta, audit };
+  await expect(deleteBridgeQueue.run({ name: 'erp' }, context as never)).rejects.toThrow('did not confirm');
+  expect(audit.mock.calls).toEqual([['tried to delete the queue of the bridge erp, which node 2 did not confirm']]);
 });

@@ -178,7 +178,10 @@ export const deleteBridgeQueue = defineOperation({
     await new BridgeMetadataStore(await context.meta()).delete(input.name);
     const { missing } = await context.cluster.query('end client', { id: `$bridge/${input.name}`, session: true });
     const failed = missing.find((one) => one.node === node);
-    if (failed) throw unavailable(`Node ${node}, which has the queue, did not confirm the request: ${failed.reason}.`);
+    if (failed) {
+      await context.audit(`tried to delete the queue of the bridge ${input.name}, which node ${node} did not confirm`);
+      throw unavailable(`Node ${node}, which has the queue, did not confirm the request: ${failed.reason}.`);
+    }
     return { message: `The queue of ${input.name} is deleted.` };
   },
   audit: (input) => `deleted the queue of the bridge ${input.name}`,
