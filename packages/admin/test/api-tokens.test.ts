@@ -68,7 +68,7 @@ it('is audited under its name', async () => {
   );
 });
 
-it('ends an open event stream when it is revoked, while the clock stands still', async () => {
+it('ends an open event stream when it is revoked, without waiting for a timer', async () => {
   const stream = await send(await create('stream', 'view'), '/api/v1/live?of=overview');
   await api.call(revokeToken, { name: 'stream' });
   expect(await stream.text()).toContain('retry:');

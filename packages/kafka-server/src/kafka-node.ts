@@ -1,4 +1,4 @@
-// Assembles what one node runs for Kafka consumers: the server, the groups, and its place among the other nodes.
+// Assembles what one node runs for Kafka consumers: the server, the group coordinator and the node directory.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { Rounds } from '@robustmq/stdx/periodic-task';

@@ -20,7 +20,7 @@ export interface KafkaRecord {
   readonly timeMs: number;
 }
 
-/** A record without headers, whose key (a topic) and value (a payload) lie in one buffer, in this order. */
+/** A record without headers, whose key (a topic) and value (a payload) are in one buffer, in this order. */
 export interface PackedRecord {
   readonly offset: number;
   readonly appendedAtMs: number;

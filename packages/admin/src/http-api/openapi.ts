@@ -86,7 +86,7 @@ function describeInput({ method, path, input, previewOutput }: Route, { written,
     required: where === 'path' || (required.includes(name) && !isInPath(name)),
     schema,
   });
-  const idInQuery = `The id, if the path has \`${ID_IN_QUERY}\` in its place. Required for \`.\`, \`..\` and the empty string.`;
+  const idInQuery = `The id, if its path segment is \`${ID_IN_QUERY}\`. Required for \`.\`, \`..\` and the empty string.`;
   const dryRun = { type: 'boolean', description: 'Changes nothing, and returns what would happen.' };
   const parameters = [
     ...ids.map(([name, schema]) => parameter(name, schema, 'path')),
