@@ -37,15 +37,19 @@ export function boundHandler<Name extends keyof Handlers>(
     const { stack, returnCode } = Object(error);
     throw Object.assign(new Error(failure, { cause: error }), { stack, returnCode });
   };
+  // Not inlined below: V8 allocates a function literal that is assigned to a property in the old generation, where it
+  // would keep each message alive until a full collection.
+  const recording =
+    (client: unknown, done: Callable) =>
+    (error: unknown, result: unknown): void => {
+      record(client, called); // the filters of one SUBSCRIBE are checked concurrently
+      done(error, result);
+    };
   const bound: Callable = (...values) => {
-    const [client] = values;
-    const done = values.at(-1);
+    const client = values[0];
+    const done = values[values.length - 1];
     record(client, called);
-    if (typeof done === 'function')
-      values[values.length - 1] = (error: unknown, result: unknown) => {
-        record(client, called); // the filters of one SUBSCRIBE are checked concurrently
-        done(error, result);
-      };
+    if (typeof done === 'function') values[values.length - 1] = recording(client, done as Callable);
     try {
       const result: unknown = runAsPlugin(plugin, () => Reflect.apply(handler, owner, values));
       if (result === undefined && name === 'authorizeForward') owner.warn(plugin, RETURNED_NOTHING);
