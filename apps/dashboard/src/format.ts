@@ -85,7 +85,7 @@ export function describeClientState({
   deliveryState: state,
   queuedMessages,
 }: Pick<ClientSummary, 'deliveryState' | 'queuedMessages'>): string {
-  if (state === 'dropping') return 'dropping messages';
+  if (state === 'droppingMessages') return 'dropping messages';
   return queuedMessages > 0 ? `${state}, ${formatInteger(queuedMessages)} queued` : state;
 }
 

@@ -31,9 +31,9 @@ it('grants its role on every node and route, until it is revoked', async () => {
   const token = await create('grafana/ü', 'view');
   const paths = ['/api/v2/bridges', '/api/v1/bridges', '/metrics', '/api/v2/api-tokens'];
   expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([200, 200, 200, 403]);
-  await api.call(revokeToken, { name: 'grafana/ü' });
+  await api.call(revokeToken, { id: 'grafana/ü' });
   expect(await Promise.all(paths.map((path) => statusOf(token, path)))).toEqual([401, 401, 401, 401]);
-  expect(await api.call(revokeToken, { name: 'grafana/ü' })).toMatchObject({ status: 404 });
+  expect(await api.call(revokeToken, { id: 'grafana/ü' })).toMatchObject({ status: 404 });
 });
 
 it('stores and lists no secret, and refuses a second token of the same name', async () => {
@@ -70,7 +70,7 @@ it('is audited under its name', async () => {
 
 it('ends an open event stream when it is revoked, without waiting for a timer', async () => {
   const stream = await send(await create('stream', 'view'), '/api/v1/live?of=overview');
-  await api.call(revokeToken, { name: 'stream' });
+  await api.call(revokeToken, { id: 'stream' });
   expect(await stream.text()).toContain('retry:');
 });
 
@@ -90,6 +90,6 @@ it('grants only the role view without a quorum', async () => {
     if (options?.consistency !== 'serializable') throw new MetaError('UNAVAILABLE', 'no leader');
     return get(key, options);
   });
-  expect([await statusOf(token, '/metrics'), await statusOf(token, '/api/v2/settings')]).toEqual([200, 503]);
+  expect([await statusOf(token, '/metrics'), await statusOf(token, '/api/v2/configs')]).toEqual([200, 503]);
   expect(await statusOf(`${token}0`, '/metrics')).toBe(401);
 });

@@ -1,6 +1,8 @@
 // What /api/v2 adds to the operations. The tests of /api/v1 cover their effects.
 
+import { request } from 'node:http';
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
+import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { newCode } from '../src/http-api/login-sessions.js';
 import { jsonText } from '../src/http-api/sanitize-json-response.js';
 import { AuditLog } from '../src/operations/audit-log.js';
@@ -68,8 +70,19 @@ it.each<[string, RequestInit, string]>([
 it('does not apply a POST to /api/v1 with dryRun in its query', async () => {
   const { body } = await api.ask('/rules?dryRun=true', { body: { name: 'closed', rules: ['deny all #'] } });
   expect(body).toMatchObject({ status: 400, fields: [{ field: 'dryRun' }] });
-  expect((await get('/acl-rules')).items).toEqual([]);
+  expect((await get('/authorization/rules')).items).toEqual([]);
 });
+
+it.each(['application/json', 'application/x-www-form-urlencoded'])(
+  'does not apply a DELETE to /api/v1 with dryRun in a body of the type %s',
+  async (type) => {
+    const init = { method: 'DELETE', headers: { cookie: api.cookie ?? '', 'content-type': type } };
+    const response = await fetch(api.url('/client?id=plain&session=true'), { ...init, body: '{"dryRun": true}' });
+    expect(await response.json()).toMatchObject({ status: 400, fields: [{ field: 'dryRun' }] });
+    expect(await get('/clients/plain')).toMatchObject({ connected: true });
+    expect((await fetch(api.url('/rules?name=none'), { ...init, body: '{"dryRun": false}' })).status).toBe(200);
+  },
+);
 
 it('pages through the clients, subscriptions and events of all nodes', async () => {
   const sorted = IDS.toSorted();
@@ -93,7 +106,7 @@ it('pages through a trace, which names deliveries in the words of the API', asyn
     publisher.publish({ topicName: `own/${index}`, payload: '1', qos: 0 });
     await broker.idle();
   }
-  const entries = await pages('/traces/{traceId}/entries', { traceId: trace.id });
+  const entries = await pages('/traces/{traceId}/log', { traceId: trace.id });
   expect(entries.map((one) => one.id).sort()).toEqual(['1-1', '1-2', '1-3', '2-1', '2-2', '2-3']);
   expect(entries.map((one) => one.message)).toContain('for a/b (delivered)');
   const file = await (await raw(`/traces/${trace.id}/download`)).text();
@@ -103,6 +116,17 @@ it('pages through a trace, which names deliveries in the words of the API', asyn
       .split('\n')
       .map((line) => JSON.parse(line)),
   ).toEqual(expect.arrayContaining(entries));
+});
+
+it('stops a named trace, whose log remains until the trace is deleted', async () => {
+  const start = () => api.call({ method: 'POST', path: '/traces' }, { name: 'press', type: 'client', value: 'press' });
+  expect((await start()).body.id).toBe('press');
+  await api.broker.connect({ clientId: 'press' });
+  expect((await raw('/traces/press/stop', { method: 'PUT' })).status).toBe(200);
+  expect((await get('/traces/press/log')).items).not.toEqual([]);
+  expect((await start()).status).toBe(409);
+  expect((await raw('/traces/press', { method: 'DELETE' })).status).toBe(200);
+  expect((await get('/traces/press/log')).items).toEqual([]);
 });
 
 it('reads a session by the id of its client', async () => {
@@ -118,7 +142,7 @@ it('reads a session by the id of its client', async () => {
 });
 
 it.each([
-  '/acl-rules/a',
+  '/authorization/rules/a',
   '/api-tokens/a',
   '/backups/a',
   '/bans/user/a',
@@ -135,8 +159,8 @@ it('the reason of an event is a stable value, and never text', async () => {
 
 it('rounds measurements, but no text that looks like one', () => {
   const data = '{"messagesPerSecond":1.23456}';
-  const text = jsonText({ messagesPerSecond: 100 / 3, dataDiskUsageRatio: 1 / 3, mean: 1.23456, data });
-  expect(JSON.parse(text)).toEqual({ messagesPerSecond: 33.33, dataDiskUsageRatio: 0.333, mean: 1.23456, data });
+  const text = jsonText({ messagesPerSecond: 100 / 3, fullestDiskUsageRatio: 1 / 3, mean: 1.23456, data });
+  expect(JSON.parse(text)).toEqual({ messagesPerSecond: 33.33, fullestDiskUsageRatio: 0.333, mean: 1.23456, data });
 });
 
 it('previews the loss of a session and of a retained message, and deletes neither', async () => {
@@ -169,4 +193,47 @@ it('after a login by link, the audit log names the user who printed the link', a
   const cookie = login.headers.get('set-cookie')?.split(';')[0];
   await api.call({ method: 'POST', path: '/traces' }, { type: 'client', value: 'a' }, { cookie });
   expect(await new AuditLog(api.meta, api.broker.clock).newest(1)).toMatchObject([{ who: 'ann' }]);
+});
+
+it('audits every publish, and keeps these entries from evicting other changes', async () => {
+  const log = new AuditLog(api.meta, api.broker.clock);
+  const changes = (await get('/audit', { includePublishes: false })).items;
+  for (let count = 0; count < 1100; count++) await log.add({ who: 'script', from: '', what: 'published' }, 'publish');
+  api.broker.clock.advance('1ms');
+  await api.call({ method: 'POST', path: '/publish' }, { topic: 'valve', payload: 'open' });
+  expect((await get('/audit')).items[0]).toMatchObject({ user: 'admin', message: 'published 4 bytes to valve' });
+  expect((await log.newest(10_000)).length).toBeLessThan(1100);
+  expect((await get('/audit', { includePublishes: false })).items).toEqual(changes);
+});
+
+it.each([
+  '/v2/sessions/$bridge%2Fcloud',
+  '/v2/sessions/$bridge%2Fcloud?dryRun=true',
+  '/v1/client?id=$bridge/cloud&session=true',
+])('DELETE %s requires the role admin, as discarding the queue of a bridge does', async (path) => {
+  const { body } = await api.call({ method: 'POST', path: '/api-tokens' }, { name: path, role: 'operate' });
+  const headers = { authorization: `Bearer ${body.token}` };
+  expect((await fetch(api.url(`/..${path}`), { method: 'DELETE', headers })).status).toBe(403);
+});
+
+it('warns that a ban does not apply to a bridge', async () => {
+  const { body } = await api.call({ method: 'POST', path: '/bans' }, { kind: 'client', value: '$bridge/cloud' });
+  expect(body.warnings).toEqual([expect.stringContaining('exempt from bans')]);
+});
+
+it('refuses a path to which a proxy may have decoded the id of another item', async () => {
+  const store = new AccessStore(api.meta);
+  for (const name of ['ann', 'bob']) await store.setUser(name, 'secret', { scram: 'none' });
+  for (const value of ['pump', '/pump']) await api.call({ method: 'POST', path: '/bans' }, { kind: 'client', value });
+  await api.broker.connect({ clientId: '../users/ann' });
+  // The headers of nginx with `proxy_http_version 1.1` and no other directive.
+  const headers = { host: 'localhost', connection: 'close', cookie: api.cookie };
+  const statusOf = (path: string) =>
+    new Promise((resolve) =>
+      request(api.url(`/../v2${path}`), { method: 'DELETE', headers }, (response) =>
+        resolve(response.resume().statusCode),
+      ).end(),
+    );
+  expect([await statusOf('/users/ann'), await statusOf('/bans/client/pump')]).toEqual([400, 400]);
+  expect([await statusOf('/users/-?username=ann'), await statusOf('/users/bob')]).toEqual([200, 200]);
 });

@@ -175,7 +175,7 @@ describe('members', () => {
   it('lists the leader and the quorum', async () => {
     expect(JSON.parse((await type('members list')).lines.join())).toMatchObject({
       leaderNodeId: 1,
-      quorum: { available: true, voterCount: 1, failureTolerance: 0 },
+      quorum: { available: true, voterCount: 1, toleratedVoterFailures: 0 },
       items: [{ nodeId: 1, address, role: 'leader', status: 'healthy' }],
     });
   });

@@ -81,6 +81,8 @@ async function withTrace(api: DashboardFixture): Promise<Sample> {
 const TRAFFIC: Samples = {
   getOverview: { input: {} },
   listAlarms: { input: {} },
+  getStats: { input: {} },
+  listListeners: { input: {} },
   getMetrics: { input: {} },
   getMetricsHistory: { input: { range: '24h' } },
   listClients: { input: { connected: true } },
@@ -103,12 +105,13 @@ const TRAFFIC: Samples = {
   getTopicHistory: { input: { topic: 'a/b' } },
   listLiveMessages: { input: { topicFilter: 'a/#' } },
   getMessageFlow: { input: {} },
-  publish: { input: { topic: 'a/b', payload: '1', retain: true } },
+  publish: { input: { topic: 'a/b', payload: '1' } },
   listTraces: { input: {} },
   startTrace: { input: { type: 'client', value: 'a' } },
   getTrace: withTrace,
   downloadTrace: withTrace,
   stopTrace: withTrace,
+  deleteTrace: withTrace,
   listTraceEntries: withTrace,
   listEvents: { input: { limit: 2 } },
   getDiagnosis: withClient({ action: 'publish', topic: 'a' }),
@@ -137,6 +140,7 @@ const ACCESS_CONTROL: Samples = {
   setUser: withUser({ username: 'ann', role: 'view' }),
   deleteUser: withUser({ username: 'ann' }),
   listRuleSets: { input: {} },
+  createRuleSet: { input: { name: 'new', rules: ['allow all #'] } },
   setRuleSet: { input: { name: 'open', rules: ['allow all #'] } },
   getRuleSet: withRuleSet,
   deleteRuleSet: withRuleSet,
@@ -160,7 +164,7 @@ const ACCESS_CONTROL: Samples = {
 
 const withToken = (name: string) => async (api: DashboardFixture) => {
   await api.call({ method: 'POST', path: '/api-tokens' }, { name, role: 'view' });
-  return { input: { name } };
+  return { input: { id: name } };
 };
 
 const message = 'Done.';
@@ -173,7 +177,7 @@ const CLUSTER: Samples = {
   listBridges: { input: {} },
   getBridge: {
     input: { name: 'cloud' },
-    output: { name: 'cloud', nodeId: 1, status: 'connected', lagMs: 0, rejectedMessageCount: 0 },
+    output: { name: 'cloud', nodeId: 1, status: 'connected', oldestQueuedMessageAgeMs: 0, rejectedMessageCount: 0 },
   },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
@@ -187,7 +191,7 @@ const CLUSTER: Samples = {
   removeNode: ofNode({ message, done: true, removedFromMetadata: true }),
   rebalanceClients: { input: {}, output: { message, nodes: [{ nodeId: 1, disconnectedClients: 2 }] } },
   listSettings: { input: {} },
-  listMembers: { input: {}, output: { items: [], backend: 'etcd', message } },
+  listMembers: { input: {}, output: { items: [], metadataBackend: 'etcd', message } },
   getMember: ofNode({ nodeId: 2, address: 'node2:1228', role: 'voter', status: 'healthy' }),
   addMember: member,
   updateMember: member,
@@ -200,9 +204,9 @@ const CLUSTER: Samples = {
     online: true,
     draining: false,
     segmentReplicaCount: 0,
-    writtenShardCount: 0,
-    unreplicatedShardCount: 0,
-    replicatedElsewhere: true,
+    shardsLedCount: 0,
+    singleReplicaShardCount: 0,
+    fullyReplicatedOnOtherNodes: true,
     obsoleteFileCount: 0,
     failedDisks: [],
   }),

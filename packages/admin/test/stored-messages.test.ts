@@ -62,14 +62,14 @@ it('watched topics are searched and paged, and forgetting them is previewed', as
   const watched = {
     topic: 'logs/0',
     state: 'watched',
-    limitSeconds: 600,
+    maxSilenceSeconds: 600,
     limitSource: 'configured',
     publisherClientId: 'sensor',
   };
   expect(first).toMatchObject({
     items: [watched, {}],
     total: 3,
-    rules: [{ topicFilter: 'logs/#', limitSeconds: 600 }],
+    rules: [{ topicFilter: 'logs/#', maxSilenceSeconds: 600 }],
   });
   expect((await get('/watched-topics', { cursor: first.nextCursor })).items).toMatchObject([{ topic: 'logs/2' }]);
   const preview = await api.call(

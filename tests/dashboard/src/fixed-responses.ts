@@ -64,17 +64,17 @@ const ACCESS = {
     ),
   }),
   'PUT /users/{username}': DONE,
-  'GET /acl-rules': checked(api.RuleSetList, {
-    configuredRules: ['allow all public/#'],
+  'GET /authorization/rules': checked(api.RuleSetList, {
+    rulesFromConfigFile: ['allow all public/#'],
     items: [
       { name: '10-devices', rules: ['deny all plant/secret/#', 'allow publish user=garden garden/#'] },
       { name: '20-apps', rules: ['allow subscribe user=billing meter/#'] },
     ],
-    defaultDecision: 'deny',
-    firstRuleDeniesByDefault: false,
+    decisionIfNoRuleMatches: 'deny',
+    deniesOnceAnyRuleExists: false,
   }),
-  'PUT /acl-rules/{name}': DONE,
-  'PUT /acl-rules/{name} dryRun': RULE_PREVIEW,
+  'PUT /authorization/rules/{name}': DONE,
+  'PUT /authorization/rules/{name} dryRun': RULE_PREVIEW,
   'GET /bans': checked(api.BanList, {
     items: [
       { kind: 'client', value: 'sensor-99', expiresAt: AT, reason: 'sends invalid packets' },
@@ -82,9 +82,10 @@ const ACCESS = {
     ],
   }),
   'GET /api-tokens': checked(api.ApiTokenList, {
-    items: [{ name: 'grafana', role: 'view', createdAt: AT, createdBy: 'ann', expired: false }],
+    items: [{ id: 'grafana', name: 'grafana', role: 'view', createdAt: AT, createdBy: 'ann', expired: false }],
   }),
   'POST /api-tokens': checked(api.CreatedApiToken, {
+    id: 'ci',
     name: 'ci',
     role: 'view',
     createdAt: AT,
@@ -94,26 +95,26 @@ const ACCESS = {
   }),
   'GET /audit': checked(api.AuditEntryList, {
     items: [
-      { id: '2', createdAt: AT, user: 'ann', source: '10.1.0.4', message: 'banned the address 10.4.0.0/16' },
-      { id: '1', createdAt: AT, user: 'root', source: 'plant-2', message: 'drained node 2' },
+      { id: '2', createdAt: AT, user: 'ann', sourceHost: '10.1.0.4', message: 'banned the address 10.4.0.0/16' },
+      { id: '1', createdAt: AT, user: 'root', sourceHost: 'plant-2', message: 'drained node 2' },
     ],
   }),
 };
 
 const CLUSTER = {
-  'GET /members': checked(api.MemberList, {
+  'GET /cluster/members': checked(api.MemberList, {
     items: NODES.map(
       (nodeId): api.Member => ({
         nodeId,
         address: `10.1.0.1${nodeId}:1228`,
         role: nodeId === 2 ? 'leader' : 'voter',
         status: 'healthy',
-        lagEntries: 0,
+        raftLogLagEntries: 0,
       }),
     ),
-    backend: 'embedded',
+    metadataBackend: 'embedded',
     leaderNodeId: 2,
-    quorum: { available: true, voterCount: 3, requiredVoterCount: 2, healthyVoterCount: 3, failureTolerance: 1 },
+    quorum: { available: true, voterCount: 3, requiredVoterCount: 2, healthyVoterCount: 3, toleratedVoterFailures: 1 },
     message: 'Node 2 is the leader. 3 of 3 voters are healthy.',
   }),
   'GET /journal/nodes': checked(api.JournalNodeList, {
@@ -122,27 +123,27 @@ const CLUSTER = {
       online: nodeId < 3,
       draining: false,
       segmentReplicaCount: 41,
-      writtenShardCount: 3,
-      unreplicatedShardCount: 0,
-      replicatedElsewhere: true,
+      shardsLedCount: 3,
+      singleReplicaShardCount: 0,
+      fullyReplicatedOnOtherNodes: true,
       obsoleteFileCount: 0,
       failedDisks: [],
     })),
   }),
   'GET /journal/replication': checked(api.JournalReplication, {
     replicationFactor: 3,
-    availableReplicas: 2,
+    minAvailableReplicas: 2,
     underReplicatedSegments: 4,
   }),
   'GET /bridges': checked(api.BridgeList, {
     items: [
-      { name: 'head-office', nodeId: 1, status: 'connected', lagMs: 0, rejectedMessageCount: 0 },
+      { name: 'head-office', nodeId: 1, status: 'connected', oldestQueuedMessageAgeMs: 0, rejectedMessageCount: 0 },
       {
         name: 'weather',
         nodeId: 2,
         status: 'retrying',
         retryInMs: 12_000,
-        lagMs: 184_000,
+        oldestQueuedMessageAgeMs: 184_000,
         rejectedMessageCount: 3,
         lastError: 'connect ECONNREFUSED 192.0.2.7:8883',
       },
@@ -159,7 +160,7 @@ const CLUSTER = {
   'GET /backups/status': checked(api.BackupProgress, {}),
   'POST /backups dryRun': preview(`A backup would be created in ${LOCATION}.`),
   'POST /backups': checked(api.BackupRun, RUNNING_BACKUP),
-  'GET /settings': checked(api.SettingList, {
+  'GET /configs': checked(api.SettingList, {
     respondingNodeId: 1,
     items: [
       { key: 'data_path', value: '"/var/lib/robustmq"', source: 'robust-server.toml, line 1' },
@@ -175,12 +176,12 @@ const MESSAGES = {
         name,
         topicFilter: `${name}/#`,
         state: 'active',
-        store: 'strict',
+        storageType: 'strict',
         retentionSeconds: 30 * 86_400,
         retentionBytes: 2 ** 30,
         messageCount: 60,
         sizeBytes: 24_000,
-        sizeEstimated: name === 'plant',
+        sizeIsEstimated: name === 'plant',
         firstOffset: 0,
         nextOffset: 60,
         oldestMessageAt: AT,

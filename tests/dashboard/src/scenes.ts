@@ -62,7 +62,7 @@ const client = (clientId: string, more: Partial<ClientSummary> = {}): ClientSumm
   remoteAddress: '10.1.0.17:51312',
   protocolVersion: '5.0',
   connected: more.deliveryState !== 'offline',
-  deliveryState: 'healthy',
+  deliveryState: 'caughtUp',
   publishedPerSecond: 0.8,
   deliveredPerSecond: 0,
   queuedMessages: 0,
@@ -71,7 +71,7 @@ const client = (clientId: string, more: Partial<ClientSummary> = {}): ClientSumm
 });
 
 const FEW = [
-  client('app-9', { deliveryState: 'dropping', queuedMessages: 10_000, deliveredPerSecond: 309 }),
+  client('app-9', { deliveryState: 'droppingMessages', queuedMessages: 10_000, deliveredPerSecond: 309 }),
   client('historian', { publishedPerSecond: 0, deliveredPerSecond: 18_214 }),
   client('hub', { publishedPerSecond: 1, deliveredPerSecond: 2102 }),
   client('logger', { deliveryState: 'offline', queuedMessages: 812 }),
@@ -194,7 +194,7 @@ export function storedMessagesOf(scene: Scene): StoredMessage[] {
 export const watchedTopicsOf = ({ topics }: Scene): WatchedTopic[] =>
   topics.map(({ topic, lastPublishedAt }, index) =>
     index % 2 === 0
-      ? { topic, state: 'watched', limitSeconds: 5400, limitSource: 'configured', lastPublishedAt }
+      ? { topic, state: 'watched', maxSilenceSeconds: 5400, limitSource: 'configured', lastPublishedAt }
       : { topic, state: 'learning', usualIntervalSeconds: 30, lastPublishedAt },
   );
 
@@ -204,7 +204,7 @@ function silentOf(name: SceneName, nowMs: number): SilentTopicList {
     topic,
     lastPublishedAt: timeOf(nowMs - 18_720_000),
     silentSeconds: 18_720,
-    limitSeconds: 240,
+    maxSilenceSeconds: 240,
     message: `silent for 5 h 12 min; usual interval 30 s, ${index === 1 ? 'configured limit 4' : 'longest gap 2'} min`,
   }));
   const items = clients.map(({ clientId }, index) => {
@@ -324,7 +324,7 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
     roles,
     version: '1.4.0',
     connectedClients: Math.ceil(connected / 3),
-    dataDiskUsageRatio: 0.4 + nodeId / 100,
+    fullestDiskUsageRatio: 0.4 + nodeId / 100,
   });
   const unreachable: NodeSummary = { nodeId: 3, status: 'unreachable', message: 'unreachable', roles };
   return {
@@ -384,8 +384,8 @@ const ALARMS: Alarm[] = [
 
 function flowOf(name: SceneName, clients: readonly ClientSummary[], topics: readonly TopicSummary[]): MessageFlow {
   const firstLevels = [...new Set(topics.map(({ topic }) => topic.split('/')[0] ?? ''))].slice(0, 4);
-  const publishers = clients.filter((one) => one.publishedPerSecond && one.deliveryState === 'healthy').slice(0, 6);
-  const subscribers = clients.filter((one) => one.deliveredPerSecond || one.deliveryState !== 'healthy').slice(0, 5);
+  const publishers = clients.filter((one) => one.publishedPerSecond && one.deliveryState === 'caughtUp').slice(0, 6);
+  const subscribers = clients.filter((one) => one.deliveredPerSecond || one.deliveryState !== 'caughtUp').slice(0, 5);
   const edges = (ends: readonly ClientSummary[], messagesPerSecond: number) =>
     ends.map(({ clientId }, index) => ({
       clientId,

@@ -50,6 +50,8 @@ const EXTENDED =
   /^(?:User vera saved on all nodes|10-all: 1 rule applied on all nodes|Rule set 10-all removed|Forgot 1 topic)\./;
 
 function corrected(exchange: Exchange): Record<string, unknown> {
+  if ((exchange.body as { detail?: string }).detail === 'Node 9: node 9 not found.')
+    return { ...exchange, body: { code: 'WRONG_INPUT', detail: 'Node 9 not found.' } };
   const [start] = EXTENDED.exec((exchange.body as { say?: string }).say ?? '') ?? [];
   return start === undefined ? { ...exchange } : { ...exchange, body: { say: expect.stringContaining(start) } };
 }

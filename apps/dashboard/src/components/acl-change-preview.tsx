@@ -10,7 +10,9 @@ const SHOWN_MAX = 8;
 
 /** Returns the request that stores a rule set, or deletes it if it has no rules. */
 export const ruleSetRequest = ({ name, rules }: RuleSet): [Method, string, object] =>
-  rules.length > 0 ? ['PUT', '/acl-rules/{name}', { name, rules }] : ['DELETE', '/acl-rules/{name}', { name }];
+  rules.length > 0
+    ? ['PUT', '/authorization/rules/{name}', { name, rules }]
+    : ['DELETE', '/authorization/rules/{name}', { name }];
 
 /** Previews which clients a rule change would allow or deny, before it is applied. */
 export function RulePreview(set: RuleSet): JSX.Element {

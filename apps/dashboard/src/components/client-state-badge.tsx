@@ -4,7 +4,7 @@ import { describeClientState } from '../format.js';
 
 /** The state of a client, as an icon and a label. The normal state, connected, has no icon. */
 export function State({ client }: { client: Pick<ClientSummary, 'deliveryState' | 'queuedMessages'> }): JSX.Element {
-  if (client.deliveryState === 'healthy') return <span class="dim">connected</span>;
-  const color = client.deliveryState === 'dropping' ? 'lost' : 'wait';
+  if (client.deliveryState === 'caughtUp') return <span class="dim">connected</span>;
+  const color = client.deliveryState === 'droppingMessages' ? 'lost' : 'wait';
   return <span class={`st ${color} ${color}-t`}>{describeClientState(client)}</span>;
 }

@@ -18,9 +18,9 @@ export function EventLog({ events }: { events: readonly BrokerEvent[] }): JSX.El
 
 /** Shows how far back the events go. Otherwise an empty list would suggest that nothing ever happened. */
 export function EventsSince({ events }: { events: EventList }): JSX.Element {
-  const { items, completeSince, recentlyStartedNodes, unreachableNodes } = events;
+  const { items, historyCompleteSince, recentlyStartedNodes, unreachableNodes } = events;
   const time = (at: string): string => clockTime(at, nowMs.value);
-  const since = completeSince === undefined ? undefined : time(completeSince);
+  const since = historyCompleteSince === undefined ? undefined : time(historyCompleteSince);
   const isEmpty = items.length === 0;
   return (
     <p class="dim">

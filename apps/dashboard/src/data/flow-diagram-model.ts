@@ -15,10 +15,10 @@ listen({
 });
 
 const OUTCOMES: Readonly<Record<ClientState, FlowOutcome>> = {
-  healthy: 'arrives',
-  slow: 'waits',
+  caughtUp: 'arrives',
+  backlogged: 'waits',
   offline: 'waits',
-  dropping: 'lost',
+  droppingMessages: 'lost',
 };
 const NO_SUBSCRIBERS = 'no subscribers yet';
 
@@ -91,7 +91,7 @@ const outcomeOf = ({ deliveryState, droppedWhileOffline }: MessageFlow['subscrib
 
 function subscriberNote(subscriber: MessageFlow['subscribers'][number]): string {
   if (subscriber.droppedWhileOffline) return 'offline, QoS 0 is dropped';
-  if (subscriber.deliveryState !== 'healthy') return describeClientState(subscriber);
+  if (subscriber.deliveryState !== 'caughtUp') return describeClientState(subscriber);
   return `${formatCompact(subscriber.messagesPerSecond)}/s`;
 }
 

@@ -23,7 +23,7 @@ export interface Route {
 /** Parameters in the links of earlier releases. */
 const ALIASES: Readonly<Record<string, string>> = {
   'show=away': 'show=offline',
-  'show=losing': 'show=dropping',
+  'show=losing': 'show=droppingMessages',
   'show=closed': 'show=disconnectedByBroker',
   'show=limit': 'show=limitReached',
   'sort=in': 'sort=publishedPerSecond',

@@ -10,22 +10,22 @@ import { useWholeList } from '../data/use-polling.js';
 
 const NEW_SET = '50-dashboard';
 
-function describeDefault({ defaultDecision, firstRuleDeniesByDefault }: RuleSetList): string {
-  if (defaultDecision === 'deny') return 'If none matches, the request is denied.';
-  if (!firstRuleDeniesByDefault) return 'If none matches, the request is allowed.';
+function describeDefault({ decisionIfNoRuleMatches, deniesOnceAnyRuleExists }: RuleSetList): string {
+  if (decisionIfNoRuleMatches === 'deny') return 'If none matches, the request is denied.';
+  if (!deniesOnceAnyRuleExists) return 'If none matches, the request is allowed.';
   return 'Without rules, every request is allowed. The first rule changes this: from then on, a request that no rule allows is denied.';
 }
 
 /** All access rules in evaluation order. Each comes from a rule set or from the configuration. */
 export function Rules(): JSX.Element {
-  const { data, error, refetch } = useWholeList<RuleSetList>('/acl-rules');
+  const { data, error, refetch } = useWholeList<RuleSetList>('/authorization/rules');
   const sets = data?.items ?? [];
   const set: SetAll = (name, rules) => change(...ruleSetRequest({ name, rules: [...rules] })).finally(refetch);
   return (
     <>
       <p>The first matching rule applies. {data && describeDefault(data)}</p>
       <ErrorText error={error} />
-      <RuleTable configured={data?.configuredRules ?? []} sets={sets} onSet={set} />
+      <RuleTable configured={data?.rulesFromConfigFile ?? []} sets={sets} onSet={set} />
       <section>
         <h2>Add a rule</h2>
         <AddRule sets={sets} onSet={set} />

@@ -39,9 +39,9 @@ export function ApiTokens(): JSX.Element {
     <Confirm
       label="Revoke…"
       isPlain
-      preview={() => dryRun('DELETE', '/api-tokens/{name}', { name })}
+      preview={() => dryRun('DELETE', '/api-tokens/{id}', { id: name })}
       verb="Revoke the token"
-      act={() => change('DELETE', '/api-tokens/{name}', { name }).finally(refetch)}
+      act={() => change('DELETE', '/api-tokens/{id}', { id: name }).finally(refetch)}
       isDestructive
     />
   );

@@ -7,7 +7,11 @@ import { duration, formatInteger } from '../format.js';
 const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
   { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
   { name: 'State', cell: (row) => ('status' in row ? <BridgeState bridge={row} /> : <OrphanState queue={row} />) },
-  { name: 'Lag', cell: ({ lagMs }) => (lagMs < 1000 ? 'none' : duration(lagMs)) },
+  {
+    name: 'Lag',
+    cell: ({ oldestQueuedMessageAgeMs }) =>
+      oldestQueuedMessageAgeMs < 1000 ? 'none' : duration(oldestQueuedMessageAgeMs),
+  },
   { name: 'Rejected', isNumeric: true, cell: (row) => 'status' in row && formatInteger(row.rejectedMessageCount) },
   { name: 'Node', cell: ({ nodeId }) => nodeId },
 ];
@@ -30,7 +34,7 @@ function BridgeState({ bridge: { status, retryInMs = 0, lastError } }: { bridge:
   return (
     <div>
       <span class={`st${lastError === undefined ? '' : ' lost lost-t'}`}>
-        {status === 'retrying' ? retry : status === 'held' ? `configuration error, ${retry}` : status}
+        {status === 'retrying' ? retry : status === 'rejectedByTarget' ? `configuration error, ${retry}` : status}
       </span>
       {lastError !== undefined && (
         <div class="dim">

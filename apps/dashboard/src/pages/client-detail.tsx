@@ -59,7 +59,7 @@ function ClientSummary({ client }: { client: Client }): JSX.Element {
     <>
       <p>
         <State client={client} />
-        {client.deliveryState === 'dropping' && (
+        {client.deliveryState === 'droppingMessages' && (
           <>
             {' '}
             <a href={link('why', { client: client.clientId, topic: client.subscriptions[0]?.topicFilter })}>
@@ -93,11 +93,18 @@ const rateText = (rate: number | undefined): string | undefined =>
   rate === undefined ? undefined : rate === 0 ? 'idle' : `${formatCompact(rate)} per second`;
 
 function ClientFacts({ client }: { client: Client }): JSX.Element {
-  const { connected, protocolVersion, keepAliveSeconds, willMessage: will, queuedMessages, oldestQueuedAt } = client;
+  const {
+    connected,
+    protocolVersion,
+    keepAliveSeconds,
+    willMessage: will,
+    queuedMessages,
+    oldestQueuedMessageAt,
+  } = client;
   const age = (time: string | undefined): string => (time ? duration(nowMs.value - Date.parse(time)) : '');
   const since = age(connected ? client.connectedAt : client.disconnectedAt);
   const keepAlive = keepAliveSeconds ? `, keep alive ${keepAliveSeconds} s` : ', no keep alive';
-  const oldest = oldestQueuedAt ? `, the oldest is ${age(oldestQueuedAt)} old` : '';
+  const oldest = oldestQueuedMessageAt ? `, the oldest is ${age(oldestQueuedMessageAt)} old` : '';
   return (
     <Facts
       rows={[

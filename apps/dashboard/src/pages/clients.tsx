@@ -21,7 +21,7 @@ type Sorted = 'id' | 'publishedPerSecond' | 'deliveredPerSecond' | 'queuedMessag
 const SHOWN: readonly (readonly [Shown, string])[] = [
   ['all', 'All'],
   ['offline', 'Offline'],
-  ['dropping', 'Dropping messages'],
+  ['droppingMessages', 'Dropping messages'],
 ];
 
 const ROW = 32;
@@ -31,7 +31,7 @@ const REFRESH_MS = 3000;
 
 export function Clients(): JSX.Element {
   const id = route.value.query.get('id') ?? undefined;
-  const [shown, show] = enumParam<Shown>('show', ['all', 'offline', 'dropping']);
+  const [shown, show] = enumParam<Shown>('show', ['all', 'offline', 'droppingMessages']);
   const [sorted, sort] = enumParam<Sorted>('sort', [
     'id',
     'publishedPerSecond',

@@ -20,7 +20,7 @@ const REFRESH_MS = 5000;
 const STATUS_CLASSES = { healthy: 'st', lagging: 'st wait', disconnected: 'st lost', unreachable: 'st lost' } as const;
 
 export function Members(): JSX.Element | null {
-  const { data, error, refetch } = useWholeList<MemberList>('/members', REFRESH_MS);
+  const { data, error, refetch } = useWholeList<MemberList>('/cluster/members', REFRESH_MS);
   if (!data && !error) return null;
   const columns: Column<Member>[] = [
     { name: 'Member', cell: ({ nodeId }) => <b>node {nodeId}</b> },
@@ -37,7 +37,7 @@ export function Members(): JSX.Element | null {
     {
       name: 'Lag',
       isNumeric: true,
-      cell: ({ lagEntries: lag }) => (lag === undefined ? '–' : plural(lag, 'entry', 'entries')),
+      cell: ({ raftLogLagEntries: lag }) => (lag === undefined ? '–' : plural(lag, 'entry', 'entries')),
     },
   ];
   const transfer = ({ nodeId, role, status }: Member): JSX.Element | false =>
@@ -48,7 +48,7 @@ export function Members(): JSX.Element | null {
         isPlain
         question={`Node ${nodeId} will become the metadata leader. Clients stay connected.`}
         verb="Transfer leadership"
-        act={() => change('POST', '/members/transfer-leadership', { nodeId }).finally(refetch)}
+        act={() => change('POST', '/cluster/members/transfer-leadership', { nodeId }).finally(refetch)}
       />
     );
   if (hasRole('operate') && (data?.items.length ?? 0) > 1) columns.push({ cell: transfer });
@@ -82,8 +82,8 @@ const JOURNAL_COLUMNS: readonly Column<JournalNode>[] = [
   { name: 'Journal node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
   { name: 'State', cell: (node) => <JournalState node={node} /> },
   { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicaCount) },
-  { name: 'Shards written', isNumeric: true, cell: (node) => formatInteger(node.writtenShardCount) },
-  { name: 'Unreplicated shards', isNumeric: true, cell: (node) => formatInteger(node.unreplicatedShardCount) },
+  { name: 'Shards written', isNumeric: true, cell: (node) => formatInteger(node.shardsLedCount) },
+  { name: 'Unreplicated shards', isNumeric: true, cell: (node) => formatInteger(node.singleReplicaShardCount) },
 ];
 
 /** Renders nothing if no node runs the journal. */
@@ -104,7 +104,7 @@ export function Replication(): JSX.Element | null {
 function ReplicationSummary({ replication }: { replication: JournalReplication }): JSX.Element {
   const {
     replicationFactor: factor,
-    availableReplicas: available = factor,
+    minAvailableReplicas: available = factor,
     underReplicatedSegments: segments,
   } = replication;
   if (factor <= 1) return <p class="summary st off">Messages are not replicated: each is stored on one node.</p>;

@@ -24,7 +24,8 @@ const KINDS: readonly (readonly [Kind, string])[] = [
 
 const LABELS: Partial<Record<EventType, string>> = {
   disconnectedByBroker: 'closed',
-  takenOver: 'taken over',
+  sessionTakenOver: 'taken over',
+  sessionRewound: 'rewound',
   limitReached: 'limit',
   topicSilent: 'silent',
 };

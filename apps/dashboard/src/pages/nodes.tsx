@@ -57,7 +57,7 @@ export function Nodes(): JSX.Element {
 }
 
 function NodeLine({ row, canDrain }: { row: NodeSummary; canDrain: boolean }): JSX.Element {
-  const { nodeId, status, roles, connectedClients: clients, dataDiskUsageRatio: diskUsed, version } = row;
+  const { nodeId, status, roles, connectedClients: clients, fullestDiskUsageRatio: diskUsed, version } = row;
   return (
     <tr class={status === 'ready' || status === 'drained' ? '' : 'gone'}>
       <td>

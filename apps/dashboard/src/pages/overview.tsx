@@ -318,7 +318,7 @@ function NodeSummary({ state }: { state: State }): JSX.Element {
               </td>
               <td class="num">{node.connectedClients === undefined ? '–' : formatInteger(node.connectedClients)}</td>
               <td class="num">
-                {node.dataDiskUsageRatio === undefined ? '–' : `${Math.round(node.dataDiskUsageRatio * 100)} %`}
+                {node.fullestDiskUsageRatio === undefined ? '–' : `${Math.round(node.fullestDiskUsageRatio * 100)} %`}
               </td>
             </tr>
           ))}

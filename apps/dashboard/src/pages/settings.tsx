@@ -7,10 +7,10 @@ import { usePolling } from '../data/use-polling.js';
 
 /** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {
-  const { data, error, refetch } = usePolling<SettingList>('/settings');
+  const { data, error, refetch } = usePolling<SettingList>('/configs');
   const [status, setStatus] = useState('');
   const reload = async (): Promise<void> => {
-    setStatus(await change('POST', '/reload').catch((failed: Error) => failed.message));
+    setStatus(await change('POST', '/configs/reload').catch((failed: Error) => failed.message));
     refetch();
   };
   return (

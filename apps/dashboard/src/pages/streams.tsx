@@ -62,11 +62,11 @@ const columnsFor = (chosen: Stream | undefined): Column<Stream>[] => [
   { name: 'Size', isNumeric: true, cell: describeSize },
   { name: 'Oldest', cell: ({ oldestMessageAt }) => (oldestMessageAt ? ago(oldestMessageAt, nowMs.value) : '–') },
   { name: 'Retention', cell: describeRetention },
-  { name: 'Storage', cell: ({ store }) => store },
+  { name: 'Storage', cell: ({ storageType }) => storageType },
 ];
 
-function describeSize({ sizeBytes, sizeEstimated }: Stream): string {
-  return sizeBytes === undefined ? '–' : `${sizeEstimated ? 'about ' : ''}${bytes(sizeBytes)}`;
+function describeSize({ sizeBytes, sizeIsEstimated }: Stream): string {
+  return sizeBytes === undefined ? '–' : `${sizeIsEstimated ? 'about ' : ''}${bytes(sizeBytes)}`;
 }
 
 function describeRetention({ retentionSeconds, retentionBytes }: Stream): string {

@@ -47,7 +47,7 @@ function RunningTraces({ chosen }: { chosen: string | null }): JSX.Element {
     return 'The trace has started.';
   };
   const stop = async (id: string): Promise<void> => {
-    await change('DELETE', '/traces/{traceId}', { traceId: id });
+    await change('PUT', '/traces/{traceId}/stop', { traceId: id });
     refetch();
   };
   return (

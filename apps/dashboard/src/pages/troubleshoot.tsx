@@ -135,7 +135,7 @@ function DiagnosisView({ question }: { question: Query }): JSX.Element | null {
             {result.recentEvents.length > 0 ? (
               <EventLog events={result.recentEvents} />
             ) : (
-              <p>{nothingSince(result.eventsCompleteSince, checkedMs)}</p>
+              <p>{nothingSince(result.eventHistoryCompleteSince, checkedMs)}</p>
             )}
           </div>
         </section>

@@ -23,8 +23,8 @@ const SHOWN: readonly (readonly [Shown, string])[] = [
 
 const STATE_CLASSES = { watched: 'st', silent: 'st lost lost-t', learning: 'st off', forgotten: 'st off' } as const;
 
-const describeLimit = ({ limitSeconds, limitSource }: WatchedTopic): string =>
-  limitSeconds === undefined ? 'no limit' : `${exactDuration(limitSeconds)}, ${limitSource}`;
+const describeLimit = ({ maxSilenceSeconds, limitSource }: WatchedTopic): string =>
+  maxSilenceSeconds === undefined ? 'no limit' : `${exactDuration(maxSilenceSeconds)}, ${limitSource}`;
 
 const COLUMNS: readonly Column<WatchedTopic>[] = [
   {
@@ -41,9 +41,9 @@ const COLUMNS: readonly Column<WatchedTopic>[] = [
   { name: 'Last message', cell: ({ lastPublishedAt }) => lastPublishedAt && ago(lastPublishedAt, nowMs.value) },
 ];
 
-function describeRule({ topicFilter, excluded, limitSeconds }: WatchRule): string {
+function describeRule({ topicFilter, excluded, maxSilenceSeconds }: WatchRule): string {
   if (excluded) return `${topicFilter} (excluded)`;
-  return `${topicFilter} (${limitSeconds === undefined ? 'learned limits' : exactDuration(limitSeconds)})`;
+  return `${topicFilter} (${maxSilenceSeconds === undefined ? 'learned limits' : exactDuration(maxSilenceSeconds)})`;
 }
 
 /** All topics that the watching broker knows, with their limits. */
@@ -95,12 +95,12 @@ export function WatchedTopics(): JSX.Element {
 /** States on a topic's page whether it can raise an alarm. */
 export function WatchStatus({ topic }: { topic: string }): JSX.Element | null {
   const { data } = usePolling<WatchedTopicList>('/watched-topics', { topicFilter: topic || '$', limit: 1 });
-  const { state, limitSeconds = 0 } = data?.items.find((item) => item.topic === topic) ?? {};
+  const { state, maxSilenceSeconds = 0 } = data?.items.find((item) => item.topic === topic) ?? {};
   if (state !== 'watched') return null;
   return (
     <p class="dim after">
-      <a href={link('watch', { q: topic })}>Watched</a>: it raises an alarm after {exactDuration(limitSeconds)} without
-      a message.
+      <a href={link('watch', { q: topic })}>Watched</a>: it raises an alarm after {exactDuration(maxSilenceSeconds)}{' '}
+      without a message.
     </p>
   );
 }

@@ -32,7 +32,7 @@ const ROLES = [...USER_ROLES, 'none'] as const;
 const SCRAM = {
   enabled: { json: 'kept', note: '' },
   disabled: { json: 'none', note: ' (without SCRAM-SHA-256)' },
-  pending: {
+  enabledAfterNextLogin: {
     json: 'not yet',
     note: ' (SCRAM-SHA-256 is enabled by the next password authentication, or by "users add")',
   },

@@ -12,15 +12,21 @@ export const auditReloadCommands = (open: Open): AdminCommand[] => [
     typed: 'audit',
     about: `show the audit log: the last ${LISTED_MAX} changes made with the dashboard, the API or a command`,
     args: {},
-    flags: SERVER_FLAGS,
+    flags: {
+      ...SERVER_FLAGS,
+      'without-publishes': { type: 'boolean', describe: 'omit the messages that were published without --retain' },
+    },
     examples: [{ typed: 'audit', does: 'show changes to users, rules, bans and nodes, oldest first' }],
     run: async (flags) => {
       const { client, result, remark } = open(flags);
       const { listAuditEntries } = await import('../operations/audit-entries.js');
       const { toV1Change } = await import('../http-api/v1/access-control.js');
-      const { items } = await client.call(listAuditEntries, { limit: LISTED_MAX });
+      const { items } = await client.call(listAuditEntries, {
+        limit: LISTED_MAX,
+        includePublishes: !flags.withoutPublishes,
+      });
       const lines = items.map(
-        ({ createdAt, user, source, message }) => `${createdAt}  ${user}, from ${source}, ${message}`,
+        ({ createdAt, user, sourceHost, message }) => `${createdAt}  ${user}, from ${sourceHost}, ${message}`,
       );
       result(withV1Fields(items, items.map(toV1Change)), lines.reverse());
       if (items.length === 0) remark('the audit log is empty');

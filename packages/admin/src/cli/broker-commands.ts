@@ -126,11 +126,11 @@ async function remove(nodeId: number, { client, print, result }: CommandContext)
   let step = await onceOffline(nodeId, () => client.call(removeNode, { nodeId }), { print });
   const { removedFromMetadata } = step;
   if (removedFromMetadata) print(`node ${nodeId} is no longer a metadata member`);
-  const isJournalNode = step.remainingReplicas !== undefined;
+  const isJournalNode = step.replicasLeftToMove !== undefined;
   if (isJournalNode) print('if too few nodes remain for all replicas, start the replacement node now');
   let [least, sinceMs] = [Number.POSITIVE_INFINITY, clock.now()];
   while (!step.done) {
-    const { remainingReplicas: count = 0 } = step;
+    const { replicasLeftToMove: count = 0 } = step;
     if (count < least) {
       print(asLine(step.message));
       [least, sinceMs] = [count, clock.now()];

@@ -176,8 +176,16 @@ export function formatKickResult(clientId: string, found: Reports['clients'] | u
 }
 
 function formatClient(client: Client, state = `connected to node ${client.sessionNodeId}`): string[] {
-  const { protocolVersion, keepAliveSeconds, queuedMessages, oldestQueuedAt, sessionExpirySeconds: expiry } = client;
-  const oldest = oldestQueuedAt ? `, the oldest since ${new Date(oldestQueuedAt).toLocaleString('en-GB')}` : '';
+  const {
+    protocolVersion,
+    keepAliveSeconds,
+    queuedMessages,
+    oldestQueuedMessageAt,
+    sessionExpirySeconds: expiry,
+  } = client;
+  const oldest = oldestQueuedMessageAt
+    ? `, the oldest since ${new Date(oldestQueuedMessageAt).toLocaleString('en-GB')}`
+    : '';
   const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;
   const will = client.willMessage;
   const facts: readonly (readonly [string, string | undefined])[] = [

@@ -42,6 +42,9 @@ export const lossCommands = (open: Open): AdminCommand[] => [
 /** Adds the fields that the command has always printed. */
 function toJson(loss: DataLoss): object {
   const { type, startOffset: from, endOffset: to, endOffsetExact, details: why, message: say } = loss;
-  const kind = type === 'replicas' ? { end: endOffsetExact ? 'known' : 'unknown' } : { kind: type };
+  const kind =
+    type === 'lostReplicas'
+      ? { end: endOffsetExact ? 'known' : 'unknown' }
+      : { kind: type.replace('damaged', '').toLowerCase() };
   return { ...loss, ...kind, from, to, why, atMs: Date.parse(loss.detectedAt), say };
 }

@@ -53,9 +53,10 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
         const { listEvents } = await import('../operations/events.js');
         const { toV1Event } = await import('../http-api/v1/events.js');
         const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
-        const { items, completeSince } = page;
+        const { items, historyCompleteSince } = page;
         result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
-        const since = completeSince === undefined ? '' : ` since ${new Date(completeSince).toLocaleString('en-GB')}`;
+        const since =
+          historyCompleteSince === undefined ? '' : ` since ${new Date(historyCompleteSince).toLocaleString('en-GB')}`;
         if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
         for (const { nodeId, startedAt } of page.recentlyStartedNodes)
           remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);

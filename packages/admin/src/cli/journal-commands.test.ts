@@ -8,9 +8,9 @@ const describeDrained = (fields: Partial<JournalNode>) =>
     online: true,
     draining: true,
     segmentReplicaCount: 0,
-    writtenShardCount: 0,
-    unreplicatedShardCount: 0,
-    replicatedElsewhere: true,
+    shardsLedCount: 0,
+    singleReplicaShardCount: 0,
+    fullyReplicatedOnOtherNodes: true,
     obsoleteFileCount: 0,
     failedDisks: [],
     ...fields,
@@ -28,10 +28,10 @@ it('names the next step for a node that is no longer needed', () => {
   expect(describeDrained({ segmentReplicaCount: 4 })).toMatch(
     /^node 2 is drained: all its data is replicated elsewhere.* Stop it$/,
   );
-  expect(describeDrained({ segmentReplicaCount: 4, writtenShardCount: 1 })).toBe(
+  expect(describeDrained({ segmentReplicaCount: 4, shardsLedCount: 1 })).toBe(
     'node 2 is draining: 4 segments, writer of 1 shards',
   );
-  expect(describeDrained({ segmentReplicaCount: 4, writtenShardCount: 1, online: false })).toBe(
+  expect(describeDrained({ segmentReplicaCount: 4, shardsLedCount: 1, online: false })).toBe(
     'node 2 is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run `journal forget 2`',
   );
 });

@@ -75,9 +75,9 @@ const withAliases = (node: JournalNode): object => ({
   mode: node.draining ? 'drains' : 'serves',
   standing: node.online ? 'live' : 'gone',
   segments: node.segmentReplicaCount,
-  shards: node.writtenShardCount,
-  isSpare: node.replicatedElsewhere,
-  alone: node.unreplicatedShardCount,
+  shards: node.shardsLedCount,
+  isSpare: node.fullyReplicatedOnOtherNodes,
+  alone: node.singleReplicaShardCount,
   filesToRemove: node.obsoleteFileCount,
   deadDisks: node.failedDisks,
 });
@@ -89,22 +89,22 @@ export function describeNode(node: JournalNode): string {
     online,
     draining,
     segmentReplicaCount,
-    writtenShardCount,
-    replicatedElsewhere,
+    shardsLedCount,
+    fullyReplicatedOnOtherNodes,
     obsoleteFileCount,
     failedDisks,
   } = node;
-  const has = `${segmentReplicaCount} segments, writer of ${writtenShardCount} shards`;
-  if (draining && segmentReplicaCount + writtenShardCount === 0) {
+  const has = `${segmentReplicaCount} segments, writer of ${shardsLedCount} shards`;
+  if (draining && segmentReplicaCount + shardsLedCount === 0) {
     if (!online || obsoleteFileCount === 0) return `node ${nodeId} is drained: nothing is left`;
     // Files count as pending until they are deleted from all of the node's disks.
     if (failedDisks.length > 0)
       return `node ${nodeId} is drained: all its data is replicated elsewhere. Files remain in ${failedDisks.join(', ')}, where the disk has failed`;
     return `node ${nodeId} is draining: all its data is replicated elsewhere, and ${obsoleteFileCount} files remain to be deleted`;
   }
-  if (replicatedElsewhere && !online)
+  if (fullyReplicatedOnOtherNodes && !online)
     return `node ${nodeId} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`journal forget ${nodeId}\``;
-  if (replicatedElsewhere && draining && writtenShardCount === 0)
+  if (fullyReplicatedOnOtherNodes && draining && shardsLedCount === 0)
     return `node ${nodeId} is drained: all its data is replicated elsewhere, and no further node is available for its replicas. Stop it`;
   const status = draining ? 'is draining' : 'is active';
   return online ? `node ${nodeId} ${status}: ${has}` : `node ${nodeId} is offline: ${has}`;

@@ -87,11 +87,11 @@ export const memberCommands = (open: Open): AdminCommand[] => [
   }),
 ];
 
-const cellsOf = ({ nodeId, address, role, status, lagEntries, error }: Member): string[] => [
+const cellsOf = ({ nodeId, address, role, status, raftLogLagEntries, error }: Member): string[] => [
   String(nodeId),
   address,
   role,
-  String(lagEntries ?? '-'),
+  String(raftLogLagEntries ?? '-'),
   error === undefined ? status : `${status}: ${error}`,
 ];
 

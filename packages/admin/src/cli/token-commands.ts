@@ -66,7 +66,7 @@ export const tokenCommands = (open: Open): AdminCommand[] => [
     examples: [{ typed: 'tokens revoke deploy', does: 'also closes its event streams' }],
     run: async ({ name, ...flags }) => {
       const { client, result } = open(flags);
-      const output = await client.call((await operations()).revokeToken, { name });
+      const output = await client.call((await operations()).revokeToken, { id: name });
       return result(output, asLine(output.message));
     },
   }),

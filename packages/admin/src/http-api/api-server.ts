@@ -54,10 +54,10 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
       throw unavailable('The metadata has no quorum, so API tokens have only the role view.', 'See `members list`.');
     if (route.role !== undefined) checkRole(route.role, identity);
     if (route.isEventStream) endOnRevocation(response, identity);
-    await checkPathIsIntact(request, { route, segments }, { routes: version.routes, cluster: services.cluster });
-    const { input, isDryRun } = await version.readInput(route, segments, request);
     const caller = { ...(identity ?? ANONYMOUS), address };
     const invocation = { services, caller: { ...caller, name: identity?.issuer ?? caller.name } };
+    await checkPathIsIntact(request, { route, segments }, { routes: version.routes, invocation });
+    const { input, isDryRun } = await version.readInput(route, segments, request);
     const exchange: Exchange = {
       request,
       response,

@@ -57,9 +57,20 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
       'UNSUPPORTED_MEDIA_TYPE',
       'The body must be JSON, with the header content-type: application/json.',
     );
+  const text = decodeBody(await readBody(request), headers['content-type']);
+  checkStructure(text);
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new OperationError('INVALID_REQUEST', 'The body is not valid JSON.');
+  }
+}
+
+/** Errors: REQUEST_TOO_LARGE, INVALID_REQUEST. */
+export async function readBody(request: IncomingMessage): Promise<Buffer> {
   const tooLarge = () =>
     new OperationError('REQUEST_TOO_LARGE', `The body exceeds the limit of ${BODY_BYTES_MAX} bytes.`);
-  if (Number(headers['content-length']) > BODY_BYTES_MAX) throw tooLarge();
+  if (Number(request.headers['content-length']) > BODY_BYTES_MAX) throw tooLarge();
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
@@ -73,13 +84,7 @@ export async function jsonBody(request: IncomingMessage): Promise<unknown> {
     throw new OperationError('INVALID_REQUEST', 'The body is incomplete.'); // the client disconnected or timed out
   }
   if (bytes > BODY_BYTES_MAX) throw tooLarge();
-  const text = decodeBody(Buffer.concat(chunks), headers['content-type']);
-  checkStructure(text);
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new OperationError('INVALID_REQUEST', 'The body is not valid JSON.');
-  }
+  return Buffer.concat(chunks);
 }
 
 /** The header's charset applies only if the body is not valid UTF-8, because libraries often declare the wrong one. */

@@ -20,7 +20,7 @@ export const listRuleSets = defineOperation({
   name: 'listRuleSets',
   summary: 'Lists access rules in evaluation order',
   method: 'GET',
-  path: '/acl-rules',
+  path: '/authorization/rules',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject(WHOLE_PAGE),
@@ -34,9 +34,9 @@ export const listRuleSets = defineOperation({
     const decision = defaultDecision(acl, sets);
     return {
       ...pageOf(sets, page, (set) => set.name),
-      configuredRules: [...acl.rules],
-      defaultDecision: decision,
-      firstRuleDeniesByDefault: decision === 'allow' && acl.default === 'deny-with-rules',
+      rulesFromConfigFile: [...acl.rules],
+      decisionIfNoRuleMatches: decision,
+      deniesOnceAnyRuleExists: decision === 'allow' && acl.default === 'deny-with-rules',
     };
   },
 });
@@ -45,7 +45,7 @@ const getRuleSet = defineOperation({
   name: 'getRuleSet',
   summary: 'Returns a set of access rules',
   method: 'GET',
-  path: '/acl-rules/{name}',
+  path: '/authorization/rules/{name}',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject({ name }),
@@ -63,7 +63,7 @@ export const setRuleSet = defineOperation({
   name: 'setRuleSet',
   summary: 'Adds or replaces a set of access rules',
   method: 'PUT',
-  path: '/acl-rules/{name}',
+  path: '/authorization/rules/{name}',
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({
@@ -87,11 +87,25 @@ export const setRuleSet = defineOperation({
   audit: (set) => `set the rule set ${set.name}: ${set.rules.length === 0 ? 'none' : set.rules.join('; ')}`,
 });
 
+const createRuleSet = defineOperation({
+  ...setRuleSet,
+  name: 'createRuleSet',
+  summary: 'Adds a set of access rules',
+  method: 'POST',
+  path: '/authorization/rules',
+  status: 201,
+  run: async (set, context) => {
+    if (!(await new AccessStore(await context.meta()).rules()).some((one) => one.name === set.name))
+      return setRuleSet.run(set, context);
+    throw new OperationError('CONFLICT', `Rule set ${set.name} exists.`, { hint: 'To replace it, use PUT.' });
+  },
+});
+
 export const deleteRuleSet = defineOperation({
   name: 'deleteRuleSet',
   summary: 'Removes a set of access rules',
   method: 'DELETE',
-  path: '/acl-rules/{name}',
+  path: '/authorization/rules/{name}',
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({ name }),
@@ -148,4 +162,4 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
   };
 }
 
-export const accessRuleOperations = [listRuleSets, getRuleSet, setRuleSet, deleteRuleSet];
+export const accessRuleOperations = [listRuleSets, createRuleSet, getRuleSet, setRuleSet, deleteRuleSet];

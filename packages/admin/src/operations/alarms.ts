@@ -21,7 +21,7 @@ export function alarmsOf(
   reports: readonly NodeReport[],
   underReplicatedSegments = 0,
 ): Alarm[] {
-  const full = nodes.filter(({ dataDiskUsageRatio = 0 }) => dataDiskUsageRatio > FULL);
+  const full = nodes.filter(({ fullestDiskUsageRatio = 0 }) => fullestDiskUsageRatio > FULL);
   const dropping = reports.flatMap((one) => one.losing ?? []).sort((one, other) => other.count - one.count);
   return [
     ...failingNodes(nodes, reports),
@@ -98,10 +98,10 @@ function pendingStreamChange(reports: readonly NodeReport[]): Alarm[] {
   ];
 }
 
-const diskFull = ({ nodeId: node, dataDiskUsageRatio = 0 }: NodeSummary): Alarm => ({
+const diskFull = ({ nodeId: node, fullestDiskUsageRatio = 0 }: NodeSummary): Alarm => ({
   id: `node-${node}-disk`,
   severity: 'warning',
-  message: `The disk of node ${node} is ${Math.floor(100 * dataDiskUsageRatio)} % full`,
+  message: `The disk of node ${node} is ${Math.floor(100 * fullestDiskUsageRatio)} % full`,
   details: 'A node with a full disk rejects messages that must be stored.',
   recommendations: [{ message: 'Free disk space, or shorten the retention period. See docs/disks.md.' }],
 });

@@ -12,16 +12,23 @@ export const listAuditEntries = defineOperation({
   path: '/audit',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject(PAGE),
+  input: z.strictObject({
+    includePublishes: z
+      .boolean()
+      .default(true)
+      .describe('False omits the messages that were published without `retain`.'),
+    ...PAGE,
+  }),
   output: AuditEntryList,
-  run: async ({ limit, cursor }, { meta, clock }) => {
-    const changes = await new AuditLog(await meta(), clock).newest(limit + 1, decodeCursor(cursor));
+  run: async ({ includePublishes, limit, cursor }, { meta, clock }) => {
+    const kinds = includePublishes ? undefined : (['change'] as const);
+    const changes = await new AuditLog(await meta(), clock).newest(limit + 1, decodeCursor(cursor), kinds);
     const last = changes.length > limit ? changes[limit - 1] : undefined;
     const items = changes.slice(0, limit).map(({ id, atMs, who, from, what }) => ({
       id,
       createdAt: toTimestamp(atMs),
       user: who,
-      source: from,
+      sourceHost: from,
       message: what,
     }));
     return { items, nextCursor: last && encodeCursor(last.id) };

@@ -1,5 +1,5 @@
 import { loadClockSteps } from '@robustmq/meta-raft/client';
-import { BanStore, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
+import { BanStore, isBridge, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { ALL_ITEMS, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { Ban, BanList, CreatedBan, Result } from '../api-schemas/v2/index.js';
@@ -84,7 +84,8 @@ export const createBan = defineOperation({
     const ban = { kind, value, reason, untilMs };
     await store.add(ban).catch(asInvalidField('value'));
     const message = `The ${kind} ${value} is banned on all nodes. Matching clients are disconnected.`;
-    return { ...toBan(ban), message, warnings: presentWarnings([nameWarning(value)]) };
+    const exempt = kind === 'client' && isBridge(value) ? 'a bridge is exempt from bans' : undefined;
+    return { ...toBan(ban), message, warnings: presentWarnings([exempt, nameWarning(value)]) };
   },
   audit: ({ kind, value }) => `banned the ${kind} ${value}`,
 });

@@ -14,13 +14,21 @@ const name = z.string().max(256);
 const OfBridge = z.strictObject({ name: name.describe('The name in the configuration: `[bridges.NAME]`.') });
 const formerName = name.describe('The former name of the bridge.');
 
+/** The status of a bridge, by the name that nodes exchange. */
+const BRIDGE_STATUS = {
+  connecting: 'connecting',
+  connected: 'connected',
+  waiting: 'retrying',
+  held: 'rejectedByTarget',
+} as const;
+
 export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number): Bridge => ({
   name: bridge.name,
   nodeId,
-  status: bridge.state === 'waiting' ? 'retrying' : bridge.state,
+  status: BRIDGE_STATUS[bridge.state],
   retryInMs: bridge.nextMs,
   lastError: bridge.why,
-  lagMs: bridge.behindMs,
+  oldestQueuedMessageAgeMs: bridge.behindMs,
   rejectedMessageCount: bridge.refused,
 });
 
@@ -29,10 +37,10 @@ export const toOrphanedQueue = (queue: ReturnType<typeof clusterOrphans>[number]
   nodeId: queue.node,
   topicFilters: queue.filters,
   queuedMessages: queue.queued,
-  lagMs: queue.behindMs,
+  oldestQueuedMessageAgeMs: queue.behindMs,
   deadLetters: queue.deadLetters,
-  growing: queue.isGrowing,
-  assignedTo: queue.deliveredBy,
+  stillReceivingMessages: queue.isGrowing,
+  deliveredByBridge: queue.deliveredBy,
   message: queue.say,
 });
 

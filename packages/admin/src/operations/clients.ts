@@ -1,3 +1,4 @@
+import { isBridge } from '@robustmq/mqtt-broker/access';
 import type { MissingNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { clientId, nodeId, PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -13,11 +14,13 @@ import {
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { deleteBridgeQueue } from './bridges.js';
 import { findEvents } from './events.js';
-import { type Context, defineOperation } from './operation.js';
+import { type Caller, type Context, defineOperation } from './operation.js';
 import { invalidField, OperationError } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
+import { checkRole } from './run-operation.js';
 import { addKickBan, KICK_MS } from './temporary-kick-ban.js';
 
 const RECENT_EVENTS_MAX = 20;
@@ -25,8 +28,18 @@ const RECENT_EVENTS_MAX = 20;
 const NEVER = 0xffff_ffff;
 
 /** The state of a client, by the name that nodes exchange. */
-export const CLIENT_STATES = { now: 'healthy', slow: 'slow', losing: 'dropping', away: 'offline' } as const;
-export const PEER_STATES = { healthy: 'now', slow: 'slow', dropping: 'losing', offline: 'away' } as const;
+export const CLIENT_STATES = {
+  now: 'caughtUp',
+  slow: 'backlogged',
+  losing: 'droppingMessages',
+  away: 'offline',
+} as const;
+export const PEER_STATES = {
+  caughtUp: 'now',
+  backlogged: 'slow',
+  droppingMessages: 'losing',
+  offline: 'away',
+} as const;
 const PEER_ORDERS = { publishedPerSecond: 'in', deliveredPerSecond: 'out', queuedMessages: 'waiting' } as const;
 
 export const listClients = defineOperation({
@@ -91,7 +104,7 @@ export const getClient = defineOperation({
       ...toSummary(client, node),
       keepAliveSeconds: keepAliveS,
       sessionExpirySeconds: expirySeconds === NEVER ? null : expirySeconds,
-      oldestQueuedAt: toTimestamp(oldestMs),
+      oldestQueuedMessageAt: toTimestamp(oldestMs),
       subscriptions: subscriptions.map(({ filter, qos, noLocal }) => ({ topicFilter: filter, qos, noLocal })),
       willMessage: will && { ...will, payload: caller.role === 'view' ? undefined : fromPeerPayload(will.payload) },
       recentEvents: events.items,
@@ -153,14 +166,16 @@ const getSession = defineOperation({
 
 export const deleteSession = defineOperation({
   name: 'deleteSession',
-  summary: 'Deletes the session of a client, with its subscriptions and queued messages',
+  summary:
+    'Deletes the session of a client, with its subscriptions and queued messages; that of a bridge requires admin',
   method: 'DELETE',
   path: '/sessions/{clientId}',
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ clientId }),
   output: Result,
-  preview: async ({ clientId: id }, { cluster }) => {
+  preview: async ({ clientId: id }, { cluster, caller }) => {
+    checkMayDelete(id, caller);
     const { state, subscriptions, waiting } = (await requireClient(cluster, id)).client;
     const contents = `${plural(subscriptions.length, 'subscription')} and ${plural(waiting, 'queued message')}`;
     return {
@@ -168,11 +183,19 @@ export const deleteSession = defineOperation({
       wouldDelete: { sessions: 1, subscriptions: subscriptions.length, queuedMessages: waiting },
     };
   },
-  run: ({ clientId: id }, context) => endClient(id, 'session', context),
+  run: async ({ clientId: id }, context) => {
+    checkMayDelete(id, context.caller);
+    return endClient(id, 'session', context);
+  },
   audit: ({ clientId: id }) => `deleted the session of the client ${id}`,
 });
 
 export const clientOperations = [listClients, getClient, disconnectClient, listSessions, getSession, deleteSession];
+
+/** The session of a bridge is its queue. Errors: PERMISSION_DENIED. */
+function checkMayDelete(id: string, caller: Caller): void {
+  if (isBridge(id)) checkRole(deleteBridgeQueue.role, caller);
+}
 
 /** Errors: CLIENT_NOT_FOUND, NODE_UNAVAILABLE. */
 async function endClient(id: string, what: 'connection' | 'session', context: Context<'cluster'>): Promise<Result> {

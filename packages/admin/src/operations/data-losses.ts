@@ -33,7 +33,7 @@ export const confirmLosses = defineOperation({
   output: ConfirmedLosses,
   preview: async (_input, context) => {
     const losses = await allLosses(context);
-    const damagedSessions = losses.filter(({ type }) => type === 'session').length;
+    const damagedSessions = losses.filter(({ type }) => type === 'damagedSession').length;
     const copies =
       damagedSessions === 0 ? '' : `, and the saved records of ${plural(damagedSessions, 'damaged session')} deleted`;
     return {
@@ -56,8 +56,10 @@ async function allLosses({ meta, clock }: Context<'metadata'>): Promise<DataLoss
   return [...damaged.map(fromDamage), ...(await lostRanges(await meta())).map(fromLostRange)];
 }
 
+const DAMAGE_TYPES = { messages: 'damagedMessages', session: 'damagedSession', metadata: 'damagedMetadata' } as const;
+
 function fromDamage(loss: Loss): DataLoss {
-  const { kind: type, why: details } = loss;
+  const [type, details] = [DAMAGE_TYPES[loss.kind], loss.why];
   const detectedAt = toTimestamp(loss.atMs);
   const found = `found ${detectedAt}${details === undefined ? '' : `: ${details}`}`;
   if (loss.kind === 'metadata') return { type, detectedAt, details, message: `the latest metadata changes, ${found}` };
@@ -80,7 +82,7 @@ function fromLostRange({ shard, from, to, end, atMs }: LostRange): DataLoss {
   const detectedAt = toTimestamp(atMs);
   const range = `records of ${shard} from offset ${from} ${end === 'known' ? `to ${to - 1}` : 'on'}`;
   return {
-    type: 'replicas',
+    type: 'lostReplicas',
     detectedAt,
     shard,
     startOffset: from,

@@ -86,7 +86,7 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
     checks,
     recommendations: recommendations.map((one) => withProgramName(program, one)),
     recentEvents: events.sort((a, b) => b.lastOccurredAt.localeCompare(a.lastOccurredAt)).slice(0, EVENTS_MAX),
-    eventsCompleteSince: ofClient?.completeSince ?? ofTopic?.completeSince,
+    eventHistoryCompleteSince: ofClient?.historyCompleteSince ?? ofTopic?.historyCompleteSince,
     unreachableNodes: [...new Map(unreachable.flat().map((one) => [one.nodeId, one])).values()],
   };
 }

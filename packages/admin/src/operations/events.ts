@@ -14,12 +14,12 @@ export const EVENT_TYPES: Readonly<Record<EventKind, EventType>> = {
   connected: 'connected',
   left: 'disconnected',
   closed: 'disconnectedByBroker',
-  'taken over': 'takenOver',
+  'taken over': 'sessionTakenOver',
   refused: 'refused',
   dropped: 'dropped',
   limit: 'limitReached',
   silent: 'topicSilent',
-  rewound: 'rewound',
+  rewound: 'sessionRewound',
 };
 
 export const kindOf = (type: EventType | undefined): EventKind | undefined =>
@@ -82,7 +82,7 @@ export async function findEvents(
   const completeSinceMs = Math.max(...answers.map((response) => response.completeSinceMs ?? Number.NaN));
   return {
     items: newest.map(({ node, event }) => toBrokerEvent(event, node)),
-    completeSince: Number.isFinite(completeSinceMs) ? toTimestamp(completeSinceMs) : undefined,
+    historyCompleteSince: Number.isFinite(completeSinceMs) ? toTimestamp(completeSinceMs) : undefined,
     recentlyStartedNodes: answers.flatMap(({ node, sinceMs = 0 }) =>
       sinceMs > oldestMs ? [{ nodeId: node, startedAt: toTimestamp(sinceMs) }] : [],
     ),

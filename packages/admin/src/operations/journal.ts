@@ -27,9 +27,9 @@ const toJournalNode = (holdings: JournalNodeHoldings): JournalNode => ({
   online: holdings.standing === 'live',
   draining: holdings.mode === 'drains',
   segmentReplicaCount: holdings.segments,
-  writtenShardCount: holdings.shards,
-  unreplicatedShardCount: holdings.alone,
-  replicatedElsewhere: holdings.isSpare,
+  shardsLedCount: holdings.shards,
+  singleReplicaShardCount: holdings.alone,
+  fullyReplicatedOnOtherNodes: holdings.isSpare,
   obsoleteFileCount: holdings.filesToRemove,
   failedDisks: [...holdings.deadDisks],
 });
@@ -78,7 +78,7 @@ const getJournalReplication = defineOperation({
     const count = await countReplicas(await meta(), AbortSignal.timeout(REPLICA_COUNT_MS_MAX), mostMissingFirst);
     return {
       replicationFactor: await mostCopiesOfShards(await meta()),
-      availableReplicas: count?.least,
+      minAvailableReplicas: count?.least,
       underReplicatedSegments: node.facts.clusterHealth?.underReplicatedSegments ?? 0,
     };
   },

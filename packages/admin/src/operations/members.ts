@@ -43,7 +43,7 @@ function toMember(member: MemberStatus, status: MembershipStatus): Member {
     address,
     role: id === status.leader ? 'leader' : role,
     status: quorum.stateOf(member, status),
-    lagEntries: progress?.lag,
+    raftLogLagEntries: progress?.lag,
     error,
   };
 }
@@ -52,13 +52,14 @@ export const listMembers = defineOperation({
   name: 'listMembers',
   summary: 'Lists the metadata members with the leader, the quorum and their lag',
   method: 'GET',
-  path: '/members',
+  path: '/cluster/members',
   role: 'view',
   needs: 'metadata',
   input: z.strictObject(PAGE),
   output: MemberList,
   run: async (page, context) => {
-    if (context.config().meta.backend === 'etcd') return { items: [], backend: 'etcd' as const, message: IN_ETCD };
+    if (context.config().meta.backend === 'etcd')
+      return { items: [], metadataBackend: 'etcd' as const, message: IN_ETCD };
     const { status } = await readMembership(context);
     const members = status.members.map((member) => toMember(member, status));
     const voters = quorum.votersOf(status).length;
@@ -68,15 +69,15 @@ export const listMembers = defineOperation({
     const refusal = quorum.checkLeader(status);
     return {
       ...pageOf(members, page, (member) => member.nodeId),
-      backend: 'embedded' as const,
+      metadataBackend: 'embedded' as const,
       leaderNodeId: status.leader,
-      term: status.term,
+      raftTerm: status.term,
       quorum: {
         available: refusal === undefined,
         voterCount: voters,
         requiredVoterCount,
         healthyVoterCount: tolerance + requiredVoterCount,
-        failureTolerance: Math.max(0, tolerance),
+        toleratedVoterFailures: Math.max(0, tolerance),
       },
       message: refusal
         ? `${refusal.reason} ${refusal.advice}`
@@ -89,7 +90,7 @@ const getMember = defineOperation({
   name: 'getMember',
   summary: 'Returns a metadata member',
   method: 'GET',
-  path: '/members/{nodeId}',
+  path: '/cluster/members/{nodeId}',
   role: 'view',
   needs: 'metadata',
   input: z.strictObject({ nodeId }),
@@ -107,7 +108,7 @@ export const addMember = defineOperation({
   name: 'addMember',
   summary: 'Adds a metadata member as a learner; it becomes a voter once it runs and has caught up',
   method: 'POST',
-  path: '/members',
+  path: '/cluster/members',
   status: 201,
   role: 'admin',
   needs: 'metadata',
@@ -137,7 +138,7 @@ export const updateMember = defineOperation({
   name: 'updateMember',
   summary: 'Changes the address of a metadata member',
   method: 'PATCH',
-  path: '/members/{nodeId}',
+  path: '/cluster/members/{nodeId}',
   role: 'admin',
   needs: 'metadata',
   input: MemberAddress,
@@ -164,7 +165,7 @@ export const removeMember = defineOperation({
   name: 'removeMember',
   summary: 'Removes a metadata member for good, which also stops its process',
   method: 'DELETE',
-  path: '/members/{nodeId}',
+  path: '/cluster/members/{nodeId}',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject({ nodeId }),
@@ -210,7 +211,7 @@ export const transferLeadership = defineOperation({
   name: 'transferLeadership',
   summary: 'Makes another voter the leader of the metadata',
   method: 'POST',
-  path: '/members/transfer-leadership',
+  path: '/cluster/members/transfer-leadership',
   role: 'operate',
   needs: 'metadata',
   input: z.strictObject({ nodeId: nodeId.optional().describe('By default, the healthy voter with the least lag.') }),
@@ -238,7 +239,7 @@ export const getSnapshot = defineOperation({
   name: 'getSnapshot',
   summary: 'Downloads a snapshot of the metadata for `restore`; it contains password hashes, but no messages',
   method: 'GET',
-  path: '/snapshot',
+  path: '/cluster/snapshot',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject({}),

@@ -137,9 +137,9 @@ const DROP_OUTCOMES: ReadonlySet<DeliveryOutcome> = new Set(['queue full', 'slow
 function deliveryStateOf(received: QueryResult<'flow'>['receivers']) {
   const queuedMessages = Math.max(0, ...received.map(({ waiting }) => waiting));
   const outcomes = new Set(received.map(({ fate }) => fate));
-  let state: ClientState = outcomes.has('behind') ? 'slow' : 'healthy';
+  let state: ClientState = outcomes.has('behind') ? 'backlogged' : 'caughtUp';
   if (outcomes.has('away') || outcomes.has('not kept')) state = 'offline';
-  if ([...outcomes].some((outcome) => DROP_OUTCOMES.has(outcome))) state = 'dropping';
+  if ([...outcomes].some((outcome) => DROP_OUTCOMES.has(outcome))) state = 'droppingMessages';
   return {
     deliveryState: state,
     queuedMessages,

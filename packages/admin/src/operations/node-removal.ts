@@ -45,21 +45,21 @@ export const removeNode = defineOperation({
     const meta = await context.meta();
     const removedFromMetadata = leader !== undefined && (await removeMember(node, leader, context)) === 'removed';
     if (removedFromMetadata) await context.audit(`removed node ${node} from the metadata members`);
-    const remainingReplicas = journal && journal.segments + journal.shards;
+    const replicasLeftToMove = journal && journal.segments + journal.shards;
     if (journal?.mode === 'serves') {
       await setJournalNodeMode(meta, node, 'drains');
       await context.audit(`drained the journal of node ${node}, to remove that node`);
     }
-    if (remainingReplicas) {
-      const message = `Re-replicating the data of node ${node}: ${remainingReplicas} replicas remaining.`;
-      return { message, done: false, removedFromMetadata, remainingReplicas };
+    if (replicasLeftToMove) {
+      const message = `Re-replicating the data of node ${node}: ${replicasLeftToMove} replicas remaining.`;
+      return { message, done: false, removedFromMetadata, replicasLeftToMove };
     }
     if ((await forgetJournalNode(meta, node)) === 'is live')
       throw new OperationError('CONFLICT', `Node ${node} is running in the journal: stop it first.`);
     if (!(await forgetNode(meta, node)) && !leader && !journal)
       throw new OperationError('NOT_FOUND', `Node ${node} not found; see \`brokers list\`.`);
     const message = `Node ${node} is removed. Its id cannot be reused.`;
-    return { message, done: true, removedFromMetadata, remainingReplicas };
+    return { message, done: true, removedFromMetadata, replicasLeftToMove };
   },
   audit: (input, { done }) => (done ? `removed node ${input.nodeId}` : undefined),
 });

@@ -107,8 +107,8 @@ const describe = (nodes: Rebalancing['nodes']): string =>
 async function sendOrder(node: number, order: BrokerOrder, { cluster }: Context<'cluster'>): Promise<void> {
   await cluster.change(node, order).catch((error: unknown) => {
     if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
-    const code = error.message.endsWith('not found') ? 'NOT_FOUND' : 'CONFLICT';
-    throw new OperationError(code, `Node ${node}: ${error.message}.`);
+    if (error.message.endsWith('not found')) throw new OperationError('NOT_FOUND', `Node ${node} not found.`);
+    throw new OperationError('CONFLICT', `Node ${node}: ${error.message}.`);
   });
 }
 
@@ -134,7 +134,7 @@ export const listSettings = defineOperation({
   name: 'listSettings',
   summary: 'Lists the settings of the responding node',
   method: 'GET',
-  path: '/settings',
+  path: '/configs',
   role: 'admin',
   needs: 'node',
   input: z.strictObject({}),

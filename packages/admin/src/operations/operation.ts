@@ -9,6 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { type Method, Preview, type Role } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { AuditKind } from './audit-log.js';
 
 export interface Caller {
   /** The name for the audit log: a user, an API token, or the system user of a command. */
@@ -50,7 +51,7 @@ export type Services<Level extends Needs> = {
 export type Context<Level extends Needs> = Services<Level> & {
   readonly caller: Caller;
   /** Writes an audit entry at once, for an effect that may be interrupted or that ends the process. */
-  readonly audit: (what: string) => Promise<void>;
+  readonly audit: (what: string, kind?: AuditKind) => Promise<void>;
 };
 
 /** The output of an operation that returns a file. */

@@ -1,6 +1,14 @@
 // The state of the whole cluster, available from any node.
 
-import { addressesOf, describeClients, listenersOf, localAddress, offlineVoters } from '@robustmq/roles';
+import {
+  addressesOf,
+  describeClients,
+  listenersOf,
+  localAddress,
+  type Node,
+  offlineVoters,
+  runningBroker,
+} from '@robustmq/roles';
 import * as z from 'zod';
 import type { BackupReport } from '../api-schemas/index.js';
 import { PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -9,10 +17,12 @@ import {
   AlarmList,
   type BackupStatus,
   CurrentMetrics,
+  ListenerList,
   type Metrics,
   MetricsHistory,
   type NodeSummary,
   Overview,
+  Stats,
 } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
@@ -61,10 +71,51 @@ const getMetrics = defineOperation({
   input: z.strictObject({}),
   output: CurrentMetrics,
   run: async (_, context) => {
-    const { metrics, offlineSessions, unreachableNodes } = await currentOverview(context);
-    return { ...metrics, offlineSessions, unreachableNodes };
+    const { metrics, unreachableNodes } = await currentOverview(context);
+    return { ...metrics, unreachableNodes };
   },
 });
+
+const getStats = defineOperation({
+  name: 'getStats',
+  summary: 'Counts the clients, sessions, retained messages and nodes of the cluster',
+  method: 'GET',
+  path: '/stats',
+  role: 'view',
+  needs: 'node',
+  input: z.strictObject({}),
+  output: Stats,
+  run: async (_, context) => {
+    const { metrics, offlineSessions, nodes, unreachableNodes } = await currentOverview(context);
+    const retained = await runningBroker(context.node)?.insight.retained.list({ filter: '#', limit: 1 });
+    return {
+      connectedClients: metrics.connectedClients ?? 0,
+      offlineSessions,
+      retainedMessages: retained?.total,
+      readyNodes: nodes.filter(({ status }) => status === 'ready').length,
+      totalNodes: nodes.length,
+      unreachableNodes,
+    };
+  },
+});
+
+const listListeners = defineOperation({
+  name: 'listListeners',
+  summary: 'Lists the MQTT listeners of the responding node',
+  method: 'GET',
+  path: '/listeners',
+  role: 'view',
+  needs: 'node',
+  input: z.strictObject({}),
+  output: ListenerList,
+  run: async (_, { node }) => ({ respondingNodeId: node.config.node_id, items: mqttListeners(node) }),
+});
+
+const mqttListeners = (node: Node) =>
+  listenersOf({ config: node.config, addresses: addressesOf(node) }).map(({ scheme, address, path }) => ({
+    protocol: scheme,
+    url: `${scheme}://${localAddress(address)}${path}`,
+  }));
 
 const UNKNOWN: Metrics = {
   connectedClients: null,
@@ -111,7 +162,7 @@ export const getMetricsHistory = defineOperation({
   },
 });
 
-export const overviewOperations = [getOverview, listAlarms, getMetrics, getMetricsHistory];
+export const overviewOperations = [getOverview, listAlarms, getStats, listListeners, getMetrics, getMetricsHistory];
 
 type NodeResponse = QueryResult<'node'> & { readonly node: number };
 
@@ -137,9 +188,7 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
     clusterName: config.cluster_name,
     respondingNodeId: config.node_id,
     measuredAt: toTimestamp(clock.wallTime()),
-    listeners: listenersOf({ config, addresses: addressesOf(node) }).map(
-      ({ scheme, address, path }) => `${scheme}://${localAddress(address)}${path}`,
-    ),
+    listeners: mqttListeners(node).map(({ url }) => url),
     authenticationPolicy: describeClients(config),
     alarms: alarms.map((alarm) => ({
       ...alarm,
@@ -195,7 +244,7 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
       roles,
       version,
       connectedClients: clients,
-      dataDiskUsageRatio: diskUsed,
+      fullestDiskUsageRatio: diskUsed,
     });
   const { voters = [], learners = [] } = metadata ?? {};
   const metadataRoleOf = (id: number): NodeSummary['metadataRole'] => {

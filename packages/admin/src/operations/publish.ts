@@ -1,4 +1,5 @@
 import { MqttError } from '@robustmq/mqtt-broker';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { isBase64 } from '../api-schemas/publish.js';
 import { HALF_CHARACTER, isWellFormed, qos, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -70,17 +71,25 @@ export const publish = defineOperation({
     const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
     return {
       message: describePublish(counts, { topic, isRetained: retain && payload.length > 0, deletion }),
+      warnings: retain ? undefined : await auditPublish(input, context),
       ...counts,
       subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
       unreachableNodes: toUnreachableNodes(missing),
     };
   },
-  // Other messages are traffic: a script that publishes would soon evict every change from the audit log.
   audit: (input) =>
     input.retain
       ? `${bytesOf(input).length === 0 ? 'removed' : 'set'} the retained message of ${input.topic}`
       : undefined,
 });
+
+/** Returns a failure as a warning, because a caller that retries would publish the message twice. */
+function auditPublish(input: PublishRequest, { audit }: Context<'node'>): Promise<string[] | undefined> {
+  return audit(`published ${plural(bytesOf(input).length, 'byte')} to ${input.topic}`, 'publish').then(
+    () => undefined,
+    (error: unknown) => [`the message is not in the audit log: ${errorMessage(error)}`],
+  );
+}
 
 /** Returns the effect of an empty retained message, or undefined for any other message. */
 async function deletionOf(input: PublishRequest, { cluster }: Context<'cluster'>) {

@@ -3,7 +3,7 @@
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { z } from 'zod';
 import { Role } from '../api-schemas/v2/index.js';
-import { AuditLog } from './audit-log.js';
+import { type AuditKind, AuditLog } from './audit-log.js';
 import type { Caller, Context, Needs, Operation, Services } from './operation.js';
 import { invalidField, invalidInput, OperationError } from './operation-error.js';
 
@@ -46,15 +46,16 @@ export async function previewOperation<Of extends Operation>(
 const contextOf = (invocation: Invocation<Needs>): Context<Needs> => ({
   ...invocation.services,
   caller: invocation.caller,
-  audit: (what) => writeAuditEntry(what, invocation),
+  audit: (what, kind) => writeAuditEntry(what, invocation, kind),
 });
 
 /** Errors: UNAVAILABLE; MetaError. */
 async function writeAuditEntry(
   what: string,
   { services, caller }: { readonly services: Services<'metadata'>; readonly caller: Caller },
+  kind?: AuditKind,
 ): Promise<void> {
-  await new AuditLog(await services.meta(), services.clock).add({ who: caller.name, from: caller.address, what });
+  await new AuditLog(await services.meta(), services.clock).add({ who: caller.name, from: caller.address, what }, kind);
 }
 
 /** Errors: INVALID_REQUEST. */

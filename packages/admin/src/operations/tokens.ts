@@ -3,9 +3,9 @@ import {
   ALL_ITEMS,
   HALF_CHARACTER,
   isWellFormed,
-  PAGE,
   timeInput,
   toTimestamp,
+  WHOLE_PAGE,
 } from '../api-schemas/v2/common-fields.js';
 import { ApiToken, ApiTokenList, CreatedApiToken, Result, Role } from '../api-schemas/v2/index.js';
 import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
@@ -20,7 +20,10 @@ const name = z
   .refine(isWellFormed, HALF_CHARACTER)
   .describe('The audit log shows it as `token:NAME`.');
 
+const ById = z.strictObject({ id: name.describe('The id of the token, which is its name.') });
+
 const toApiToken = (token: Omit<StoredToken, 'hash'>, nowMs: number): ApiToken => ({
+  id: token.name,
   name: token.name,
   role: token.role,
   createdAt: toTimestamp(token.createdMs),
@@ -36,7 +39,7 @@ export const listTokens = defineOperation({
   path: '/api-tokens',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject(PAGE),
+  input: z.strictObject(WHOLE_PAGE),
   output: ApiTokenList,
   run: async (page, { meta, clock }) => {
     const tokens = (await new ApiTokenStore(await meta()).list()).map((token) => toApiToken(token, clock.wallTime()));
@@ -48,16 +51,16 @@ const getToken = defineOperation({
   name: 'getToken',
   summary: 'Returns an API token, without its secret',
   method: 'GET',
-  path: '/api-tokens/{name}',
+  path: '/api-tokens/{id}',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({ name }),
+  input: ById,
   output: ApiToken,
   run: async (input, context) => {
     const { items } = await listTokens.run(ALL_ITEMS, context);
     return requireItem(
-      items.find((one) => one.name === input.name),
-      `token ${input.name}`,
+      items.find((one) => one.id === input.id),
+      `token ${input.id}`,
     );
   },
 });
@@ -102,21 +105,21 @@ export const revokeToken = defineOperation({
   name: 'revokeToken',
   summary: 'Revokes an API token',
   method: 'DELETE',
-  path: '/api-tokens/{name}',
+  path: '/api-tokens/{id}',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({ name }),
+  input: ById,
   output: Result,
   preview: async (input, context) => {
     await getToken.run(input, context);
-    const message = `The token ${input.name} would be revoked, and programs that use it would lose their access.`;
+    const message = `The token ${input.id} would be revoked, and programs that use it would lose their access.`;
     return { message, wouldDelete: { tokens: 1 } };
   },
   run: async (input, { meta }) => {
-    if (!(await new ApiTokenStore(await meta()).revoke(input.name))) throw notFound(input.name);
-    return { message: `The token ${input.name} is revoked.` };
+    if (!(await new ApiTokenStore(await meta()).revoke(input.id))) throw notFound(input.id);
+    return { message: `The token ${input.id} is revoked.` };
   },
-  audit: (input) => `revoked the API token ${input.name}`,
+  audit: (input) => `revoked the API token ${input.id}`,
 });
 
 export const tokenOperations = [listTokens, getToken, createToken, revokeToken];

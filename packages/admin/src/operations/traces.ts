@@ -5,6 +5,7 @@ import * as z from 'zod';
 import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { describeMissing } from '../peer-queries/status-descriptions.js';
 import { Download, defineOperation } from './operation.js';
 import { OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodePositions, encodePositions, pageOf } from './paging.js';
@@ -77,6 +78,11 @@ export const startTrace = defineOperation({
   needs: 'cluster',
   input: z
     .strictObject({
+      name: z
+        .string()
+        .regex(/^\w[\w-]{0,63}$/, 'must be up to 64 letters, digits, - and _')
+        .optional()
+        .describe('Becomes the `id`, which is random by default.'),
       type: Trace.shape.type,
       value: z.string().min(1).max(65_535).describe('A client id, a user name, an address, or a topic filter.'),
       durationSeconds: z.number().min(1).max(3600).default(3600),
@@ -87,8 +93,10 @@ export const startTrace = defineOperation({
       error: 'invalid topic filter: + must occupy an entire level, and # must be the last level',
     }),
   output: Trace,
-  run: async ({ type, value, durationSeconds, includePayloads }, { cluster, clock }) => {
-    const id = randomBytes(6).toString('hex');
+  run: async ({ name, type, value, durationSeconds, includePayloads }, { cluster, clock }) => {
+    if (name !== undefined && (await exists(name, cluster)))
+      throw new OperationError('CONFLICT', `The trace ${name} exists.`, { hint: 'Delete it, or choose another name.' });
+    const id = name ?? randomBytes(6).toString('hex');
     const forMs = durationSeconds * 1000;
     const { answers } = await cluster.query('begin trace', { id, of: type, value, payloads: includePayloads, forMs });
     if (answers.length === 0) throw unavailable('No node is serving clients.');
@@ -106,8 +114,8 @@ export const startTrace = defineOperation({
 export const stopTrace = defineOperation({
   name: 'stopTrace',
   summary: 'Stops a packet trace. Its entries remain readable',
-  method: 'DELETE',
-  path: '/traces/{traceId}',
+  method: 'PUT',
+  path: '/traces/{traceId}/stop',
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ traceId }),
@@ -121,11 +129,32 @@ export const stopTrace = defineOperation({
   audit: (_, { trace }) => `stopped the trace of the ${trace.type} ${trace.value}`,
 });
 
+const deleteTrace = defineOperation({
+  name: 'deleteTrace',
+  summary: 'Stops a packet trace, and deletes its entries',
+  method: 'DELETE',
+  path: '/traces/{traceId}',
+  role: 'operate',
+  needs: 'cluster',
+  input: z.strictObject({ traceId }),
+  output: Result,
+  preview: async ({ traceId: id }, { cluster }) => {
+    await requireTrace(id, cluster);
+    return { message: `The trace ${id} would be deleted, with its entries.`, wouldDelete: { traces: 1 } };
+  },
+  run: async ({ traceId: id }, { cluster }) => {
+    await requireTrace(id, cluster);
+    const { missing } = await cluster.query('end trace', { id, deletes: true });
+    return { message: `The trace is deleted.${describeMissing(missing)}` };
+  },
+  audit: ({ traceId: id }) => `deleted the trace ${id}`,
+});
+
 export const listTraceEntries = defineOperation({
   name: 'listTraceEntries',
   summary: 'Lists the packets of a trace',
   method: 'GET',
-  path: '/traces/{traceId}/entries',
+  path: '/traces/{traceId}/log',
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ traceId, ...PAGE }),
@@ -176,8 +205,8 @@ const downloadTrace = defineOperation({
   output: Download,
   run: async ({ traceId: id }, context) => {
     const read = (cursor?: string) => listTraceEntries.run({ traceId: id, limit: 1000, cursor }, context);
+    await requireTrace(id, context.cluster);
     let page = await read();
-    if (page.items.length === 0) await getTrace.run({ traceId: id }, context); // refuses an unknown id
     async function* lines() {
       for (let left = DOWNLOAD_PAGES_MAX; left > 0 && page.items.length > 0; left--) {
         yield Buffer.from(page.items.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
@@ -190,7 +219,26 @@ const downloadTrace = defineOperation({
   },
 });
 
-export const traceOperations = [listTraces, getTrace, startTrace, stopTrace, listTraceEntries, downloadTrace];
+export const traceOperations = [
+  listTraces,
+  getTrace,
+  startTrace,
+  stopTrace,
+  deleteTrace,
+  listTraceEntries,
+  downloadTrace,
+];
+
+/** A stopped trace exists for as long as a node has its entries. */
+async function exists(id: string, cluster: ClusterQueries): Promise<boolean> {
+  if ((await runningTraces(cluster)).traces.some((one) => one.id === id)) return true;
+  return (await cluster.query('trace', { id, limit: 1, behind: 0 })).answers.some(({ entries }) => entries.length > 0);
+}
+
+/** Errors: NOT_FOUND. */
+async function requireTrace(id: string, cluster: ClusterQueries): Promise<void> {
+  requireItem((await exists(id, cluster)) || undefined, `trace ${id}`);
+}
 
 async function runningTraces(cluster: ClusterQueries) {
   const { answers, missing } = await cluster.query('traces', {});

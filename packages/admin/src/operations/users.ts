@@ -17,7 +17,7 @@ const SETTINGS = {
   scram: z.boolean().default(true).describe('False stores only the scrypt hash, which disables SCRAM-SHA-256.'),
 };
 
-const SCRAM_STATUS = { kept: 'enabled', none: 'disabled', 'not yet': 'pending' } as const;
+const SCRAM_STATUS = { kept: 'enabled', none: 'disabled', 'not yet': 'enabledAfterNextLogin' } as const;
 const toUser = ({ name, role, scram }: StoredUser): User => ({
   username: name,
   role,

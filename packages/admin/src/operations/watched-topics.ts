@@ -45,7 +45,7 @@ export const listSilentTopics = defineOperation({
           message: say,
           lastPublishedAt: toTimestamp(lastPublishedAtMs),
           silentSeconds: silentMs / 1000,
-          limitSeconds: limitMs / 1000,
+          maxSilenceSeconds: limitMs / 1000,
         })),
       })),
       nextCursor,

@@ -39,7 +39,7 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const rules = (found?.rules ?? []).map(({ filter, limit }) => ({
       topicFilter: filter,
       excluded: limit < 0,
-      limitSeconds: limit > 0 ? limit : undefined,
+      maxSilenceSeconds: limit > 0 ? limit : undefined,
     }));
     return { page: found && { items: found.topics.map(toWatchedTopic), total: found.total, rules } };
   },
@@ -65,12 +65,12 @@ const toStream = (stream: Awaited<ReturnType<Inspection['streams']['list']>>[num
   topicFilter: stream.topicFilter,
   state: stream.state === 'active' ? 'active' : 'removed',
   activeSince: toTimestamp(stream.sinceMs),
-  store: stream.store,
+  storageType: stream.store,
   retentionSeconds: toSeconds(stream.retentionMs),
   retentionBytes: stream.retentionBytes || undefined,
   messageCount: stream.messages,
   sizeBytes: stream.bytes,
-  sizeEstimated: !stream.isSizeExact,
+  sizeIsEstimated: !stream.isSizeExact,
   firstOffset: stream.logStart,
   nextOffset: stream.logEnd,
   oldestMessageAt: toTimestamp(stream.oldestMs),
@@ -81,7 +81,7 @@ const toWatchedTopic = (
 ): WatchedTopic => ({
   topic: topic.topic,
   state: topic.state,
-  limitSeconds: toSeconds(topic.limitMs),
+  maxSilenceSeconds: toSeconds(topic.limitMs),
   limitSource: topic.limitMs ? topic.limitSource : undefined,
   usualIntervalSeconds: toSeconds(topic.intervalMs),
   lastPublishedAt: toTimestamp(topic.lastPublishedAtMs),

@@ -142,8 +142,8 @@ const eventHandlers = (
     return { events, sinceMs: node.facts.brokerInstance?.serving?.startedMs, completeSinceMs };
   },
   'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
-  'end trace': ({ id }) => {
-    brokerOf(node).insight.traces.end(id);
+  'end trace': ({ id, deletes }) => {
+    brokerOf(node).insight.traces[deletes ? 'delete' : 'end'](id);
     return {};
   },
   traces: () => ({ traces: [...brokerOf(node).insight.traces.running] }),

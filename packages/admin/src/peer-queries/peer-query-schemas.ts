@@ -340,7 +340,8 @@ export const QUERIES = {
     input: z.object({ id: z.string(), of: TraceOf, value: z.string(), payloads: z.boolean(), forMs: z.number() }),
     answer: z.object({ state: z.enum(['begun', 'full']) }),
   },
-  'end trace': { input: z.object({ id: z.string() }), answer: z.object({}) },
+  /** Earlier versions ignore `deletes`, and keep the entries. */
+  'end trace': { input: z.object({ id: z.string(), deletes: z.boolean().optional() }), answer: z.object({}) },
   traces: { input: z.object({}), answer: z.object({ traces: z.array(Trace) }) },
   /** The entries of a trace after a sequence number. */
   trace: {

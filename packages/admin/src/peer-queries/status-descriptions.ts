@@ -60,9 +60,12 @@ export function describePublish(
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number): string | undefined {
   const backlog = waiting > 0 ? `, ${int(waiting)} queued` : '';
-  return { healthy: undefined, offline: `offline${backlog}`, slow: `slow${backlog}`, dropping: 'dropping messages' }[
-    state
-  ];
+  return {
+    caughtUp: undefined,
+    offline: `offline${backlog}`,
+    backlogged: `slow${backlog}`,
+    droppingMessages: 'dropping messages',
+  }[state];
 }
 
 /** Reasons why messages for a client are dropped, by the labels of `mqtt_messages_dropped_total`. */

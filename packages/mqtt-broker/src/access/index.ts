@@ -10,6 +10,7 @@ export { withoutShadowed } from './acl-rule-warnings.js';
 export type { AclOptions } from './auth-options.js';
 export { BAN_KINDS, type Ban, type BanKind } from './ban-record-codec.js';
 export { BanStore } from './ban-store.js';
+export { isBridge } from './bridge-client-id.js';
 export type {
   EnhancedAuthenticator,
   EnhancedClient,

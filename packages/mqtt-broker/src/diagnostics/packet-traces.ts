@@ -93,6 +93,13 @@ export class PacketTraces {
     this.isOn = this.#running.size > 0;
   }
 
+  /** Stops a trace and deletes its entries. */
+  delete(id: string): void {
+    this.end(id);
+    this.#entries = this.#entries.filter(({ trace }) => trace !== id);
+    this.#bytes = this.#entries.reduce((sum, entry) => sum + bytesOf(entry), 0);
+  }
+
   close(): void {
     for (const id of [...this.#running.keys()]) this.end(id);
   }

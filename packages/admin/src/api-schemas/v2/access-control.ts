@@ -7,8 +7,8 @@ export const User = z.object({
   username: z.string(),
   role: Role.optional().describe('The role in the dashboard and the API. Without one, the user has only MQTT access.'),
   scramStatus: z
-    .enum(['enabled', 'disabled', 'pending'])
-    .describe('Whether SCRAM-SHA-256 works. `pending`: the next login with the password enables it.'),
+    .enum(['enabled', 'disabled', 'enabledAfterNextLogin'])
+    .describe('Whether the user can log in with SCRAM-SHA-256.'),
 });
 export type User = z.infer<typeof User>;
 
@@ -22,11 +22,13 @@ export const RuleSet = z.object({
 export type RuleSet = z.infer<typeof RuleSet>;
 
 export const RuleSetList = listOf(RuleSet).extend({
-  configuredRules: z.array(z.string()).describe('The rules from the configuration, which are evaluated first.'),
-  defaultDecision: z.enum(['allow', 'deny']).describe('The decision if no rule matches.'),
-  firstRuleDeniesByDefault: z
+  rulesFromConfigFile: z.array(z.string()).describe('The rules from the configuration, which are evaluated first.'),
+  decisionIfNoRuleMatches: z.enum(['allow', 'deny']).describe('The decision if no rule matches.'),
+  deniesOnceAnyRuleExists: z
     .boolean()
-    .describe('There are no rules, and the first one will change `defaultDecision` to `deny` (mqtt.acl.default).'),
+    .describe(
+      'There are no rules, and the first one will change `decisionIfNoRuleMatches` to `deny` (mqtt.acl.default).',
+    ),
 });
 export type RuleSetList = z.infer<typeof RuleSetList>;
 

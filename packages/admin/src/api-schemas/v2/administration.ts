@@ -7,7 +7,7 @@ export const AuditEntry = z.object({
   id: z.string(),
   createdAt: timestamp,
   user: z.string().describe('A user, an API token, or the system user who ran a command.'),
-  source: z.string().describe('The address of the HTTP client, or the host on which the command ran.'),
+  sourceHost: z.string().describe('The address of the HTTP client, or the host on which the command ran.'),
   message: z.string().describe('The change, without a subject: "removed the user ann".'),
 });
 export type AuditEntry = z.infer<typeof AuditEntry>;
@@ -17,8 +17,8 @@ export type AuditEntryList = z.infer<typeof AuditEntryList>;
 
 export const DataLoss = z.object({
   type: z
-    .enum(['messages', 'session', 'metadata', 'replicas'])
-    .describe('What was found damaged. `replicas`: the messages were stored only on nodes that were declared lost.'),
+    .enum(['damagedMessages', 'damagedSession', 'damagedMetadata', 'lostReplicas'])
+    .describe('`lostReplicas`: the messages were stored only on nodes that were declared lost.'),
   detectedAt: timestamp,
   message: z.string(),
   details: z.string().optional().describe('The cause.'),

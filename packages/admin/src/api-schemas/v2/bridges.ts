@@ -1,17 +1,19 @@
 import * as z from 'zod';
 import { listOf, nodeId, unreachableNodes } from './common-fields.js';
 
-const lagMs = z.number().describe('The age of the oldest queued message.');
+const oldestQueuedMessageAgeMs = z.number().describe('The age of the oldest queued message.');
 
 export const Bridge = z.object({
   name: z.string().describe('The name in the configuration: `[bridges.NAME]`.'),
   nodeId: nodeId.describe('The node that runs the bridge.'),
   status: z
-    .enum(['connecting', 'connected', 'retrying', 'held'])
-    .describe('`retrying`: backing off after a failure. `held`: the target rejects the bridge or all of its messages.'),
+    .enum(['connecting', 'connected', 'retrying', 'rejectedByTarget'])
+    .describe(
+      '`retrying`: backing off after a failure. `rejectedByTarget`: the target rejects the bridge or all of its messages.',
+    ),
   retryInMs: z.number().optional(),
   lastError: z.string().optional(),
-  lagMs,
+  oldestQueuedMessageAgeMs,
   rejectedMessageCount: z.number().describe('The messages that the target has rejected since the node started.'),
 });
 export type Bridge = z.infer<typeof Bridge>;
@@ -21,10 +23,10 @@ export const OrphanedBridgeQueue = z.object({
   nodeId: nodeId.describe('The node that owns the queue.'),
   topicFilters: z.array(z.string()),
   queuedMessages: z.number().describe('An upper bound.'),
-  lagMs,
+  oldestQueuedMessageAgeMs,
   deadLetters: z.number().optional().describe('Dead letters that were not resent, counted up to 10,000.'),
-  growing: z.boolean().describe('Whether new messages are still added.'),
-  assignedTo: z.string().optional().describe('The bridge that delivers the queue.'),
+  stillReceivingMessages: z.boolean().describe('Whether new messages are still added.'),
+  deliveredByBridge: z.string().optional().describe('The bridge that delivers the queue.'),
   message: z.string().describe('A summary, with the commands that deliver or discard the queue.'),
 });
 export type OrphanedBridgeQueue = z.infer<typeof OrphanedBridgeQueue>;

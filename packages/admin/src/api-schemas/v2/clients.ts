@@ -14,8 +14,10 @@ import {
 import { BrokerEvent } from './events.js';
 
 export const ClientState = z
-  .enum(['healthy', 'slow', 'dropping', 'offline'])
-  .describe('A `slow` client is connected and has queued messages. A `dropping` one is connected and loses messages.');
+  .enum(['caughtUp', 'backlogged', 'droppingMessages', 'offline'])
+  .describe(
+    'How delivery to the client keeps up. `caughtUp`: no message is queued. `backlogged`: messages are queued. `droppingMessages`: messages for it were dropped in the last 10 seconds.',
+  );
 export type ClientState = z.infer<typeof ClientState>;
 
 const measuredRate = z.number().optional().describe('Measured between two requests, so absent from the first.');
@@ -48,7 +50,7 @@ export type SubscriptionList = z.infer<typeof SubscriptionList>;
 export const Client = ClientSummary.extend({
   keepAliveSeconds: z.number().optional(),
   sessionExpirySeconds: z.number().nullable().describe('`null` if the session never expires.'),
-  oldestQueuedAt: timestamp.optional().describe('The publish time of the oldest queued message.'),
+  oldestQueuedMessageAt: timestamp.optional().describe('The publish time of the oldest queued message.'),
   subscriptions: z.array(Subscription.omit({ clientId: true, sessionNodeId: true })),
   willMessage: z
     .object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload.optional() })
@@ -71,7 +73,8 @@ const SessionSummary = ClientSummary.pick({
 export const SessionList = listOf(SessionSummary).extend({ total, unreachableNodes });
 
 export const Session = SessionSummary.extend(
-  Client.pick({ sessionExpirySeconds: true, oldestQueuedAt: true, subscriptions: true, unreachableNodes: true }).shape,
+  Client.pick({ sessionExpirySeconds: true, oldestQueuedMessageAt: true, subscriptions: true, unreachableNodes: true })
+    .shape,
 );
 
 export const Rewind = Result.extend({

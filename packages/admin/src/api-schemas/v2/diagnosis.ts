@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { unreachableNodes } from './common-fields.js';
-import { BrokerEvent, completeSince } from './events.js';
+import { BrokerEvent, historyCompleteSince } from './events.js';
 import { Recommendation } from './overview.js';
 
 export const DiagnosisCheck = z.object({
@@ -15,7 +15,7 @@ export const Diagnosis = z.object({
   checks: z.array(DiagnosisCheck).describe('The checks that would apply now, in order. The last one is decisive.'),
   recommendations: z.array(Recommendation),
   recentEvents: z.array(BrokerEvent).describe('From the last hour, newest first.'),
-  eventsCompleteSince: completeSince,
+  eventHistoryCompleteSince: historyCompleteSince,
   unreachableNodes,
 });
 export type Diagnosis = z.infer<typeof Diagnosis>;

@@ -5,12 +5,12 @@ export const EventType = z.enum([
   'connected',
   'disconnected',
   'disconnectedByBroker',
-  'takenOver',
+  'sessionTakenOver',
   'refused',
   'dropped',
   'limitReached',
   'topicSilent',
-  'rewound',
+  'sessionRewound',
 ]);
 export type EventType = z.infer<typeof EventType>;
 
@@ -37,7 +37,7 @@ export const BrokerEvent = z.object({
 });
 export type BrokerEvent = z.infer<typeof BrokerEvent>;
 
-export const completeSince = timestamp
+export const historyCompleteSince = timestamp
   .optional()
   .describe('Earlier events may be missing, because a node started then or evicted older events.');
 
@@ -45,5 +45,5 @@ export const recentlyStartedNodes = z
   .array(z.object({ nodeId, startedAt: timestamp }))
   .describe('Nodes that started within the period of this response. Their earlier data is not available.');
 
-export const EventList = listOf(BrokerEvent).extend({ completeSince, recentlyStartedNodes, unreachableNodes });
+export const EventList = listOf(BrokerEvent).extend({ historyCompleteSince, recentlyStartedNodes, unreachableNodes });
 export type EventList = z.infer<typeof EventList>;

@@ -51,11 +51,13 @@ export {
   AlarmList,
   BackupStatus,
   CurrentMetrics,
+  ListenerList,
   Metrics,
   MetricsHistory,
   NodeSummary,
   Overview,
   Recommendation,
+  Stats,
 } from './overview.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
 export {

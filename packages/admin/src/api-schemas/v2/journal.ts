@@ -6,9 +6,9 @@ export const JournalNode = z.object({
   online: z.boolean(),
   draining: z.boolean(),
   segmentReplicaCount: z.number().describe('The segments of which the node stores a replica.'),
-  writtenShardCount: z.number().describe('The shards whose appends the node coordinates.'),
-  unreplicatedShardCount: z.number().describe('The shards that have their only replica on this node.'),
-  replicatedElsewhere: z
+  shardsLedCount: z.number().describe('The shards whose appends the node coordinates.'),
+  singleReplicaShardCount: z.number().describe('The shards that have their only replica on this node.'),
+  fullyReplicatedOnOtherNodes: z
     .boolean()
     .describe('The other nodes have enough replicas of all its segments to do without it.'),
   obsoleteFileCount: z.number().describe('Obsolete files that the node has not deleted yet.'),
@@ -21,7 +21,7 @@ export type JournalNodeList = z.infer<typeof JournalNodeList>;
 
 export const JournalReplication = z.object({
   replicationFactor: z.number().describe('The highest replication factor of any shard.'),
-  availableReplicas: z
+  minAvailableReplicas: z
     .number()
     .optional()
     .describe('The usable replicas of the message shard that lacks the most. Absent for a single node.'),

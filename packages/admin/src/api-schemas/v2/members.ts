@@ -10,7 +10,7 @@ export const Member = z.object({
   status: z
     .enum(['healthy', 'lagging', 'disconnected', 'unreachable'])
     .describe('`disconnected`: the member is running, but has no contact with a leader.'),
-  lagEntries: z.number().optional().describe('The committed Raft log entries that it has not applied yet.'),
+  raftLogLagEntries: z.number().optional().describe('The committed Raft log entries that it has not applied yet.'),
   error: z.string().optional().describe('Why the member is unreachable.'),
 });
 export type Member = z.infer<typeof Member>;
@@ -20,15 +20,15 @@ export const Quorum = z.object({
   voterCount: z.number(),
   requiredVoterCount: z.number(),
   healthyVoterCount: z.number(),
-  failureTolerance: z.number().describe('How many more voters may fail.'),
+  toleratedVoterFailures: z.number().describe('How many more voters may fail.'),
 });
 export type Quorum = z.infer<typeof Quorum>;
 
 export const MemberList = listOf(Member)
   .extend({
-    backend: z.enum(['embedded', 'etcd']).describe('With an external etcd, there are no members.'),
+    metadataBackend: z.enum(['embedded', 'etcd']).describe('With an external etcd, there are no members.'),
     leaderNodeId: nodeId.optional().describe('Absent while there is no leader.'),
-    term: z.number().optional().describe('The Raft term, which increases with every election.'),
+    raftTerm: z.number().optional().describe('The Raft term, which increases with every election.'),
     quorum: Quorum.optional().describe('Absent with an external etcd.'),
     message: z.string().describe('A summary, with advice if the quorum is lost.'),
   })

@@ -10,7 +10,7 @@ export type NodeList = z.infer<typeof NodeList>;
 export const NodeRemoval = Result.extend({
   done: z.boolean().describe('If false, repeat the request until the replicas have been re-created.'),
   removedFromMetadata: z.boolean().describe('Whether this request removed the node from the metadata members.'),
-  remainingReplicas: z.number().optional().describe('Absent unless the node is a journal node.'),
+  replicasLeftToMove: z.number().optional().describe('Absent unless the node is a journal node.'),
 });
 export type NodeRemoval = z.infer<typeof NodeRemoval>;
 

@@ -36,8 +36,20 @@ export const Metrics = z
   .describe('Totals over all responding nodes. `null` means unknown.');
 export type Metrics = z.infer<typeof Metrics>;
 
-export const CurrentMetrics = Metrics.extend({ offlineSessions: z.number(), unreachableNodes });
-export type CurrentMetrics = z.infer<typeof CurrentMetrics>;
+export const CurrentMetrics = Metrics.extend({ unreachableNodes });
+
+export const Stats = z.object({
+  connectedClients: z.number(),
+  offlineSessions: z.number(),
+  retainedMessages: z.number().optional().describe('Absent if the responding node does not serve clients.'),
+  readyNodes: z.number(),
+  totalNodes: z.number(),
+  unreachableNodes,
+});
+
+export const ListenerList = z
+  .object({ respondingNodeId, items: z.array(z.object({ protocol: z.string(), url: z.string() })) })
+  .describe('The MQTT listeners of the responding node.');
 
 export const MetricsHistory = z.object({
   intervalSeconds: z.number(),
@@ -59,10 +71,10 @@ export const NodeSummary = z.object({
   roles: z.array(z.string()),
   version: z.string().optional(),
   connectedClients: z.number().optional(),
-  dataDiskUsageRatio: z
+  fullestDiskUsageRatio: z
     .number()
     .optional()
-    .describe('The fullest disk of data_path and journal.data_dirs, from 0 to 1.'),
+    .describe('Of the disks of data_path and journal.data_dirs on this node, from 0 to 1.'),
   metadataRole: z.enum(['leader', 'voter', 'learner']).optional().describe('Present if there are several members.'),
 });
 export type NodeSummary = z.infer<typeof NodeSummary>;

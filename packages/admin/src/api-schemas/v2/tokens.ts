@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { listOf, Role, timestamp } from './common-fields.js';
 
 export const ApiToken = z.object({
+  id: z.string().describe('Equal to the name.'),
   name: z.string(),
   role: Role,
   createdAt: timestamp,

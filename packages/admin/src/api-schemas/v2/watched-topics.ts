@@ -2,14 +2,14 @@ import * as z from 'zod';
 import { listOf, timestamp, total, unreachableNodes } from './common-fields.js';
 
 const publisher = z.string().optional().describe('The last publisher. Absent for the HTTP API and plug-ins.');
-const limitSeconds = z.number().describe('The time without a message after which the topic is silent.');
+const maxSilenceSeconds = z.number().describe('The time without a message after which the topic is silent.');
 
 export const SilentTopic = z.object({
   topic: z.string(),
   message: z.string().describe('How long it has been silent, and what is usual.'),
   lastPublishedAt: timestamp,
   silentSeconds: z.number().describe('The time since the last message, excluding broker downtime.'),
-  limitSeconds,
+  maxSilenceSeconds,
 });
 export type SilentTopic = z.infer<typeof SilentTopic>;
 
@@ -37,7 +37,7 @@ export const WatchedTopic = z.object({
   state: z
     .enum(['watched', 'silent', 'learning', 'forgotten'])
     .describe('`learning` (too new or too irregular) and `forgotten` topics have no limit, and raise no alarm.'),
-  limitSeconds: limitSeconds.optional(),
+  maxSilenceSeconds: maxSilenceSeconds.optional(),
   limitSource: z.enum(['learned', 'configured']).optional(),
   usualIntervalSeconds: z.number().optional(),
   lastPublishedAt: timestamp.optional(),
@@ -48,7 +48,7 @@ export type WatchedTopic = z.infer<typeof WatchedTopic>;
 export const WatchRule = z.object({
   topicFilter: z.string(),
   excluded: z.boolean(),
-  limitSeconds: z.number().optional().describe('Absent if the limits are learned.'),
+  maxSilenceSeconds: z.number().optional().describe('Absent if the limits are learned.'),
 });
 export type WatchRule = z.infer<typeof WatchRule>;
 

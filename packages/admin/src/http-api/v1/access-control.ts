@@ -48,9 +48,9 @@ function explainNoUser(error: unknown): never {
   throw new OperationError(error.code, error.message, { hint: 'Specify a password to add the user.', fields });
 }
 
-export const toV1Change = ({ createdAt, user, source, message }: AuditEntry): Change => ({
+export const toV1Change = ({ createdAt, user, sourceHost, message }: AuditEntry): Change => ({
   who: user,
-  from: source,
+  from: sourceHost,
   what: message,
   atMs: Date.parse(createdAt),
 });
@@ -111,7 +111,7 @@ export const accessControlRoutes = [
     input: nothing,
     output: Changes,
     handle: async (_, { run }) => ({
-      items: (await run(listAuditEntries, { limit: CHANGES_SHOWN })).items.map(toV1Change),
+      items: (await run(listAuditEntries, { limit: CHANGES_SHOWN, includePublishes: false })).items.map(toV1Change),
     }),
   }),
   v1Route({
@@ -124,10 +124,10 @@ export const accessControlRoutes = [
     handle: async (_, { run }) => {
       const list = await run(listRuleSets, ALL_ITEMS);
       return {
-        configured: list.configuredRules,
+        configured: list.rulesFromConfigFile,
         items: list.items,
-        otherwise: list.defaultDecision,
-        isOpenUntilFirstRule: list.firstRuleDeniesByDefault || undefined,
+        otherwise: list.decisionIfNoRuleMatches,
+        isOpenUntilFirstRule: list.deniesOnceAnyRuleExists || undefined,
       };
     },
   }),

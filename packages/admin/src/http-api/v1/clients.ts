@@ -37,7 +37,7 @@ export const toV1Client = ({ willMessage: will, ...client }: v2.Client): v1.Clie
   sessionEndsS: client.sessionExpirySeconds,
   subscriptions: client.subscriptions.map(({ topicFilter, qos, noLocal }) => ({ filter: topicFilter, qos, noLocal })),
   will: will && { ...will, payload: will.payload && toV1Payload(will.payload) },
-  oldestMs: toMs(client.oldestQueuedAt),
+  oldestMs: toMs(client.oldestQueuedMessageAt),
   events: client.recentEvents.map(toV1Event),
   missing: toMissing(client.unreachableNodes),
 });
@@ -61,7 +61,7 @@ export const toV1Why = (diagnosis: v2.Diagnosis): v1.Why => ({
   steps: diagnosis.checks.map(({ result, name, message }) => ({ outcome: RESULTS[result], what: name, say: message })),
   todo: diagnosis.recommendations.map(toV1ToDo),
   happened: diagnosis.recentEvents.map(toV1Event),
-  completeSinceMs: toMs(diagnosis.eventsCompleteSince),
+  completeSinceMs: toMs(diagnosis.eventHistoryCompleteSince),
   missing: toMissing(diagnosis.unreachableNodes),
 });
 

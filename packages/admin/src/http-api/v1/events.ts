@@ -25,7 +25,7 @@ const toV1Events = (page: EventList): Events => ({
   items: page.items.map(toV1Event),
   next: toNext(page.nextCursor)?.split(':')[0],
   begins: page.recentlyStartedNodes.length === 0 ? undefined : toV1Begins(page.recentlyStartedNodes),
-  completeSinceMs: toMs(page.completeSince),
+  completeSinceMs: toMs(page.historyCompleteSince),
   missing: toMissing(page.unreachableNodes),
 });
 

@@ -13,12 +13,19 @@ import { listBridges, resendDeadLetters, retryBridge } from '../../operations/br
 import { drainNode, listSettings, resumeNode } from '../../operations/nodes.js';
 import { toMissing, v1Route } from './adapter.js';
 
+const STATES = {
+  connecting: 'connecting',
+  connected: 'connected',
+  retrying: 'waiting',
+  rejectedByTarget: 'held',
+} as const;
+
 const toV1Bridge = (bridge: Bridge): BridgeRow => ({
   name: bridge.name,
-  state: bridge.status === 'retrying' ? 'waiting' : bridge.status,
+  state: STATES[bridge.status],
   nextMs: bridge.retryInMs,
   why: bridge.lastError,
-  behindMs: bridge.lagMs,
+  behindMs: bridge.oldestQueuedMessageAgeMs,
   refused: bridge.rejectedMessageCount,
   node: bridge.nodeId,
 });
@@ -27,10 +34,10 @@ const toV1Queue = (queue: OrphanedBridgeQueue): OrphanedQueue => ({
   name: queue.name,
   filters: queue.topicFilters,
   queued: queue.queuedMessages,
-  behindMs: queue.lagMs,
+  behindMs: queue.oldestQueuedMessageAgeMs,
   deadLetters: queue.deadLetters,
-  isGrowing: queue.growing,
-  deliveredBy: queue.assignedTo,
+  isGrowing: queue.stillReceivingMessages,
+  deliveredBy: queue.deliveredByBridge,
   node: queue.nodeId,
   say: queue.message,
 });

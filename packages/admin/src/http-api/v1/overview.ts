@@ -30,7 +30,7 @@ const toV1Node = (node: v2.NodeSummary): v1.NodeRow => ({
   roles: node.roles,
   version: node.version,
   clients: node.connectedClients,
-  diskUsed: node.dataDiskUsageRatio,
+  diskUsed: node.fullestDiskUsageRatio,
   isDrained: node.status === 'drained' || undefined,
   metaRole: node.metadataRole,
 });

@@ -13,12 +13,12 @@ export const toV1SilentTopics = (list: SilentTopicList): SilentTopics => ({
   items: list.items.map(({ publisherClientId: clientId = '', topicCount, topics }) => ({
     clientId,
     topicCount,
-    topics: topics.map(({ topic, message, lastPublishedAt, silentSeconds, limitSeconds }) => ({
+    topics: topics.map(({ topic, message, lastPublishedAt, silentSeconds, maxSilenceSeconds }) => ({
       topic,
       say: message,
       lastPublishedAtMs: Date.parse(lastPublishedAt),
       silentMs: silentSeconds * 1000,
-      limitMs: limitSeconds * 1000,
+      limitMs: maxSilenceSeconds * 1000,
     })),
   })),
   dismissed: list.forgottenTopics,
