@@ -56,6 +56,16 @@ it.each([
   expect(await check(setting)).toMatch(message);
 });
 
+it.each([
+  [['kafka.bind=127.0.0.1:9092'], [expect.stringMatching(/Kafka consumers see no topic.*mqtt.topics.streams/)]],
+  [['kafka.bind=127.0.0.1:9092', 'mqtt.topics.streams=["s a/#"]', 'kafka.partitions=s=2'], []],
+  [[], []],
+])('warns about a Kafka listener only if it has no stream: %j', async (settings, expected) => {
+  const lines: string[] = [];
+  await checkConfig({ app, loaded: load(settings) }, (line) => void lines.push(line));
+  expect(lines.filter((line) => /kafka/i.test(line))).toEqual(expected);
+});
+
 it('rejects the address of a Redis master together with Sentinels', async () => {
   const sentinels = 'storage.redis.sentinels=["s:26379"]';
   expect(await check(sentinels, 'storage.redis.url=redis://host:6379')).toMatch(/redis.url: .* name of the master/);

@@ -31,9 +31,11 @@ export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[
 const kafkaPartitions = ({ kafka }: Pick<Config, 'kafka'>): ReadonlyMap<string, number> =>
   new Map(kafka.partitions.map((entry) => entry.split('=')).map(([name = '', count]) => [name, Number(count)]));
 
-/** Warns about a partition count that has no effect. */
+/** Warns about a listener or a partition count that has no effect. */
 export function kafkaWarnings(config: Config): string[] {
   const streams = config.mqtt.topics.streams.map((line) => line.trim().split(' ')[0]);
+  if (streams.length === 0 && kafkaListeners(config).length > 0)
+    return ['Kafka consumers see no topic without a stream: set mqtt.topics.streams, such as ["sensors sensors/#"]'];
   return [...kafkaPartitions(config).keys()]
     .filter((name) => !streams.includes(name))
     .map((name) => `kafka.partitions names ${name}, which is not a stream in mqtt.topics.streams`);
