@@ -235,7 +235,7 @@ module.exports = {
       ['stdx', 'kafka-wire', 'mqtt-broker/src/index\\.ts', META_CLIENT],
       'it reads streams through the broker',
     ),
-    ...order('kafka-server', ['api', 'connection', 'topics', 'cluster', 'groups']),
+    ...order('kafka-server', ['api', 'connection', 'cluster', 'topics', 'groups']),
     layer('bridges', ['stdx', 'kafka-wire', 'mqtt-broker/src/client/'], 'a bridge is a client of its own broker'),
     ...order('bridges', ['contract', 'client', 'queue', 'mqtt', 'sinks', 'postgres', 'webhook', 'kafka']),
     layer('node-runtime', ['stdx', 'wal', META_CLIENT], 'the runtime does not know what a service does'),

@@ -3,7 +3,8 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
-import { decodeResponse, encodeRequest, Fetch, FrameSplitter } from '../packages/kafka-wire/src/index.js';
+import { Fetch } from '../packages/kafka-wire/src/apis.js';
+import { decodeResponse, encodeRequest, FrameSplitter } from '../packages/kafka-wire/src/index.js';
 import { Broker, robustmq } from './brokers.js';
 import { cpuMicroseconds, freePort, pinToClientCore, residentMib } from './processes.js';
 import { concurrently, connectPacket, openClient, publishAll, subscribePacket } from './raw-clients.js';

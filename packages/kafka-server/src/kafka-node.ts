@@ -1,87 +1,101 @@
-// Assembles what one node runs for Kafka consumers: the server, the group coordinator and the node directory.
+// Assembles what one node runs for Kafka consumers: the listeners, the API handlers and the node directory.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { Broker, ClientTransport, Readers } from '@robustmq/mqtt-broker';
+import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { Rounds } from '@robustmq/stdx/periodic-task';
-import type { AdvertisedAddress } from './api/cluster-view.js';
-import type { Endpoint } from './api/handler.js';
-import { type BrokerNodes, NodeDirectory } from './cluster/node-directory.js';
-import { type GroupsDeps, type RunningGroups, startGroups } from './groups/start-groups.js';
-import { type KafkaServer, type KafkaServerDeps, type KafkaServerOptions, startKafkaServer } from './kafka-server.js';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Address } from './api/handler.js';
+import { KafkaStats, registerKafkaMetrics } from './api/metrics.js';
+import { ResponseBudget } from './api/response-budget.js';
+import { DEFAULT_LIMITS, type Limits } from './api/runtime.js';
+import { NodeDirectory, type NodeDirectoryDeps, type NodeOptions } from './cluster/node-directory.js';
+import { KafkaConnection } from './connection/connection.js';
+import type { GroupDeps } from './groups/group.js';
+import { type RunningGroups, startGroups } from './groups/start-groups.js';
+import { fetchHandler } from './topics/fetch.js';
+import { PageCache } from './topics/page-cache.js';
+import { TopicDirectory } from './topics/topic-directory.js';
+import { topicHandlers } from './topics/topic-handlers.js';
 
-const PREFIX = 'mqtt/default/kafka/';
 const DRAIN_CHECK_MS = 500;
 
-export interface KafkaNodeOptions extends KafkaServerOptions {
-  readonly node: number;
-  /** The gRPC address of this node. */
-  readonly rpc: string;
-  /** The `advertise` setting of each listener. */
-  readonly advertise: Readonly<Partial<Record<Endpoint['listener'], AdvertisedAddress | undefined>>>;
+export interface KafkaNodeOptions extends NodeOptions, Pick<GroupDeps, 'restoredMs'> {
+  /** At most one of each kind. */
+  readonly listeners: Parameters<Readers['listen']>[0]['listeners'];
+  /** The `advertise` setting of each kind of listener. */
+  readonly advertise: Readonly<Record<string, Address | undefined>>;
   /** In a cluster, the host that a listener without that setting advertises. */
   readonly defaultHost: string;
-  /** By stream name. Default: 1. */
-  readonly partitions: ReadonlyMap<string, number>;
-  /** When the cluster was restored from a backup, or 0. */
-  readonly restoredMs: number;
+  readonly limits?: Partial<Limits>;
 }
 
-export interface KafkaNodeDeps
-  extends Pick<KafkaServerDeps, 'clock' | 'logger' | 'metrics'>,
-    Pick<GroupsDeps, 'forward' | 'randomId'> {
-  readonly broker: KafkaServerDeps['broker'] & { readonly cluster?: BrokerNodes | undefined };
-  readonly meta: MetaClient;
+export interface KafkaNodeDeps extends Pick<GroupDeps, 'meta' | 'forward' | 'randomId' | 'clock' | 'logger'> {
+  readonly broker: Pick<Broker, 'readers' | 'clusterId'> & NodeDirectoryDeps['broker'];
+  readonly lease: NodeDirectoryDeps['lease'];
+  readonly metrics: MetricsRegistry;
 }
 
-export interface KafkaNode extends AsyncDisposable, Pick<KafkaServer, 'listeners'> {
+export interface KafkaNode extends AsyncDisposable {
+  /** In the order of the options. */
+  readonly listeners: Awaited<ReturnType<Readers['listen']>>['all'];
   readonly groups: Pick<RunningGroups, 'admin' | 'onForwarded'>;
 }
 
-/** Errors: those of startKafkaServer(). */
+/** Errors: ADDRESS_IN_USE, INVALID_OPTION, MetaError. */
 export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeDeps): Promise<KafkaNode> {
-  const { node, rpc, advertise, defaultHost, partitions, restoredMs } = options;
-  const { broker, meta, forward, randomId, clock, logger, metrics } = deps;
-  let isStarted = false;
-  const directory = new NodeDirectory(
-    { node, rpc, prefix: PREFIX, partitions },
-    { meta, clock, logger, brokers: () => broker.cluster, onPartitionsChanged: () => server.closeConnections() },
-  );
-  const groups = startGroups(
-    { node, prefix: PREFIX, restoredMs },
-    { meta, directory, reader: broker.streamReader, forward, randomId, clock, logger, metrics },
-  );
-  const server = await startKafkaServer(options, {
-    broker,
-    cluster: directory,
-    handlers: groups.handlers,
-    isAccepting: () => isStarted && !directory.isDrained,
-    clock,
-    logger,
-    metrics,
-  }).catch((error: unknown) => {
-    groups.close();
-    throw error;
-  });
-  const addresses = server.listeners.map(({ kind, port }) => {
-    const listener = kind === 'tls' ? 'tls' : 'plain';
-    const configured = advertise[listener];
-    const address = { host: configured?.host ?? defaultHost, port: configured?.port ?? port };
-    return [listener, { ...address, isConfigured: configured !== undefined }] as const;
-  });
-  await directory.start(Object.fromEntries(addresses));
-  isStarted = true;
-  const closeIfDrained = async (): Promise<void> => {
-    if (directory.isDrained) server.closeConnections();
+  const { listeners, advertise, defaultHost, restoredMs } = options;
+  const { broker, meta, lease, forward, randomId, clock, logger, metrics } = deps;
+  const { streams } = broker.readers;
+  const clusterId = await broker.clusterId();
+  const limits = { ...DEFAULT_LIMITS, ...options.limits };
+  const stats = new KafkaStats();
+  const budget = new ResponseBudget(limits.bufferedBytesMax);
+  const disconnectAll = (): void => {
+    for (const reader of stats.clients) reader.close();
   };
-  const drainChecks = new Rounds(closeIfDrained, { clock, intervalMs: DRAIN_CHECK_MS });
+  const nodes = new NodeDirectory(options, { meta, lease, broker, clock, logger, onPartitionsChanged: disconnectAll });
+  const topics = new TopicDirectory({ streams, nodes, clock, logger });
+  const parts = { clock, logger, limits, stats, budget, streams, nodes, topics, meta, forward, randomId, restoredMs };
+  const accept = (transport: ClientTransport): void => {
+    // Until the partition counts are loaded, a client would see every topic with one partition.
+    if (!nodes.isLoaded || nodes.isDrained) {
+      transport.destroy();
+      return;
+    }
+    const { kind, localAddress: host = '' } = transport;
+    const endpoint = { kind, host, port: opened.all.find((one) => one.kind === kind)?.port ?? 0 };
+    const reader = broker.readers.open(transport.peer);
+    new KafkaConnection({ transport, reader, endpoint }, handlers, parts);
+  };
+  const { connectionsMax } = limits;
+  const refusals = new LimitedLog(clock, logger, { level: 'warn' });
+  const onRefused = (address: string): void => {
+    stats.closed.add({ reason: 'limit' });
+    refusals.say({ address }, `a Kafka client was refused: kafka.max_connections (${connectionsMax}) is reached`);
+  };
+  const opened = await broker.readers.listen({ listeners, connectionsMax, onRefused, accept });
+  const pages = new PageCache(parts);
+  const groups = startGroups(parts);
+  const handlers = [fetchHandler(pages, parts), ...topicHandlers(clusterId, parts), ...groups.handlers];
+  registerKafkaMetrics(metrics, stats, budget);
+  const addresses = opened.all.map(({ kind, port }) => {
+    const { host = defaultHost, port: advertised = port } = advertise[kind] ?? {};
+    return [kind, { host, port: advertised, isConfigured: advertise[kind] !== undefined }] as const;
+  });
+  await nodes.start(Object.fromEntries(addresses));
+  const checkDrain = async (): Promise<void> => (nodes.isDrained ? disconnectAll() : undefined);
+  const drainChecks = new Rounds(checkDrain, { clock, intervalMs: DRAIN_CHECK_MS });
   if (broker.cluster !== undefined) drainChecks.start();
   return {
-    listeners: server.listeners,
+    listeners: opened.all,
     groups,
     [Symbol.asyncDispose]: async () => {
       await drainChecks.stop();
-      await server[Symbol.asyncDispose]();
+      disconnectAll();
+      await opened.close();
+      pages.clear();
       groups.close();
-      await directory.close();
+      await nodes.close();
     },
   };
 }

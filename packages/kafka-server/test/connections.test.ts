@@ -1,16 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
+import { decodeResponse, ErrorCode, encodeRequest } from '@robustmq/kafka-wire';
 import {
   ApiVersions,
   DescribeConfigs,
-  decodeResponse,
-  ErrorCode,
-  encodeRequest,
+  DescribeGroups,
   Fetch,
   ListOffsets,
   Metadata,
+  OffsetCommit,
+  OffsetFetch,
   SaslAuthenticate,
   SaslHandshake,
-} from '@robustmq/kafka-wire';
+} from '@robustmq/kafka-wire/apis';
 import type { Authentication, BrokerHooks } from '@robustmq/mqtt-broker';
 import { AccessStore, BanStore } from '@robustmq/mqtt-broker/access';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -207,9 +208,9 @@ describe('authorization', () => {
   it('applies the share rules to a group, whose name is one topic level', async () => {
     await using server = await startMemoryServer({ auth: { acl: { shareRules: ['allow subscribe lake/#'] } } });
     const { broker } = server.mqtt;
-    const reader = broker.openReader({ ...REMOTE, scope: 'loopback' });
+    const reader = broker.readers.open({ ...REMOTE, scope: 'loopback' });
     await reader.logIn({ clientId: '' });
-    const [stream] = broker.streamReader.streams();
+    const [stream] = broker.readers.streams.streams();
     const decisions = ['lake', 'other', 'lake/x', '#'].map((group) => stream && reader.mayJoin(group, stream));
     expect(await Promise.all(decisions)).toEqual(['allow', 'deny', 'deny', 'deny']);
   });
@@ -278,6 +279,15 @@ describe('a connection', () => {
     expect(server.metric('kafka_connections')).toBe(1);
   });
 
+  it('is closed until the partition counts are known', async () => {
+    await using server = await startMemoryServer({ partitions: 2, hasMetadata: false });
+    await expect(list(server.connect())).rejects.toThrow('closed');
+    server.meta.setReachability('reachable');
+    await server.mqtt.advance(1000);
+    const { topics } = await server.connect().request(Metadata, { topics: [{ name: 'sensors' }] });
+    expect(topics[0]?.partitions).toHaveLength(2);
+  });
+
   it('is answered or closed after a damaged request, which disturbs no other client', async () => {
     await using server = await startMemoryServer({ partitions: 2 });
     const device = await server.mqtt.connect();
@@ -311,5 +321,51 @@ describe('a connection', () => {
     expect(server.metric('kafka_buffered_bytes')).toBe(0);
     device.ping();
     await device.receive('pingresp');
+  });
+});
+
+describe('the response budget', () => {
+  const names = Array.from({ length: 40 }, (_, n) => String(n).padEnd(900, 'x'));
+  const topics = [{ name: 'sensors', partitionIndexes: [...Array(2000).keys()] }];
+
+  it.each([
+    ['OffsetFetch', (client: MemoryClient) => client.request(OffsetFetch, { groups: [{ groupId: 'lake', topics }] })],
+    ['DescribeGroups', (client: MemoryClient) => client.request(DescribeGroups, { groups: names })],
+    ['Metadata', (client: MemoryClient) => client.request(Metadata, { topics: names.map((name) => ({ name })) })],
+  ])('counts an unread %s response, and then admits only small ones', async (_, ask) => {
+    await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 30_000 } });
+    const [stalled, other] = [server.connect(), server.connect()];
+    for (const client of [stalled, other]) await list(client);
+    stalled.isReading = false;
+    await ask(stalled);
+    await server.mqtt.idle();
+    expect(server.metric('kafka_buffered_bytes')).toBe(stalled.pendingBytes);
+    expect(await list(other)).toHaveLength(2);
+    await expect(ask(other)).rejects.toThrow('closed');
+    await server.mqtt.advance(10_000);
+    expect([stalled.isClosed, server.metric('kafka_buffered_bytes')]).toEqual([true, 0]);
+  });
+
+  it('stops a response for many groups while it is collected', async () => {
+    await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 20_000 } });
+    const client = server.connect();
+    const groups = Array.from({ length: 10 }, (_, n) => ({ groupId: `group${n}`, topics: null }));
+    const partitions = [{ partitionIndex: 0, committedOffset: 0, committedMetadata: 'x'.repeat(4000) }];
+    const commit = { generationId: -1, memberId: '', topics: [{ name: 'sensors', partitions }] };
+    for (const { groupId } of groups) await client.request(OffsetCommit, { ...commit, groupId });
+    await expect(client.request(OffsetFetch, { groups })).rejects.toThrow('closed');
+  });
+
+  it('has room for other responses while unread records make fetches wait', async () => {
+    await using server = await startMemoryServer({ kafkaLimits: { bufferedBytesMax: 8_000_000 } });
+    await server.publish(Array(4).fill('sensors/1'), 'x'.repeat(300_000));
+    const clients = Array.from({ length: 12 }, () => Object.assign(server.connect(), { isReading: false }));
+    const counts = [];
+    for (const client of clients) counts.push((await client.fetch(0)).offsets.length);
+    expect([counts[0], counts.at(-1)]).toEqual([3, 0]);
+    const other = server.connect();
+    await list(other);
+    expect((await other.request(DescribeGroups, { groups: names })).groups).toHaveLength(40);
+    expect(server.metric('kafka_buffered_bytes')).toBeLessThan(8_000_000);
   });
 });

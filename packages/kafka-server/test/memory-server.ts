@@ -4,20 +4,20 @@ import {
   type AnyApi,
   decodeResponse,
   encodeRequest,
-  Fetch,
   FrameSplitter,
   type RequestInput,
   type ResponseOf,
-  SaslAuthenticate,
-  SaslHandshake,
 } from '@robustmq/kafka-wire';
+import { Fetch, SaslAuthenticate, SaslHandshake } from '@robustmq/kafka-wire/apis';
+import { LeaseRenewer } from '@robustmq/meta-raft/client';
+import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import type { ClientTransport, PeerAddress, TransportReceiver } from '@robustmq/mqtt-broker';
 import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testing';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
-import type { Limits } from '../src/api/limits.js';
-import { startKafkaServer } from '../src/kafka-server.js';
+import type { Limits } from '../src/api/runtime.js';
+import { startKafkaNode } from '../src/index.js';
 
 const LOCAL: PeerAddress = { address: '127.0.0.1', port: 1, scope: 'loopback' };
 export const REMOTE: PeerAddress = { address: '192.0.2.7', port: 1, scope: 'remote' };
@@ -192,38 +192,55 @@ function decodeBatches(bytes: Buffer | null) {
 
 interface ServerOptions extends TestBrokerOptions {
   readonly partitions?: number;
+  /** Whether the Kafka server can reach its metadata at the start. */
+  readonly hasMetadata?: boolean;
   readonly kafkaLimits?: Partial<Limits>;
 }
 
-export async function startMemoryServer({ partitions = 1, kafkaLimits = {}, ...options }: ServerOptions = {}) {
+export async function startMemoryServer({
+  partitions = 1,
+  kafkaLimits = {},
+  hasMetadata,
+  ...options
+}: ServerOptions = {}) {
   const mqtt = await TestBroker.start({
     engine: { streams: ['sensors keep=1d sensors/#', 'secret secret/#'] },
     ...options,
   });
   const { broker, clock } = mqtt;
+  const meta = createMemoryMeta({ clock });
   let accept = (_: ClientTransport) => {};
   const values = new Map<string, () => number | readonly MetricSample[]>();
   const register = ({ name }: { name: string }, read: () => number | readonly MetricSample[]) =>
     void values.set(name, read);
-  const server = await startKafkaServer(
-    { listeners: [], limits: kafkaLimits },
+  if (hasMetadata === false) meta.setReachability('unreachable');
+  const server = await startKafkaNode(
+    {
+      listeners: [],
+      limits: kafkaLimits,
+      node: 1,
+      rpc: '',
+      advertise: {},
+      defaultHost: '',
+      partitions: new Map([['sensors', partitions]]),
+      restoredMs: 0,
+    },
     {
       broker: {
-        streamReader: broker.streamReader,
-        openReader: (peer) => broker.openReader(peer),
         clusterId: () => broker.clusterId(),
-        listenForReaders: async (listening) => {
-          accept = listening.accept;
-          return { all: [{ kind: 'tcp', host: '::', port: 9092 }], close: async () => {} };
+        readers: {
+          ...broker.readers,
+          listen: async (listening) => {
+            accept = listening.accept;
+            const close = async () => {};
+            return { all: [{ kind: 'tcp', host: '::', port: 9092, close }], close };
+          },
         },
       },
-      cluster: {
-        partitionsOf: () => partitions,
-        brokers: ({ host, port }) => [{ nodeId: 1, host, port }],
-        leaderOf: () => 1,
-      },
-      handlers: [],
-      isAccepting: () => true,
+      lease: new LeaseRenewer({ ttlMs: 10_000, renewEveryMs: 3000 }, { meta, clock }),
+      meta,
+      forward: () => Promise.reject(new Error('no peers')),
+      randomId: () => 'id',
       clock,
       logger: nullLogger,
       metrics: { ...nullMetrics, counter: register, gauge: register },
@@ -231,6 +248,7 @@ export async function startMemoryServer({ partitions = 1, kafkaLimits = {}, ...o
   );
   return {
     mqtt,
+    meta,
     metric: (name: string) => values.get(name)?.(),
     connect(peer = LOCAL): MemoryClient {
       const client = new MemoryClient(peer);
@@ -244,6 +262,7 @@ export async function startMemoryServer({ partitions = 1, kafkaLimits = {}, ...o
     },
     async [Symbol.asyncDispose](): Promise<void> {
       await server[Symbol.asyncDispose]();
+      await meta.close();
       await mqtt.close();
     },
   };

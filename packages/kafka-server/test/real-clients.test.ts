@@ -10,7 +10,9 @@ import { connect as connectTls } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { encodeRequest, Metadata } from '@robustmq/kafka-wire';
+import { encodeRequest } from '@robustmq/kafka-wire';
+import { Metadata } from '@robustmq/kafka-wire/apis';
+import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { AccessStore, type Broker, startBroker } from '@robustmq/mqtt-broker';
 import { systemClock as clock } from '@robustmq/stdx/clock';
@@ -20,9 +22,9 @@ import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import kafkajs from 'kafkajs';
 import { type Authority, newAuthority, toFiles } from '../../mqtt-broker/test/test-certificates.js';
 import { skipAloud } from '../../storage-adapter/test/servers.js';
-import { partitionOf } from '../src/api/cluster-view.js';
 import { type KafkaNode, startKafkaNode } from '../src/index.js';
-import { startKafkaServer } from '../src/kafka-server.js';
+import type { KafkaNodeOptions } from '../src/kafka-node.js';
+import { partitionOf } from '../src/topics/topic-directory.js';
 
 /** Debian's Python, which can import Debian's packages. */
 const PYTHON = '/usr/bin/python3';
@@ -51,13 +53,28 @@ let files: Record<'ca' | 'cert' | 'key', string>;
 let plain: string;
 let secure: string;
 
+const meta = createMemoryMeta({ clock });
+const startNode = (options: Pick<KafkaNodeOptions, 'listeners' | 'advertise' | 'limits'>) =>
+  startKafkaNode(
+    { ...options, node: 1, rpc: '', defaultHost: '', partitions: new Map([['parts', 4]]), restoredMs: 0 },
+    {
+      broker,
+      meta,
+      lease: new LeaseRenewer({ ttlMs: 10_000, renewEveryMs: 3000 }, { meta, clock }),
+      forward: () => Promise.reject(new Error('no peers')),
+      randomId: randomUUID,
+      clock,
+      logger: nullLogger,
+      metrics: nullMetrics,
+    },
+  );
+
 beforeAll(async () => {
   authority = await newAuthority('test');
   files = await toFiles({
     ca: authority.cert,
     ...(await authority.issue({ commonName: 'first', hosts: ['localhost'] })),
   });
-  const meta = createMemoryMeta({ clock });
   await new AccessStore(meta).setUser('alice', 'secret');
   const auth = {
     acl: { rules: ['deny subscribe parts/denied', 'allow all parts/#', 'allow all user=alice private/#'] },
@@ -74,29 +91,11 @@ beforeAll(async () => {
   const tls = { certificates: [{ cert: files.cert, key: files.key }] };
   // The port is known only after the listener has opened.
   const advertised = { host: 'localhost' } as { host: string; port: number };
-  node = await startKafkaNode(
-    {
-      listeners: [
-        { kind: 'tcp', port: 0 },
-        { kind: 'tls', port: 0, tls },
-      ],
-      node: 1,
-      rpc: '',
-      advertise: { tls: advertised },
-      defaultHost: '',
-      partitions: new Map([['parts', 4]]),
-      restoredMs: 0,
-    },
-    {
-      broker,
-      meta,
-      forward: () => Promise.reject(new Error('no peers')),
-      randomId: randomUUID,
-      clock,
-      logger: nullLogger,
-      metrics: nullMetrics,
-    },
-  );
+  const listeners = [
+    { kind: 'tcp', port: 0 },
+    { kind: 'tls', port: 0, tls },
+  ] as const;
+  node = await startNode({ listeners, advertise: { tls: advertised } });
   plain = `127.0.0.1:${node.listeners[0]?.port}`;
   secure = `localhost:${node.listeners[1]?.port}`;
 });
@@ -243,18 +242,11 @@ describe('the listeners', () => {
   });
 
   it('take the client address from a PROXY header, and limit the connections', async () => {
-    await using server = await startKafkaServer(
-      { listeners: [{ kind: 'tcp', port: 0, proxyProtocol: ['127.0.0.1'] }], limits: { connectionsMax: 2 } },
-      {
-        broker,
-        cluster: { partitionsOf: () => 1, brokers: () => [], leaderOf: () => 1 },
-        handlers: [],
-        isAccepting: () => true,
-        clock,
-        logger: nullLogger,
-        metrics: nullMetrics,
-      },
-    );
+    await using server = await startNode({
+      listeners: [{ kind: 'tcp', port: 0, proxyProtocol: ['127.0.0.1'] }],
+      advertise: {},
+      limits: { connectionsMax: 2 },
+    });
     const requestFrom = (address: string) =>
       new Promise((resolve) => {
         const socket = connect(server.listeners[0]?.port ?? 0, '127.0.0.1').on('error', () => {});

@@ -1,16 +1,16 @@
 import { describe, expect, it, jest } from '@jest/globals';
+import { ErrorCode } from '@robustmq/kafka-wire';
 import {
   DescribeConfigs,
   DescribeLogDirs,
-  ErrorCode,
   InitProducerId,
   ListOffsets,
   Metadata,
   Produce,
-} from '@robustmq/kafka-wire';
+} from '@robustmq/kafka-wire/apis';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, type Offset, type ShardId, StorageError } from '@robustmq/storage-adapter';
-import { partitionOf } from '../src/api/cluster-view.js';
+import { partitionOf } from '../src/topics/topic-directory.js';
 import { type MemoryClient, startMemoryServer } from './memory-server.js';
 
 const SHARD = 'mqtt/default/streams/0-sensors' as ShardId;

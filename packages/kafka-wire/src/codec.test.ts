@@ -2,17 +2,15 @@ import { describe, expect, it } from '@jest/globals';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
-import { ApiVersions, Metadata } from './apis.js';
+import * as apis from './apis.js';
 import { type AnyApi, decodeRequest, decodeResponse, encodeRequest, encodeResponse, FrameSplitter } from './codec.js';
 import { crc32c } from './crc32c.js';
 import { KafkaWireError } from './errors.js';
-import * as wire from './index.js';
 import { RecordSetWriter } from './record-batch.js';
 import { int64 } from './schema.js';
 
-const APIS = Object.values<unknown>(wire).filter(
-  (one): one is AnyApi => typeof one === 'object' && one !== null && 'versions' in one,
-);
+const { ApiVersions, Metadata } = apis;
+const APIS: AnyApi[] = Object.values(apis);
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 /** Mostly small numbers, so that many random messages are valid. */
 const randomBytes = (prng: Prng, length: number) =>
@@ -30,9 +28,9 @@ describe('the codec', () => {
   });
 
   it('omits the tagged fields only in the response header of ApiVersions', () => {
-    expect(encodeResponse(ApiVersions, { version: 3, correlationId: 7 }, { errorCode: 0, apiKeys: [] })).toEqual(
+    expect(encodeResponse(ApiVersions, { version: 3, correlationId: 7 }, { errorCode: 0, apiKeys: [] })).toEqual([
       hex('0000000c 00000007 0000 01 00000000 00'),
-    );
+    ]);
   });
 
   it('skips unknown tagged fields', () => {
@@ -80,7 +78,7 @@ describe('the codec', () => {
           response: [
             Buffer.alloc(4),
             (frame: Buffer) => decodeResponse(api, header.version, frame),
-            (value: never) => encodeResponse(api, header, value),
+            (value: never) => Buffer.concat(encodeResponse(api, header, value)),
           ],
         } as const;
         for (const direction of ['request', 'response'] as const) {

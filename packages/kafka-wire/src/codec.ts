@@ -12,44 +12,37 @@ import {
   type Decoding,
   type Encoding,
   type Fields,
-  type InputOf,
   int16,
   int32,
   nullable,
+  type Struct,
   skipTaggedFields,
   string,
   struct,
   type Type,
-  type ValueOf,
 } from './schema.js';
 
-interface ApiDescription {
+interface ApiOf<Request, Response> {
   readonly name: string;
   readonly key: number;
   /** The lowest and the highest version that the schemas describe. */
   readonly versions: readonly [number, number];
   /** The first flexible version, if any. */
   readonly flexibleSince?: number;
+  readonly request: Request;
+  readonly response: Response;
 }
 
-export interface Api<Request extends Fields = Fields, Response extends Fields = Fields> extends ApiDescription {
-  readonly request: Type<ValueOf<Request>, InputOf<Request>>;
-  readonly response: Type<ValueOf<Response>, InputOf<Response>>;
-}
-
+export type Api<Request extends Fields, Response extends Fields> = ApiOf<Struct<Request>, Struct<Response>>;
 /** Any API, for code that does not depend on the fields. */
-export interface AnyApi extends ApiDescription {
-  readonly request: Type<unknown, never>;
-  readonly response: Type<unknown, never>;
-}
-
+export type AnyApi = ApiOf<Type<unknown, never>, Type<unknown, never>>;
 export type RequestOf<A extends AnyApi> = A['request']['fallback'];
 export type ResponseOf<A extends AnyApi> = A['response']['fallback'];
 export type RequestInput<A extends AnyApi> = Parameters<A['request']['write']>[1];
 export type ResponseInput<A extends AnyApi> = Parameters<A['response']['write']>[1];
 
 export function defineApi<Request extends Fields, Response extends Fields>(
-  schema: ApiDescription & { readonly request: Request; readonly response: Response },
+  schema: ApiOf<Request, Response>,
 ): Api<Request, Response> {
   return { ...schema, request: struct(schema.request), response: struct(schema.response) };
 }
@@ -60,8 +53,6 @@ export interface RequestHeader {
   readonly correlationId: number;
   readonly clientId: string | null;
 }
-
-type ResponseHeader = Pick<RequestHeader, 'version' | 'correlationId'>;
 
 /** Bounds the work for one request. It allows 64 partitions in each of 256 topics. */
 const REQUEST_ELEMENTS_MAX = 20_000;
@@ -132,9 +123,9 @@ export function encodeRequest<A extends AnyApi>(
 }
 
 /** Returns the frame in pieces, among which are the large byte arrays of the body. */
-export function encodeResponseChunks<A extends AnyApi>(
+export function encodeResponse<A extends AnyApi>(
   api: A,
-  { version, correlationId }: ResponseHeader,
+  { version, correlationId }: Pick<RequestHeader, 'version' | 'correlationId'>,
   body: ResponseInput<A>,
 ): Buffer[] {
   const writer = new ByteWriter().u32(0);
@@ -147,9 +138,6 @@ export function encodeResponseChunks<A extends AnyApi>(
   const chunks = to.large.flatMap(({ at, bytes }, n) => [rest.subarray(to.large[n - 1]?.at, at), bytes]);
   return [...chunks, rest.subarray(to.large.at(-1)?.at)];
 }
-
-export const encodeResponse = <A extends AnyApi>(api: A, header: ResponseHeader, body: ResponseInput<A>): Buffer =>
-  Buffer.concat(encodeResponseChunks(api, header, body));
 
 /** Splits a byte stream into frames. Memory grows with the bytes received, not with the announced length. */
 export class FrameSplitter {

@@ -8,7 +8,6 @@ export const ErrorCode = {
   LEADER_NOT_AVAILABLE: 5,
   NOT_LEADER_OR_FOLLOWER: 6,
   OFFSET_METADATA_TOO_LARGE: 12,
-  COORDINATOR_LOAD_IN_PROGRESS: 14,
   COORDINATOR_NOT_AVAILABLE: 15,
   NOT_COORDINATOR: 16,
   ILLEGAL_GENERATION: 22,
@@ -35,6 +34,8 @@ export const ErrorCode = {
   FENCED_INSTANCE_ID: 82,
   UNKNOWN_TOPIC_ID: 100,
 } as const;
+
+export type ErrorName = keyof typeof ErrorCode;
 
 const NAMES = new Map<number, string>(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
 

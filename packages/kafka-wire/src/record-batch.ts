@@ -21,7 +21,7 @@ export interface KafkaRecord {
 }
 
 /** A record without headers, whose key (a topic) and value (a payload) are in one buffer, in this order. */
-export interface PackedRecord {
+interface PackedRecord {
   readonly offset: number;
   readonly appendedAtMs: number;
   readonly bytes: Buffer;

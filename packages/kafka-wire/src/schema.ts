@@ -43,59 +43,52 @@ export interface Sized<Value, Input = Value> extends Type<Value, Input> {
 export type Fields = Readonly<Record<string, Type<unknown, never>>>;
 type InputOfType<T> = T extends { write(to: Encoding, value: infer Input): void } ? Input : never;
 type OptionalNames<F extends Fields> = { [K in keyof F]: undefined extends InputOfType<F[K]> ? K : never }[keyof F];
-export type ValueOf<F extends Fields> = { readonly [K in keyof F]: F[K]['fallback'] };
-export type InputOf<F extends Fields> = { readonly [K in Exclude<keyof F, OptionalNames<F>>]: InputOfType<F[K]> } & {
+type ValueOf<F extends Fields> = { readonly [K in keyof F]: F[K]['fallback'] };
+type InputOf<F extends Fields> = { readonly [K in Exclude<keyof F, OptionalNames<F>>]: InputOfType<F[K]> } & {
   readonly [K in OptionalNames<F>]?: InputOfType<F[K]>;
 };
+export type Struct<F extends Fields> = Type<ValueOf<F>, InputOf<F>>;
 
 const malformed = (why: string): KafkaWireError => new KafkaWireError('MALFORMED', why);
 
-function fixed<Value>(
-  fallback: Value,
-  read: (reader: ByteReader) => Value,
-  write: (writer: ByteWriter, value: Value) => void,
-): Type<Value> {
-  return { fallback, read: ({ reader }) => read(reader), write: ({ writer }, value) => write(writer, value) };
-}
-
-export const boolean: Type<boolean> = fixed(
-  false,
-  (reader) => reader.u8() !== 0,
-  (writer, value) => writer.u8(value ? 1 : 0),
-);
-export const int8: Type<number> = fixed(
-  0,
-  (reader) => (reader.u8() << 24) >> 24,
-  (writer, value) => writer.u8(value & 0xff),
-);
-export const int16: Type<number> = fixed(
-  0,
-  (reader) => (reader.u16() << 16) >> 16,
-  (writer, value) => writer.u16(value & 0xffff),
-);
-export const int32: Type<number> = fixed(
-  0,
-  (reader) => reader.u32() | 0,
-  (writer, value) => writer.u32(value >>> 0),
-);
+export const int8: Type<number> = {
+  fallback: 0,
+  read: ({ reader }) => (reader.u8() << 24) >> 24,
+  write: ({ writer }, value) => writer.u8(value & 0xff),
+};
+export const int16: Type<number> = {
+  fallback: 0,
+  read: ({ reader }) => (reader.u16() << 16) >> 16,
+  write: ({ writer }, value) => writer.u16(value & 0xffff),
+};
+export const int32: Type<number> = {
+  fallback: 0,
+  read: ({ reader }) => reader.u32() | 0,
+  write: ({ writer }, value) => writer.u32(value >>> 0),
+};
 /** An offset or a time. Values beyond 2^53, which are neither, are rounded. */
-export const int64: Type<number> = fixed(
-  0,
-  (reader) => (reader.u32() | 0) * 2 ** 32 + reader.u32(),
-  (writer, value) => writer.u32(Math.min(Math.floor(value / 2 ** 32), 2 ** 31 - 1) >>> 0).u32(value >>> 0),
-);
+export const int64: Type<number> = {
+  fallback: 0,
+  read: ({ reader }) => (reader.u32() | 0) * 2 ** 32 + reader.u32(),
+  write: ({ writer }, value) => writer.u32(Math.min(Math.floor(value / 2 ** 32), 2 ** 31 - 1) >>> 0).u32(value >>> 0),
+};
 /** A 64-bit identifier, which must stay exact. */
-export const bigint64: Type<bigint> = fixed(
-  0n,
-  (reader) => reader.raw(8).readBigInt64BE(),
-  (writer, value) => writer.u32(Number(BigInt.asUintN(32, value >> 32n))).u32(Number(BigInt.asUintN(32, value))),
-);
+export const bigint64: Type<bigint> = {
+  fallback: 0n,
+  read: ({ reader }) => reader.raw(8).readBigInt64BE(),
+  write: ({ writer }, id) => writer.u32(Number(BigInt.asUintN(32, id >> 32n))).u32(Number(BigInt.asUintN(32, id))),
+};
+export const boolean: Type<boolean> = {
+  fallback: false,
+  read: ({ reader }) => reader.u8() !== 0,
+  write: ({ writer }, value) => writer.u8(value ? 1 : 0),
+};
 /** 32 hexadecimal digits. */
-export const uuid: Type<string> = fixed(
-  '0'.repeat(32),
-  (reader) => reader.raw(16).toString('hex'),
-  (writer, value) => writer.raw(Buffer.from(value, 'hex')),
-);
+export const uuid: Type<string> = {
+  fallback: '0'.repeat(32),
+  read: ({ reader }) => reader.raw(16).toString('hex'),
+  write: ({ writer }, value) => writer.raw(Buffer.from(value, 'hex')),
+};
 
 function readVarint(reader: ByteReader): number {
   let value = 0;
@@ -230,19 +223,15 @@ export function skipTaggedFields(from: Decoding): void {
 }
 
 /** The fields are encoded in the order in which they are written. */
-export function struct<F extends Fields>(fields: F): Type<ValueOf<F>, InputOf<F>> {
+export function struct<F extends Fields>(fields: F): Struct<F> {
   const entries = Object.entries(fields);
-  const build = (valueFor: (type: Fields[string]) => unknown): ValueOf<F> => {
-    const value: Record<string, unknown> = {};
-    for (const [name, type] of entries) value[name] = valueFor(type);
-    return value as ValueOf<F>; // each field has the value of its type
-  };
   return {
-    fallback: build((type) => type.fallback),
+    fallback: {} as ValueOf<F>, // never used, because only arrays of structs are optional
     read(from) {
-      const value = build((type) => type.read(from));
+      const value: Record<string, unknown> = {};
+      for (const [name, type] of entries) value[name] = type.read(from);
       skipTaggedFields(from);
-      return value;
+      return value as ValueOf<F>; // each field has the value of its type
     },
     write(to, value) {
       for (const [name, type] of entries) type.write(to, (value as Record<string, never>)[name] as never); // see InputOf

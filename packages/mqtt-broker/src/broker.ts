@@ -15,17 +15,13 @@ import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { BROKER_VERSION } from './broker-version.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
-import { ClientReader } from './connection/client-reader.js';
+import type { ClientReader } from './connection/client-reader.js';
 import { Connection } from './connection/connection.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
 import { excludeOnChange } from './connection/disconnect-revoked-clients.js';
 import type { HookRunnerDeps } from './connection/hook-runner.js';
 import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge-connection.js';
-import {
-  openReaderListeners,
-  type ReaderListenerOptions,
-  type ReaderListeners,
-} from './connection/reader-listeners.js';
+import { createReaders, type Readers } from './connection/readers.js';
 import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type { ListenedTo, MessageListener } from './delivery/in-process-message-types.js';
 import { type DrainOptions, drainBroker, type PeersAccept, rebalanceClients, type SendAwayOptions } from './drain.js';
@@ -42,7 +38,6 @@ import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolv
 import { MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
-import type { StreamReader } from './streams/stream-reader.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
 import { SysTopics } from './sys/sys-topics.js';
 import { type AttachOptions, attachTo, type WebServer } from './transport/attach-websocket.js';
@@ -82,6 +77,8 @@ const LINK_BYTES = 64 * 1024;
 const REFUSING_MAX = 64;
 
 export class Broker implements AsyncDisposable {
+  /** Serves streams over another protocol than MQTT. */
+  readonly readers: Readers;
   #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: Engine;
   readonly #pubSub: InProcessPubSub;
@@ -140,6 +137,12 @@ export class Broker implements AsyncDisposable {
     );
     this.#connectionDeps = connectionDeps;
     excludeOnChange(this.#connections, this.#readers, connectionDeps);
+    this.readers = createReaders(engine.streamReader, {
+      connections: connectionDeps,
+      mayShare: (client, topicFilter) => this.#access.acl.mayShare(client, topicFilter),
+      isClosed: () => this.#state === 'closing' || this.#state === 'closed',
+      open: this.#readers,
+    });
     const numbers: BrokerNumbers = {
       counters,
       flushScheduler,
@@ -518,34 +521,6 @@ export class Broker implements AsyncDisposable {
    */
   consume(topicFilter: string, options: ConsumeOptions = {}): AsyncGenerator<StreamMessage, void, void> {
     return this.#engine.consume(topicFilter, options);
-  }
-
-  /** Reads streams by offset, and checks no permissions. */
-  get streamReader(): StreamReader {
-    return this.#engine.streamReader;
-  }
-
-  /**
-   * Authenticates and authorizes a client that reads streams over another protocol, like an MQTT client from the same
-   * address. Close the reader with its connection.
-   */
-  openReader(peer: PeerAddress): ClientReader {
-    const reader = new ClientReader(peer, {
-      connections: this.#connectionDeps,
-      mayShare: (client, topicFilter) => this.#access.acl.mayShare(client, topicFilter),
-      onClosed: (closed) => this.#readers.delete(closed),
-    });
-    this.#readers.add(reader);
-    if (this.#state === 'closing' || this.#state === 'closed') reader.close();
-    return reader;
-  }
-
-  /**
-   * Opens listeners for such clients, with the TLS and PROXY protocol support of the MQTT listeners. The caller closes
-   * them. Errors: ADDRESS_IN_USE, INVALID_OPTION.
-   */
-  listenForReaders(options: ReaderListenerOptions): Promise<ReaderListeners> {
-    return openReaderListeners(options, this.#connectionDeps);
   }
 
   /**

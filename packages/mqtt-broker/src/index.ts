@@ -22,7 +22,7 @@ export type {
   SubscribeAnswer,
 } from './connection/broker-hooks.js';
 export type { ClientReader, MessageFilter, ReaderLogin } from './connection/client-reader.js';
-export type { ReaderListeners } from './connection/reader-listeners.js';
+export type { Readers } from './connection/readers.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
 export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/in-process-message-types.js';

@@ -11,11 +11,9 @@ import { OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 
 type KafkaGroupAdmin = NonNullable<NonNullable<Node['facts']['brokerInstance']>['kafkaGroups']>['admin'];
-type Method = Exclude<keyof KafkaGroupAdmin, 'reportAll'>;
+type Method = keyof KafkaGroupAdmin;
 type Outcome<Name extends Method> = Awaited<ReturnType<KafkaGroupAdmin[Name]>>;
 type Accepted<Name extends Method> = Exclude<Outcome<Name>, { readonly refused: string }>;
-
-const REFUSALS = { 'not-found': 'NOT_FOUND', 'has-members': 'CONFLICT', invalid: 'INVALID_REQUEST' } as const;
 
 /** Returns this node if it has a Kafka listener, or else the others that have one. */
 async function kafkaNodes({ node, meta }: Context<'node'>): Promise<number[]> {
@@ -37,21 +35,10 @@ async function call<Name extends Method>(
     if (outcome === undefined) failure = unavailable(`Node ${node} failed: ${missing[0]?.reason ?? 'it has stopped'}.`);
     else if (!('refused' in outcome))
       return outcome as Accepted<Name>; // see above
-    else if (outcome.refused === 'unavailable') throw unavailable(sentence(outcome.message));
-    else throw new OperationError(REFUSALS[outcome.refused], sentence(outcome.message));
+    else if (outcome.refused === 'UNAVAILABLE') throw unavailable(sentence(outcome.message));
+    else throw new OperationError(outcome.refused, sentence(outcome.message));
   }
   throw failure;
-}
-
-function toKafkaGroup({ id, state, members, partitions }: Accepted<'describe'>): KafkaGroup {
-  const lags = partitions.flatMap(({ lagSeconds }) => lagSeconds ?? []);
-  return {
-    groupId: id,
-    state,
-    lagSeconds: lags.length === 0 ? undefined : Math.max(...lags),
-    members: members.map((member) => ({ ...member, instanceId: member.instanceId ?? undefined })),
-    partitions: [...partitions],
-  };
 }
 
 const groupId = z.string().min(1).max(1000).describe('The `group.id` of the consumers.');
@@ -70,7 +57,7 @@ export const listKafkaGroups = defineOperation({
     if ((await kafkaNodes(context)).length === 0) return { items: [], enabled: false };
     const groups = await call('list', { after, limit }, context);
     const last = groups[limit - 1];
-    return { items: groups.map(toKafkaGroup), nextCursor: last && encodeCursor(last.id), enabled: true };
+    return { items: groups, nextCursor: last && encodeCursor(last.groupId), enabled: true };
   },
 });
 
@@ -83,7 +70,7 @@ export const getKafkaGroup = defineOperation({
   needs: 'node',
   input: z.strictObject({ groupId }),
   output: KafkaGroup,
-  run: async (input, context) => toKafkaGroup(await call('describe', input.groupId, context)),
+  run: (input, context) => call('describe', input, context),
 });
 
 const TARGETS = 'must be earliest, latest, an offset, or an RFC 3339 time such as 2026-11-24T18:00:00Z';
@@ -103,11 +90,6 @@ const ResetInput = z.strictObject({
     .describe('Default: all streams in which the group has offsets. With a stream, a missing group is created.'),
   partition: z.number().int().min(0).optional().describe('Default: all partitions.'),
 });
-
-function resetRequest({ groupId: group, to, stream, partition }: z.output<typeof ResetInput>) {
-  if (to === 'earliest' || to === 'latest') return { group, stream, partition, to } as const;
-  return { group, stream, partition, to: typeof to === 'number' ? { offset: to } : { timeMs: Date.parse(to) } };
-}
 
 /** Describes the new position in each stream, and what the move means for the consumers. */
 function describeReset(changes: Accepted<'reset'>): { readonly target: string; readonly warnings: string[] } {
@@ -130,14 +112,14 @@ export const resetKafkaGroup = defineOperation({
   output: KafkaGroupReset,
   previewOutput: KafkaGroupResetPreview,
   preview: async (input, context) => {
-    const changes = await call('planReset', resetRequest(input), context);
+    const changes = await call('reset', { ...input, isDryRun: true }, context);
     const { target, warnings } = describeReset(changes);
     const committedOffsets = changes.filter(({ from, to }) => (from ?? to) !== to).length;
     const message = `The group ${input.groupId} would resume at ${target}.`;
     return { message, wouldDelete: { committedOffsets }, warnings, changes };
   },
   run: async (input, context) => {
-    const changes = await call('reset', resetRequest(input), context);
+    const changes = await call('reset', input, context);
     const { target, warnings } = describeReset(changes);
     return { message: `The group ${input.groupId} resumes at ${target}.`, warnings, changes };
   },
@@ -154,13 +136,13 @@ export const deleteKafkaGroup = defineOperation({
   input: z.strictObject({ groupId }),
   output: Result,
   preview: async (input, context) => {
-    const { partitions } = await call('planDelete', input.groupId, context);
+    const { partitions } = await call('delete', { ...input, isDryRun: true }, context);
     const committedOffsets = partitions.filter(({ committedOffset }) => committedOffset !== undefined).length;
     const message = `The group ${input.groupId} and its ${plural(committedOffsets, 'committed offset')} would be deleted. Its consumers would start where their auto.offset.reset says.`;
     return { message, wouldDelete: { committedOffsets } };
   },
   run: async (input, context) => {
-    await call('delete', input.groupId, context);
+    await call('delete', input, context);
     return { message: `The group ${input.groupId} was deleted.` };
   },
   audit: (input) => `deleted the Kafka consumer group ${input.groupId}`,

@@ -201,10 +201,7 @@ export const QUERIES = {
   ...INSPECTION_QUERIES,
   /** Calls a method of GroupAdmin (packages/kafka-server) on a node that has a Kafka listener. */
   'kafka groups': {
-    input: z.object({
-      method: z.enum(['list', 'describe', 'planReset', 'reset', 'planDelete', 'delete']),
-      argument: z.unknown(),
-    }),
+    input: z.object({ method: z.enum(['list', 'describe', 'reset', 'delete']), argument: z.unknown() }),
     answer: z.object({ outcome: z.unknown() }),
   },
   'resume topics': { input: z.object({ filter: z.string() }), answer: z.object({ resumed: z.number() }) },

@@ -9,15 +9,11 @@ import {
   decodeResponse,
   ErrorCode,
   encodeRequest,
-  InitProducerId,
-  Metadata,
-  Produce,
   type ProducerId,
   type RequestInput,
   type ResponseOf,
-  SaslAuthenticate,
-  SaslHandshake,
 } from '@robustmq/kafka-wire';
+import { InitProducerId, Metadata, Produce, SaslAuthenticate, SaslHandshake } from '@robustmq/kafka-wire/apis';
 
 export interface KafkaRequest<Answer> {
   readonly frame: Buffer;

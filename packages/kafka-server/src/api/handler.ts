@@ -3,41 +3,46 @@
 import type { AnyApi, RequestOf, ResponseInput } from '@robustmq/kafka-wire';
 import type { ClientReader } from '@robustmq/mqtt-broker';
 
-/** Where a client has connected. */
-export interface Endpoint {
-  readonly listener: 'plain' | 'tls';
-  /** The local address of the connection. */
+export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-/** The state that lasts as long as a connection. Its identity can key a WeakMap. */
-export interface Client {
-  /** The authenticated identity (`username`, `clientId`, `peer.address`) and its permissions. */
-  readonly reader: ClientReader;
-  readonly endpoint: Endpoint;
-  /** Aborts when the connection closes. */
-  readonly signal: AbortSignal;
+/** The local address of a connection, and the kind of its listener. */
+export interface Endpoint extends Address {
+  readonly kind: string;
 }
 
 export interface RequestContext {
-  readonly client: Client;
+  /** The authenticated client and its permissions. It lasts as long as the connection, and can key a WeakMap. */
+  readonly reader: ClientReader;
+  readonly endpoint: Endpoint;
   readonly version: number;
   /** The client id in the request header. */
   readonly clientId: string;
-  /** Registers a function to call once the response has left the process, or the connection has closed. */
-  afterResponse(callback: () => void): void;
+  /** Reports the size of a response that is collected in steps. Closes the connection if the budget has no room. */
+  hold(bytes: number): void;
 }
 
 export interface ApiHandler<A extends AnyApi = AnyApi> {
   readonly api: A;
   /**
    * Called for one request of a connection at a time, after authentication. The buffers in the request are views of its
-   * frame. An exception closes the connection, and undefined sends no response.
+   * frame. An exception closes the connection.
    */
-  handle(request: RequestOf<A>, context: RequestContext): MaybePromise<ResponseInput<A> | undefined>;
+  handle(request: RequestOf<A>, context: RequestContext): ResponseInput<A> | Promise<ResponseInput<A>>;
 }
 
-type MaybePromise<Value> = Value | Promise<Value>;
-
 export const handlerOf = <A extends AnyApi>(api: A, handle: ApiHandler<A>['handle']): ApiHandler => ({ api, handle });
+
+/** Drops repeated entries of a request, which would multiply the work and the size of the response. */
+export const distinct = <Item>(items: readonly Item[], keyOf: (item: Item) => unknown): Item[] => [
+  ...new Map(items.map((item) => [keyOf(item), item])).values(),
+];
+
+/** Joins the partitions of a topic that a request lists several times, as the Java client does. */
+export function byTopic<Partition>(entries: readonly [string, readonly Partition[]][]): [string, Partition[]][] {
+  const topics = new Map(entries.map(([key]): [string, Partition[]] => [key, []]));
+  for (const [key, partitions] of entries) topics.get(key)?.push(...partitions);
+  return [...topics];
+}

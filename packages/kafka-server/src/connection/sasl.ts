@@ -1,6 +1,7 @@
 // Authenticates one connection: anonymously, or with SASL (KIP-43, KIP-152).
 
-import { ErrorCode, type ResponseInput, type SaslAuthenticate, type SaslHandshake } from '@robustmq/kafka-wire';
+import { ErrorCode, type ResponseInput } from '@robustmq/kafka-wire';
+import type { SaslAuthenticate, SaslHandshake } from '@robustmq/kafka-wire/apis';
 import type { ClientReader, ReaderLogin } from '@robustmq/mqtt-broker';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 
@@ -24,11 +25,6 @@ export class Authentication {
 
   constructor(reader: ClientReader) {
     this.#reader = reader;
-  }
-
-  /** A client certificate may still identify the client. */
-  async withoutSasl(clientId: string): Promise<void> {
-    await this.#logIn({ clientId });
   }
 
   handshake(
@@ -64,7 +60,7 @@ export class Authentication {
     if (this.#exchange === undefined) return await this.#plain(message);
     const step = await this.#exchange(message);
     if (step.kind === 'refused') return this.#refuse(step.why, step.reasonCode);
-    if (step.kind === 'accepted' && !(await this.#logIn({ clientId: this.#clientId, proved: step }))) return undefined;
+    if (step.kind === 'accepted' && !(await this.logIn({ clientId: this.#clientId, proved: step }))) return undefined;
     return step.data ?? NOTHING;
   }
 
@@ -77,10 +73,10 @@ export class Authentication {
     if (first > 0 && message.toString('utf8', 0, first) !== username)
       return this.#refuse('acting as another user is not supported');
     const password = message.subarray(second + 1);
-    return (await this.#logIn({ clientId: this.#clientId, username, password })) ? NOTHING : undefined;
+    return (await this.logIn({ clientId: this.#clientId, username, password })) ? NOTHING : undefined;
   }
 
-  async #logIn(login: ReaderLogin): Promise<boolean> {
+  async logIn(login: ReaderLogin): Promise<boolean> {
     try {
       await this.#reader.logIn(login);
       this.state = 'authenticated';

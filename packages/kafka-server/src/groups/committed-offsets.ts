@@ -1,28 +1,17 @@
 // A group's committed offsets in one stream, and how they carry over when the partition count changes.
 
 import { at } from '@robustmq/stdx/at';
+import type { Topic } from '../topics/topic-directory.js';
 
-/** A stream as the groups see it. */
-export interface GroupTopic {
-  readonly name: string;
-  /** The name of its shard. A stream that moves to another backend has a new id, and unrelated offsets. */
-  readonly id: string;
-  readonly partitions: number;
-  /** Increases with each change of the partition count. */
-  readonly epoch: number;
-  /** 0 means unlimited. */
-  readonly retentionMs: number;
-}
+type Layout = Pick<Topic, 'id' | 'epoch' | 'partitions'>;
 
-export interface Commit {
-  readonly offset: number;
-  readonly metadata: string;
-}
-
-export interface TopicOffsets extends Pick<GroupTopic, 'id' | 'epoch'> {
+export interface TopicOffsets extends Omit<Layout, 'partitions'> {
   /** By partition. Null if nothing is committed. */
-  readonly commits: readonly (Commit | null)[];
+  readonly commits: readonly ({ readonly offset: number; readonly metadata: string } | null)[];
 }
+
+export const offsetsIn = (offsets: readonly TopicOffsets[], { id }: Layout): TopicOffsets | undefined =>
+  offsets.find((one) => one.id === id);
 
 const greatestCommonDivisor = (a: number, b: number): number => (b === 0 ? a : greatestCommonDivisor(b, a % b));
 
@@ -33,7 +22,7 @@ const greatestCommonDivisor = (a: number, b: number): number => (b === 0 ? a : g
  * partitions that are congruent to it modulo the greatest common divisor of both counts, and it resumes at the lowest
  * of their offsets. An old partition without a commit counts as unread.
  */
-export function currentOffsets(stored: TopicOffsets | undefined, topic: GroupTopic, logStart: number): TopicOffsets {
+export function currentOffsets(stored: TopicOffsets | undefined, topic: Layout, logStart: number): TopicOffsets {
   const { id, epoch, partitions } = topic;
   if (stored?.epoch === epoch) return stored;
   const before = stored?.commits ?? [];

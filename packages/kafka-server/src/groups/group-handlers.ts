@@ -1,143 +1,130 @@
 // Translates the consumer group APIs to requests for the coordinator, after authorizing the client.
 
 import {
-  DeleteGroups,
-  DescribeGroups,
+  type AnyApi,
   ErrorCode,
-  FindCoordinator,
-  Heartbeat,
-  JoinGroup,
-  LeaveGroup,
-  ListGroups,
-  OffsetCommit,
-  OffsetFetch,
+  type ErrorName,
   type RequestOf,
   type ResponseInput,
-  SyncGroup,
+  subscribedTopics,
 } from '@robustmq/kafka-wire';
-import type { StreamReader } from '@robustmq/mqtt-broker';
-import type { Clock } from '@robustmq/stdx/clock';
+import * as api from '@robustmq/kafka-wire/apis';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { type ApiHandler, type Client, handlerOf, type RequestContext } from '../api/handler.js';
-import type { NodeDirectory } from '../cluster/node-directory.js';
-import type { GroupTopic } from './committed-offsets.js';
-import { PROTOCOL_TYPE, subscribedTopics } from './consumer-protocol.js';
-import { GroupAccess } from './coordinator.js';
-import type { ErrorName, GroupCall, GroupResult, RequestKind } from './group-requests.js';
+import { type ApiHandler, byTopic, handlerOf, type RequestContext } from '../api/handler.js';
+import type { GroupDeps } from './group.js';
+import { deniedTopics, type GroupInput, type GroupResult, maySee, type RequestKind } from './group-requests.js';
 import type { GroupRouter } from './group-router.js';
-import type { GroupStore } from './group-store.js';
+import { listGroups } from './group-store.js';
 import type { Member, MemberInGeneration } from './membership.js';
 
-/** The number of groups in one request. */
+/** The number of groups or members in one request. */
 const BATCH_MAX = 1_000;
 const PROTOCOLS_MAX = 32;
+const PROTOCOL_TYPE = 'consumer';
 const GROUP_KEY_TYPE = 0;
-
-export interface GroupHandlerDeps {
-  readonly route: GroupRouter;
-  readonly directory: Pick<NodeDirectory, 'brokerFor' | 'localBroker'>;
-  readonly store: Pick<GroupStore, 'list'>;
-  readonly reader: Pick<StreamReader, 'streams'>;
-  readonly topics: () => readonly GroupTopic[];
-  readonly clock: Clock;
-}
-
-type Deps = GroupHandlerDeps;
+const NO_BROKER = { nodeId: -1, host: '', port: -1 };
 
 const codeOf = (error: ErrorName = 'NONE'): number => ErrorCode[error];
+const failure = <Kind extends RequestKind>(error: ErrorName) => ({ error }) as GroupResult<Kind>; // all else is optional
 const fromBase64 = (text = ''): Buffer => Buffer.from(text, 'base64');
-const subscriptionOf = ({ protocols }: Member, protocol: string): Buffer =>
+const subscriptionOf = ({ protocols }: Member, protocol: string | undefined): Buffer =>
   fromBase64(protocols.find(({ name }) => name === protocol)?.metadata);
-const memberOf = (request: Omit<RequestOf<typeof Heartbeat>, 'groupId'>): MemberInGeneration => ({
-  memberId: request.memberId,
-  instanceId: request.groupInstanceId,
-  generation: request.generationId,
+const memberOf = ({
+  memberId,
+  groupInstanceId,
+  generationId,
+}: RequestOf<typeof api.Heartbeat>): MemberInGeneration => ({
+  memberId,
+  instanceId: groupInstanceId,
+  generation: generationId,
 });
 
-export function groupHandlers(deps: Deps): ApiHandler[] {
+/** The groups as the client of one request may use them. */
+class Caller {
+  readonly context: RequestContext;
+  readonly deps: GroupDeps;
+  readonly #route: GroupRouter;
+
+  constructor(context: RequestContext, route: GroupRouter, deps: GroupDeps) {
+    this.context = context;
+    this.deps = deps;
+    this.#route = route;
+  }
+
+  /** Returns the streams that the client may read as this group. A client that may read none has no use for a group. */
+  async allowedStreams(group: string): Promise<string[] | ErrorName> {
+    const streams = this.deps.streams.streams();
+    const decisions = await Promise.all(streams.map((stream) => this.context.reader.mayJoin(group, stream)));
+    if (decisions.includes('undecided')) return 'COORDINATOR_NOT_AVAILABLE';
+    const allowed = streams.filter((_, index) => decisions[index] === 'allow').map(({ name }) => name);
+    return allowed.length === 0 && streams.length > 0 ? 'GROUP_AUTHORIZATION_FAILED' : allowed;
+  }
+
+  async send<Kind extends RequestKind>(group: string, kind: Kind, input: GroupInput<Kind>): Promise<GroupResult<Kind>> {
+    const allowed = await this.allowedStreams(group);
+    return typeof allowed === 'string' ? failure<Kind>(allowed) : await this.#route({ group, allowed, kind, input });
+  }
+
+  /** Sends a request for each distinct group. After an outage, the remaining groups fail without waiting. */
+  async sendToEach<Kind extends 'offsets' | 'describe' | 'delete'>(groups: readonly string[], kind: Kind) {
+    const { reader, hold } = this.context;
+    const results: [string, GroupResult<Kind>][] = [];
+    let error: ErrorName | undefined = groups.length > BATCH_MAX ? 'INVALID_REQUEST' : undefined;
+    let bytes = 0;
+    for (const group of new Set(groups)) {
+      if (results.length > 0 && error === undefined) await nextTurn(this.deps.clock);
+      const result = error === undefined ? await this.send<Kind>(group, kind, null) : failure<Kind>(error);
+      bytes += JSON.stringify(result).length;
+      hold(bytes);
+      if (result.error === 'COORDINATOR_NOT_AVAILABLE' || reader.signal.aborted) error = 'COORDINATOR_NOT_AVAILABLE';
+      results.push([group, result]);
+    }
+    return results;
+  }
+}
+
+type Serve<A extends AnyApi> = (request: RequestOf<A>, caller: Caller) => Promise<ResponseInput<A>>;
+
+export function groupHandlers(route: GroupRouter, deps: GroupDeps): ApiHandler[] {
+  const serve = <A extends AnyApi>(one: A, handle: Serve<A>): ApiHandler =>
+    handlerOf(one, (request, context) => handle(request, new Caller(context, route, deps)));
   return [
-    handlerOf(FindCoordinator, (request, context) => findCoordinator(request, context, deps)),
-    handlerOf(JoinGroup, (request, context) => joinGroup(request, context, deps)),
-    handlerOf(SyncGroup, async (request, { client }) => {
+    serve(api.FindCoordinator, findCoordinator),
+    serve(api.JoinGroup, joinGroup),
+    serve(api.SyncGroup, async (request, caller) => {
       const assignments = request.assignments.map((one) => [one.memberId, one.assignment.toString('base64')] as const);
-      const call = { kind: 'sync', member: memberOf(request), assignments } as const;
-      const { error, assignment } = await send(client, request.groupId, call, deps);
-      return { errorCode: codeOf(error), assignment: fromBase64(assignment) };
+      const result = await caller.send(request.groupId, 'sync', { member: memberOf(request), assignments });
+      return { errorCode: codeOf(result.error), assignment: fromBase64(result.assignment) };
     }),
-    handlerOf(Heartbeat, async (request, { client }) => {
-      const { error } = await send(client, request.groupId, { kind: 'heartbeat', member: memberOf(request) }, deps);
+    serve(api.Heartbeat, async (request, caller) => {
+      const { error } = await caller.send(request.groupId, 'heartbeat', memberOf(request));
       return { errorCode: codeOf(error) };
     }),
-    handlerOf(LeaveGroup, (request, context) => leaveGroup(request, context, deps)),
-    handlerOf(OffsetCommit, (request, { client }) => commitOffsets(request, client, deps)),
-    handlerOf(OffsetFetch, (request, context) => fetchOffsets(request, context, deps)),
-    handlerOf(DescribeGroups, (request, { client }) => describeGroups(request, client, deps)),
-    handlerOf(ListGroups, (request, { client }) => listGroups(request, client, deps)),
-    handlerOf(DeleteGroups, async ({ groupsNames }, { client }) => {
-      const results = await sendToEach(client, groupsNames, { kind: 'delete' }, deps);
-      return { results: Array.from(results, ([groupId, { error }]) => ({ groupId, errorCode: codeOf(error) })) };
+    serve(api.LeaveGroup, leaveGroup),
+    serve(api.OffsetCommit, commitOffsets),
+    serve(api.OffsetFetch, fetchOffsets),
+    serve(api.DescribeGroups, describeGroups),
+    serve(api.ListGroups, listOwnGroups),
+    serve(api.DeleteGroups, async ({ groupsNames }, caller) => {
+      const results = await caller.sendToEach(groupsNames, 'delete');
+      return { results: results.map(([groupId, { error }]) => ({ groupId, errorCode: codeOf(error) })) };
     }),
   ];
 }
 
-/** Returns the streams that the client may read as this group. A client that may read none has no use for a group. */
-async function allowedStreams(client: Client, group: string, { reader }: Deps): Promise<string[] | ErrorName> {
-  const streams = reader.streams();
-  const decisions = await Promise.all(streams.map((stream) => client.reader.mayJoin(group, stream)));
-  if (decisions.includes('undecided')) return 'COORDINATOR_NOT_AVAILABLE';
-  const allowed = streams.filter((_, index) => decisions[index] === 'allow').map(({ name }) => name);
-  return allowed.length === 0 && streams.length > 0 ? 'GROUP_AUTHORIZATION_FAILED' : allowed;
-}
-
-async function send<Kind extends RequestKind>(
-  client: Client,
-  group: string,
-  call: GroupCall<Kind> & { readonly kind: Kind },
-  deps: Deps,
-): Promise<GroupResult<Kind>> {
-  const allowed = await allowedStreams(client, group, deps);
-  return typeof allowed === 'string' ? failure<Kind>(allowed) : await deps.route<Kind>({ group, allowed, call });
-}
-
-const failure = <Kind extends RequestKind>(error: ErrorName) => ({ error }) as GroupResult<Kind>; // all else is optional
-
-/** Sends the call once for each distinct group. After an outage, the remaining groups fail without waiting. */
-async function sendToEach<Kind extends RequestKind>(
-  client: Client,
-  groups: readonly string[],
-  call: GroupCall<Kind> & { readonly kind: Kind },
-  deps: Deps,
-): Promise<Map<string, GroupResult<Kind>>> {
-  const results = new Map<string, GroupResult<Kind>>();
-  let error: ErrorName | undefined = groups.length > BATCH_MAX ? 'INVALID_REQUEST' : undefined;
-  for (const group of new Set(groups)) {
-    if (results.size > 0 && error === undefined) await nextTurn(deps.clock);
-    const result = error === undefined ? await send<Kind>(client, group, call, deps) : failure<Kind>(error);
-    if (result.error === 'COORDINATOR_NOT_AVAILABLE' || client.signal.aborted) error = 'COORDINATOR_NOT_AVAILABLE';
-    results.set(group, result);
-  }
-  return results;
-}
-
-function findCoordinator(
-  { key, keyType, coordinatorKeys }: RequestOf<typeof FindCoordinator>,
-  { client }: RequestContext,
-  { directory }: Deps,
-): ResponseInput<typeof FindCoordinator> {
-  const find = (name: string) => {
-    if (keyType === GROUP_KEY_TYPE)
-      return { ...directory.brokerFor(name, client.endpoint), key: name, errorCode: 0, errorMessage: null };
-    const errorCode = ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    return { key: name, nodeId: -1, host: '', port: -1, errorCode, errorMessage: 'transactions are not supported' };
+const findCoordinator: Serve<typeof api.FindCoordinator> = async (request, { context, deps }) => {
+  const find = (key: string) => {
+    const refusal = (errorCode: number, errorMessage: string) => ({ ...NO_BROKER, key, errorCode, errorMessage });
+    if (request.keyType !== GROUP_KEY_TYPE)
+      return refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'transactions are not supported');
+    if (request.coordinatorKeys.length > BATCH_MAX) return refusal(ErrorCode.INVALID_REQUEST, 'too many groups');
+    return { ...deps.nodes.brokerFor(key, context.endpoint), key, errorCode: 0, errorMessage: null };
   };
-  return { ...find(key), coordinators: coordinatorKeys.slice(0, BATCH_MAX).map(find) };
-}
+  return { ...find(request.key), coordinators: request.coordinatorKeys.map(find) };
+};
 
-async function joinGroup(
-  request: RequestOf<typeof JoinGroup>,
-  { client, clientId, version }: RequestContext,
-  deps: Deps,
-): Promise<ResponseInput<typeof JoinGroup>> {
+const joinGroup: Serve<typeof api.JoinGroup> = async (request, caller) => {
+  const { reader, clientId, version } = caller.context;
   const { groupId, memberId, protocolType, protocols } = request;
   const isConsumer = protocolType === PROTOCOL_TYPE && protocols.length <= PROTOCOLS_MAX;
   const subscriptions = isConsumer ? protocols.map(({ metadata }) => subscribedTopics(metadata)) : [undefined];
@@ -145,7 +132,7 @@ async function joinGroup(
     memberId,
     instanceId: request.groupInstanceId,
     clientId,
-    host: client.reader.peer.address,
+    host: reader.peer.address,
     sessionTimeoutMs: request.sessionTimeoutMs,
     rebalanceTimeoutMs: request.rebalanceTimeoutMs,
     protocols: protocols.map(({ name, metadata }) => ({ name, metadata: metadata.toString('base64') })),
@@ -153,11 +140,9 @@ async function joinGroup(
   };
   const result = subscriptions.includes(undefined)
     ? failure<'join'>('INCONSISTENT_GROUP_PROTOCOL')
-    : await send(client, groupId, { kind: 'join', member, isIdRequired: version >= 4 }, deps);
+    : await caller.send(groupId, 'join', { member, isIdRequired: version >= 4 });
   if (result.error === 'GROUP_AUTHORIZATION_FAILED')
-    client.reader.reportRefused(
-      `the access rules deny joining the consumer group ${JSON.stringify(groupId.slice(0, 100))}`,
-    );
+    reader.reportRefused(`the access rules deny joining the consumer group ${JSON.stringify(groupId.slice(0, 100))}`);
   const { generation = -1, protocol = '', leader = '', members = [] } = result.joined ?? {};
   return {
     errorCode: codeOf(result.error),
@@ -166,138 +151,101 @@ async function joinGroup(
     leader,
     memberId: result.memberId ?? memberId,
     members: members.map((one) => ({
-      memberId: one.memberId,
+      ...one,
       groupInstanceId: one.instanceId,
       metadata: subscriptionOf(one, protocol),
     })),
   };
-}
+};
 
-async function leaveGroup(
-  request: RequestOf<typeof LeaveGroup>,
-  { client, version }: RequestContext,
-  deps: Deps,
-): Promise<ResponseInput<typeof LeaveGroup>> {
-  const leaving = version >= 3 ? request.members : [{ memberId: request.memberId, groupInstanceId: null }];
+const leaveGroup: Serve<typeof api.LeaveGroup> = async (request, caller) => {
+  const isBatch = caller.context.version >= 3;
+  const leaving = isBatch ? request.members : [{ memberId: request.memberId, groupInstanceId: null }];
   if (leaving.length > BATCH_MAX) return { errorCode: ErrorCode.INVALID_REQUEST };
   const members = leaving.map(({ memberId, groupInstanceId }) => ({ memberId, instanceId: groupInstanceId }));
-  const { error, errors = [] } = await send(client, request.groupId, { kind: 'leave', members }, deps);
-  if (error || version < 3) return { errorCode: codeOf(error ?? errors[0]) };
+  const { error, errors = [] } = await caller.send(request.groupId, 'leave', members);
+  if (error || !isBatch) return { errorCode: codeOf(error ?? errors[0]) };
   return { errorCode: 0, members: leaving.map((member, index) => ({ ...member, errorCode: codeOf(errors[index]) })) };
-}
+};
 
-async function commitOffsets(
-  request: RequestOf<typeof OffsetCommit>,
-  client: Client,
-  deps: Deps,
-): Promise<ResponseInput<typeof OffsetCommit>> {
-  const topics = request.topics.map(({ name, partitions }) => ({
-    name,
-    commits: partitions.map(({ partitionIndex, committedOffset, committedMetadata }) => ({
-      partition: partitionIndex,
-      offset: committedOffset,
-      metadata: committedMetadata ?? '',
-    })),
-  }));
-  const call = { kind: 'commit', member: memberOf(request), topics } as const;
-  const { error, errors = [] } = await send(client, request.groupId, call, deps);
+const commitOffsets: Serve<typeof api.OffsetCommit> = async (request, caller) => {
+  const { groupId, topics } = request;
+  const { error, errors = [] } = await caller.send(groupId, 'commit', { member: memberOf(request), topics });
   let index = 0;
-  return {
-    topics: request.topics.map(({ name, partitions }) => ({
-      name,
-      partitions: partitions.map(({ partitionIndex }) => ({
-        partitionIndex,
-        errorCode: codeOf(error ?? errors[index++]),
-      })),
-    })),
-  };
-}
+  const resultOf = ({ partitionIndex = 0 }) => ({ partitionIndex, errorCode: codeOf(error ?? errors[index++]) });
+  return { topics: topics.map(({ name, partitions }) => ({ name, partitions: partitions.map(resultOf) })) };
+};
 
-async function fetchOffsets(
-  request: RequestOf<typeof OffsetFetch>,
-  { client, version }: RequestContext,
-  deps: Deps,
-): Promise<ResponseInput<typeof OffsetFetch>> {
-  const requested = new Map((version >= 8 ? request.groups : [request]).map((one) => [one.groupId, one.topics]));
-  const results = await sendToEach(client, [...requested.keys()], { kind: 'offsets' }, deps);
-  const groups = Array.from(results, ([groupId, { error, topics = [], denied = [] }]) => {
-    const wanted =
-      requested.get(groupId) ??
-      topics.map(({ name, commits }) => ({
-        name,
-        partitionIndexes: commits.flatMap((commit, partition) => (commit === null ? [] : [partition])),
-      }));
-    const distinct = new Map<string, Set<number>>();
-    for (const { name, partitionIndexes } of wanted) {
-      const partitions = distinct.get(name) ?? new Set();
-      for (const partition of partitionIndexes) partitions.add(partition);
-      distinct.set(name, partitions);
-    }
-    const found = Array.from(distinct, ([name, partitions]) => {
-      const commits = topics.find((topic) => topic.name === name)?.commits ?? [];
-      const errorCode = codeOf(error ?? (denied.includes(name) ? 'TOPIC_AUTHORIZATION_FAILED' : 'NONE'));
-      return {
-        name,
-        partitions: Array.from(partitions, (partitionIndex) => {
-          const { offset = -1, metadata = '' } = commits[partitionIndex] ?? {};
-          return { partitionIndex, committedOffset: offset, metadata, errorCode };
-        }),
-      };
+const fetchOffsets: Serve<typeof api.OffsetFetch> = async (request, caller) => {
+  const entries = caller.context.version >= 8 ? request.groups : [request];
+  const requested = new Map(entries.map((one) => [one.groupId, one.topics]));
+  const results = await caller.sendToEach([...requested.keys()], 'offsets');
+  const groups = results.map(([groupId, { error, topics = [] }]) => {
+    const stored = new Map(topics);
+    const named = requested.get(groupId);
+    const wanted = named
+      ? byTopic(named.map((one) => [one.name, one.partitionIndexes]))
+      : topics.flatMap(([name, commits]) =>
+          commits ? [[name, [...commits.keys()].filter((n) => commits[n])] as const] : [],
+        );
+    const found = wanted.map(([name, indexes]) => {
+      const commits = stored.get(name);
+      const errorCode = codeOf(commits === null ? 'TOPIC_AUTHORIZATION_FAILED' : error);
+      const partitions = Array.from(new Set(indexes), (partitionIndex) => {
+        const { offset = -1, metadata = '' } = commits?.[partitionIndex] ?? {};
+        return { partitionIndex, committedOffset: offset, metadata, errorCode };
+      });
+      return { name, partitions };
     });
     return { groupId, topics: found, errorCode: codeOf(error) };
   });
   return { topics: groups[0]?.topics, errorCode: groups[0]?.errorCode, groups };
-}
+};
 
-async function describeGroups(
-  request: RequestOf<typeof DescribeGroups>,
-  client: Client,
-  deps: Deps,
-): Promise<ResponseInput<typeof DescribeGroups>> {
-  const results = await sendToEach(client, request.groups, { kind: 'describe' }, deps);
-  const groups = Array.from(results, ([groupId, { error, state, current }]) => {
+const describeGroups: Serve<typeof api.DescribeGroups> = async (request, caller) => {
+  const results = await caller.sendToEach(request.groups, 'describe');
+  const groups = results.map(([groupId, { error, state, protocol: elected, members = [] }]) => {
     const isMissing = error === 'GROUP_ID_NOT_FOUND';
     // During a rebalance, the protocol and the assignments are outdated.
-    const protocol = state === 'Stable' ? current?.protocol : undefined;
+    const protocol = state === 'Stable' ? elected : undefined;
     return {
       errorCode: isMissing ? 0 : codeOf(error),
       groupId,
       groupState: state ?? (isMissing ? 'Dead' : ''),
       protocolType: state === undefined ? '' : PROTOCOL_TYPE,
       protocolData: protocol ?? '',
-      members: (current?.members ?? []).map((member) => ({
-        memberId: member.memberId,
+      members: members.map((member) => ({
+        ...member,
         groupInstanceId: member.instanceId,
-        clientId: member.clientId,
         clientHost: `/${member.host}`,
-        memberMetadata: protocol === undefined ? fromBase64() : subscriptionOf(member, protocol),
+        memberMetadata: subscriptionOf(member, protocol),
         memberAssignment: fromBase64(protocol === undefined ? '' : member.assignment),
       })),
     };
   });
   return { groups };
-}
+};
 
 /** Clients ask every broker and concatenate the results, so each broker lists only its own groups. */
-async function listGroups(
-  { statesFilter }: RequestOf<typeof ListGroups>,
-  client: Client,
-  deps: Deps,
-): Promise<ResponseInput<typeof ListGroups>> {
-  const { store, directory, topics, clock } = deps;
-  const stored = await store.list().catch(() => undefined);
-  if (stored === undefined) return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, groups: [] };
+const listOwnGroups: Serve<typeof api.ListGroups> = async ({ statesFilter }, caller) => {
+  const { meta, nodes, topics, clock } = caller.deps;
+  const { endpoint } = caller.context;
+  const unavailable = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, groups: [] };
   const states = new Set(statesFilter.map((state) => state.toLowerCase()));
   const groups = [];
-  for (const { id, members, offsets } of stored) {
-    const groupState = members.members.length === 0 ? 'Empty' : 'Stable';
-    if (states.size > 0 && !states.has(groupState.toLowerCase())) continue;
-    if (directory.brokerFor(id, client.endpoint).nodeId !== directory.localBroker(client.endpoint).nodeId) continue;
-    await nextTurn(clock);
-    const allowed = await allowedStreams(client, id, deps);
-    if (allowed === 'COORDINATOR_NOT_AVAILABLE') return { errorCode: codeOf(allowed), groups: [] };
-    if (typeof allowed !== 'string' && new GroupAccess(topics(), allowed).maySee(members.members, offsets))
-      groups.push({ groupId: id, protocolType: PROTOCOL_TYPE, groupState });
+  try {
+    for await (const { id, members, offsets } of listGroups(meta)) {
+      const groupState = members.length === 0 ? 'Empty' : 'Stable';
+      if (states.size > 0 && !states.has(groupState.toLowerCase())) continue;
+      if (nodes.brokerFor(id, endpoint).nodeId !== nodes.brokerOf(endpoint).nodeId) continue;
+      await nextTurn(clock);
+      const allowed = await caller.allowedStreams(id);
+      if (allowed === 'COORDINATOR_NOT_AVAILABLE') return unavailable;
+      if (typeof allowed !== 'string' && maySee(deniedTopics(topics.list(), allowed), members, offsets))
+        groups.push({ groupId: id, protocolType: PROTOCOL_TYPE, groupState });
+    }
+  } catch {
+    return unavailable;
   }
   return { errorCode: 0, groups };
-}
+};

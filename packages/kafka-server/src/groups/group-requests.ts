@@ -1,58 +1,28 @@
-// The requests that a coordinator handles, and their results. They are forwarded between nodes as JSON, so a field may
-// be added, but never changes its meaning.
+// The requests that a coordinator handles, and who may send them. Their inputs and results are forwarded between nodes
+// as JSON, so a field may be added, but never changes its meaning.
 
-import type { ErrorCode } from '@robustmq/kafka-wire';
-import type { Commit, TopicOffsets } from './committed-offsets.js';
-import type { Generation, GroupState, JoiningMember, MemberInGeneration, MemberName } from './membership.js';
+import type { ErrorName, RequestOf } from '@robustmq/kafka-wire';
+import type { OffsetCommit } from '@robustmq/kafka-wire/apis';
+import { KiB } from '@robustmq/stdx/byte-size';
+import type { Topic } from '../topics/topic-directory.js';
+import { currentOffsets, offsetsIn, type TopicOffsets } from './committed-offsets.js';
+import type { Group, GroupDeps } from './group.js';
+import type * as members from './membership.js';
+import { topicsOf } from './membership.js';
 
-export type ErrorName = keyof typeof ErrorCode;
+const METADATA_BYTES_MAX = 4 * KiB;
+const DENIED = { error: 'GROUP_AUTHORIZATION_FAILED' } as const;
 
-export interface TopicCommits {
-  readonly name: string;
-  readonly commits: readonly (Commit & { readonly partition: number })[];
-}
+type Result<Fields = object> = { readonly error?: ErrorName | undefined } & Partial<Readonly<Fields>>;
+/** One error for each member or commit of the request. */
+type Errors = Result<{ errors: readonly ErrorName[] }>;
+type CommitFields = 'partitionIndex' | 'committedOffset' | 'committedMetadata';
+type Commit = Pick<RequestOf<typeof OffsetCommit>['topics'][number]['partitions'][number], CommitFields>;
+type Commits = readonly { readonly name: string; readonly partitions: readonly Commit[] }[];
 
-interface Inputs {
-  readonly join: { readonly member: JoiningMember; readonly isIdRequired: boolean };
-  readonly sync: {
-    readonly member: MemberInGeneration;
-    readonly assignments: readonly (readonly [memberId: string, assignment: string])[];
-  };
-  readonly heartbeat: { readonly member: MemberInGeneration };
-  readonly leave: { readonly members: readonly MemberName[] };
-  /** A negative offset clears the commit: KafkaJS sends −2 after OFFSET_OUT_OF_RANGE, and expects that. */
-  readonly commit: { readonly member: MemberInGeneration; readonly topics: readonly TopicCommits[] };
-  /** Commits for an administrator. The group must have no members. */
-  readonly reset: { readonly topics: readonly TopicCommits[] };
-  readonly offsets: object;
-  readonly describe: object;
-  readonly delete: object;
-}
-
-interface Outputs {
-  readonly join: { readonly memberId: string; readonly joined: Generation };
-  readonly sync: { readonly assignment: string };
-  readonly heartbeat: object;
-  /** One result for each member or commit of the request. */
-  readonly leave: { readonly errors: readonly ErrorName[] };
-  readonly commit: { readonly errors: readonly ErrorName[] };
-  readonly reset: object;
-  readonly offsets: {
-    readonly topics: readonly { readonly name: string; readonly commits: TopicOffsets['commits'] }[];
-    /** The streams whose offsets the client may not see. */
-    readonly denied: readonly string[];
-  };
-  readonly describe: {
-    readonly state: GroupState;
-    readonly current: Generation;
-    readonly offsets: readonly TopicOffsets[];
-  };
-  readonly delete: object;
-}
-
-export type RequestKind = keyof Inputs;
-
-export type GroupCall<Kind extends RequestKind = RequestKind> = { [K in Kind]: { readonly kind: K } & Inputs[K] }[Kind];
+export type RequestKind = keyof GroupRequests;
+export type GroupInput<Kind extends RequestKind> = Parameters<GroupRequests[Kind]>[0];
+export type GroupResult<Kind extends RequestKind = RequestKind> = Awaited<ReturnType<GroupRequests[Kind]>>;
 
 export interface GroupRequest<Kind extends RequestKind = RequestKind> {
   readonly group: string;
@@ -61,9 +31,131 @@ export interface GroupRequest<Kind extends RequestKind = RequestKind> {
    * tokens, certificates and plug-ins can grant permissions that only its connection knows.
    */
   readonly allowed: readonly string[];
-  readonly call: GroupCall<Kind>;
+  readonly kind: Kind;
+  readonly input: GroupInput<Kind>;
 }
 
-export type GroupResult<Kind extends RequestKind = RequestKind> = { readonly error?: ErrorName } & Partial<
-  Outputs[Kind]
->;
+export const deniedTopics = (topics: readonly Topic[], allowed: readonly string[]): Topic[] =>
+  topics.filter(({ name }) => !allowed.includes(name));
+
+/** A topic that does not exist is not denied: consumers may start before their stream. */
+const mayRead = (denied: readonly Topic[], topics: readonly string[]): boolean =>
+  !denied.some(({ name }) => topics.includes(name));
+
+export function maySee(denied: readonly Topic[], all: readonly members.Member[], offsets: readonly TopicOffsets[]) {
+  if (all.length > 0) return mayRead(denied, topicsOf(all));
+  return offsets.length === 0 || offsets.some(({ id }) => !denied.some((topic) => topic.id === id));
+}
+
+/** What one client may do with one group. Each method changes the membership synchronously. */
+export class GroupRequests {
+  readonly #group: Group;
+  readonly #membership: members.Membership;
+  readonly #denied: readonly Topic[];
+  readonly #deps: GroupDeps;
+
+  constructor(group: Group, allowed: readonly string[], deps: GroupDeps) {
+    this.#group = group;
+    this.#membership = group.membership;
+    this.#denied = deniedTopics(deps.topics.list(), allowed);
+    this.#deps = deps;
+  }
+
+  async join(input: { member: members.JoiningMember; isIdRequired: boolean }): Promise<members.JoinResult> {
+    const { member, isIdRequired } = input;
+    if (!mayRead(this.#denied, member.topics) || !this.#mayActAs([member])) return DENIED;
+    const newMemberId = `${(member.instanceId ?? member.clientId).slice(0, 100).toWellFormed()}-${this.#deps.randomId()}`;
+    return await this.#membership.join(member, { newMemberId, isIdRequired }, this.#deps.clock.now());
+  }
+
+  async sync(input: {
+    member: members.MemberInGeneration;
+    assignments: (readonly [string, string])[];
+  }): Promise<members.SyncResult> {
+    if (!this.#mayActAs([input.member])) return DENIED;
+    return await this.#membership.sync(input.member, new Map(input.assignments), this.#deps.clock.now());
+  }
+
+  heartbeat(member: members.MemberInGeneration): Result {
+    return this.#mayActAs([member]) ? { error: this.#membership.heartbeat(member, this.#deps.clock.now()) } : DENIED;
+  }
+
+  leave(leaving: readonly members.MemberName[]): Errors {
+    if (!this.#mayActAs(leaving)) return DENIED;
+    return { errors: leaving.map((member) => this.#membership.leave(member, this.#deps.clock.now()) ?? 'NONE') };
+  }
+
+  commit({ member, topics }: { member: members.MemberInGeneration; topics: Commits }): Errors {
+    if (!this.#mayActAs([member])) return DENIED;
+    const error = this.#membership.checkCommit(member, this.#deps.clock.now());
+    return error ? { error } : { errors: this.#commit(topics) };
+  }
+
+  /** Commits for an administrator. The group must have no members. */
+  async reset(topics: Commits): Promise<Result> {
+    await this.offsets(null);
+    if (this.#membership.state !== 'Empty') return { error: 'NON_EMPTY_GROUP' };
+    return { error: this.#commit(topics).find((error) => error !== 'NONE') };
+  }
+
+  /** Converts the offsets to the current partition counts, and returns them by topic, or null for a denied topic. */
+  async offsets(_: null): Promise<Result<{ topics: [string, TopicOffsets['commits'] | null][] }>> {
+    const { topics, streams } = this.#deps;
+    const found = new Map<string, TopicOffsets['commits'] | null>(this.#denied.map(({ name }) => [name, null]));
+    for (const topic of topics.list()) {
+      const epoch = offsetsIn(this.#group.offsets, topic)?.epoch;
+      if (epoch === undefined || found.has(topic.name)) continue;
+      const logStart = epoch === topic.epoch ? 0 : (await streams.bounds(topic)).start;
+      const offsets = currentOffsets(offsetsIn(this.#group.offsets, topic), topic, logStart);
+      if (epoch !== topic.epoch) this.#group.setOffsets([offsets]);
+      found.set(topic.name, offsets.commits);
+    }
+    return { topics: [...found] };
+  }
+
+  describe(_: null): Result<members.Generation & { state: members.GroupState; offsets: readonly TopicOffsets[] }> {
+    const { exists, offsets } = this.#group;
+    const { state, current } = this.#membership;
+    if (!maySee(this.#denied, current.members, offsets)) return DENIED;
+    return exists ? { ...current, state, offsets } : { error: 'GROUP_ID_NOT_FOUND' };
+  }
+
+  async delete(_: null): Promise<Result> {
+    if (!this.#mayActAs([]) || this.#denied.some((topic) => offsetsIn(this.#group.offsets, topic))) return DENIED;
+    if (!this.#group.exists) return { error: 'GROUP_ID_NOT_FOUND' };
+    if (this.#membership.state !== 'Empty') return { error: 'NON_EMPTY_GROUP' };
+    return (await this.#group.delete()) ? {} : { error: 'COORDINATOR_NOT_AVAILABLE' };
+  }
+
+  /**
+   * A member needs access to its own topics. Any other client needs access to the topics of all members, because it
+   * could take their partitions. Offsets are checked for each topic.
+   */
+  #mayActAs(named: readonly members.MemberName[]): boolean {
+    const all = this.#membership.current.members;
+    const own = all.filter(({ memberId }) => named.some((one) => one.memberId === memberId));
+    return mayRead(this.#denied, topicsOf(own.length > 0 && own.length === named.length ? own : all));
+  }
+
+  /** A negative offset clears the commit: KafkaJS sends −2 after OFFSET_OUT_OF_RANGE, and expects that. */
+  #commit(requested: Commits): ErrorName[] {
+    const topics = this.#deps.topics.by('name');
+    const changed = new Map<string, TopicOffsets>();
+    const commit = (name: string, { partitionIndex: index, committedOffset, committedMetadata }: Commit): ErrorName => {
+      const topic = topics.get(name);
+      if (!mayRead(this.#denied, [name])) return 'TOPIC_AUTHORIZATION_FAILED';
+      if (!topic || index < 0 || index >= topic.partitions) return 'UNKNOWN_TOPIC_OR_PARTITION';
+      const value = { offset: committedOffset, metadata: committedMetadata ?? '' };
+      if (Buffer.byteLength(value.metadata) > METADATA_BYTES_MAX) return 'OFFSET_METADATA_TOO_LARGE';
+      const stored = changed.get(name) ?? offsetsIn(this.#group.offsets, topic);
+      // No client has read the offsets since the partition count changed, so this position is from the old partitions.
+      if (stored && stored.epoch !== topic.epoch) return 'ILLEGAL_GENERATION';
+      const { id, epoch, commits } = currentOffsets(stored, topic, 0);
+      changed.set(name, { id, epoch, commits: commits.with(index, value.offset < 0 ? null : value) });
+      return 'NONE';
+    };
+    const errors = requested.flatMap(({ name, partitions }) => partitions.map((one) => commit(name, one)));
+    if (changed.size === 0 || this.#group.setOffsets([...changed.values()])) return errors;
+    return errors.map((error) => (error === 'NONE' ? 'INVALID_COMMIT_OFFSET_SIZE' : error));
+  }
+}

@@ -4,11 +4,12 @@
 //   mqtt/<tenant>/kafka/groups/offsets/<group>    a list of TopicOffsets
 //
 // Every write compares the revision of the members key. A coordinator rewrites that key when it loads the group, which
-// fences its predecessor.
+// fences its predecessor. All functions reject with a MetaError.
 
 import { type Compare, type MetaClient, type Operation, unchanged } from '@robustmq/meta-raft/client';
+import { METADATA_PREFIX } from '../api/runtime.js';
 import type { TopicOffsets } from './committed-offsets.js';
-import type { Generation } from './membership.js';
+import { type Generation, NO_GENERATION } from './membership.js';
 
 export interface StoredMembers extends Generation {
   /** The shard and the partition epoch under which the members read each topic. */
@@ -17,88 +18,74 @@ export interface StoredMembers extends Generation {
   readonly usedMs: number;
 }
 
-export interface StoredGroup {
+export interface StoredGroup extends StoredMembers {
   readonly id: string;
-  readonly members: StoredMembers;
+  /** The revision of the members key, or 0 if the group is not stored. */
+  readonly revision: number;
   readonly offsets: readonly TopicOffsets[];
 }
 
-/** The JSON of the keys to write. `null` deletes the group. */
-export type GroupChange = { readonly members: string | undefined; readonly offsets: string | undefined } | null;
-
+const MEMBERS = `${METADATA_PREFIX}groups/members/`;
+const OFFSETS = `${METADATA_PREFIX}groups/offsets/`;
 /** With the largest groups, a page is 4 MiB. */
 const PAGE_KEYS = 16;
 
-export class GroupStore {
-  readonly #meta: MetaClient;
-  readonly #members: string;
-  readonly #offsets: string;
+/** Reads a group and fences earlier coordinators. Returns undefined if another one has just written it. */
+export async function claimGroup(meta: MetaClient, id: string): Promise<StoredGroup | undefined> {
+  const key = MEMBERS + id;
+  const found = await meta.get(key);
+  if (found === undefined) return { ...NO_GENERATION, layouts: [], usedMs: 0, id, revision: 0, offsets: [] };
+  const { succeeded, revision, results } = await meta.transact({
+    when: [unchanged(key, found)],
+    then: [{ get: { key: OFFSETS + id } }, { put: { key, value: found.value } }],
+  });
+  const [read] = results;
+  return succeeded && read && 'get' in read ? decode(id, revision, found.value, read.get.kvs[0]?.value) : undefined;
+}
 
-  /** `prefix` is `mqtt/<tenant>/kafka/`. All methods reject with a MetaError. */
-  constructor(meta: MetaClient, prefix: string) {
-    this.#meta = meta;
-    this.#members = `${prefix}groups/members/`;
-    this.#offsets = `${prefix}groups/offsets/`;
-  }
+/**
+ * Writes the keys that differ, or only checks the conditions if none does. Without `after`, it deletes the group.
+ * Returns the revision of the members key, or undefined after a conflict.
+ */
+export async function writeGroup(
+  meta: MetaClient,
+  { before, after }: { readonly before: StoredGroup; readonly after: StoredGroup | undefined },
+  condition: Compare,
+): Promise<number | undefined> {
+  const operation = (prefix: string, encode: (group: StoredGroup) => string): Operation[] => {
+    const [key, json] = [prefix + before.id, after && encode(after)];
+    if (json === undefined) return [{ delete: { key } }];
+    return json === encode(before) ? [] : [{ put: { key, value: Buffer.from(json) } }];
+  };
+  const members = operation(MEMBERS, ({ generation, protocol, leader, members, layouts, usedMs }) =>
+    JSON.stringify({ generation, protocol, leader, members, layouts, usedMs }),
+  );
+  const { succeeded, revision } = await meta.transact({
+    when: [unchanged(MEMBERS + before.id, { modRevision: before.revision }), condition],
+    then: [...members, ...operation(OFFSETS, ({ offsets }) => JSON.stringify(offsets))],
+  });
+  if (!succeeded) return undefined;
+  return members.length === 0 ? before.revision : revision;
+}
 
-  /** Reads a group and fences earlier coordinators. The revision is 0 if the group does not exist. */
-  async claim(
-    id: string,
-  ): Promise<{ readonly group: StoredGroup | undefined; readonly revision: number } | 'conflict'> {
-    const key = this.#members + id;
-    const found = await this.#meta.get(key);
-    if (found === undefined) return { group: undefined, revision: 0 };
-    const { succeeded, revision, results } = await this.#meta.transact({
-      when: [unchanged(key, found)],
-      then: [{ get: { key: this.#offsets + id } }, { put: { key, value: found.value } }],
-    });
-    const [read] = results;
-    if (!succeeded || read === undefined || !('get' in read)) return 'conflict';
-    return { group: decode(id, found.value, read.get.kvs[0]?.value), revision };
-  }
+export const countGroups = async (meta: MetaClient): Promise<number> =>
+  (await meta.range({ prefix: MEMBERS }, { limit: 1 })).count;
 
-  /** Returns the new revision of the members key. An empty change only checks the conditions. */
-  async write(
-    { id, revision }: { readonly id: string; readonly revision: number },
-    change: GroupChange,
-    condition: Compare,
-  ): Promise<number | 'conflict'> {
-    const operation = (key: string, json: string | undefined): Operation[] => {
-      if (change === null) return [{ delete: { key } }];
-      return json === undefined ? [] : [{ put: { key, value: Buffer.from(json) } }];
-    };
-    const result = await this.#meta.transact({
-      when: [unchanged(this.#members + id, { modRevision: revision }), condition],
-      then: [...operation(this.#members + id, change?.members), ...operation(this.#offsets + id, change?.offsets)],
-    });
-    if (!result.succeeded) return 'conflict';
-    if (change === null) return 0;
-    return change.members === undefined ? revision : result.revision;
-  }
-
-  async count(): Promise<number> {
-    return (await this.#meta.range({ prefix: this.#members }, { limit: 1 })).count;
-  }
-
-  /** Returns all groups, ordered by id. */
-  async list(): Promise<StoredGroup[]> {
-    const members = await this.#readAll(this.#members);
-    const offsets = members.size === 0 ? members : await this.#readAll(this.#offsets);
-    return Array.from(members, ([id, value]) => decode(id, value, offsets.get(id)));
-  }
-
-  async #readAll(prefix: string): Promise<ReadonlyMap<string, Buffer>> {
-    const values = new Map<string, Buffer>();
-    for (let page: { readonly after?: string } = {}; ; ) {
-      const { kvs } = await this.#meta.range({ prefix }, { ...page, limit: PAGE_KEYS });
-      for (const { key, value } of kvs) values.set(key.slice(prefix.length), value);
-      const last = kvs[PAGE_KEYS - 1];
-      if (last === undefined) return values;
-      page = { after: last.key };
+/** Yields the groups whose id follows `after`, in order. It holds only one page, because all may take 512 MiB. */
+export async function* listGroups(meta: MetaClient, after = ''): AsyncGenerator<StoredGroup> {
+  for (let last = after, count = PAGE_KEYS; count === PAGE_KEYS; ) {
+    const { kvs, revision } = await meta.range({ prefix: MEMBERS }, { after: MEMBERS + last, limit: PAGE_KEYS });
+    count = kvs.length;
+    if (count === 0) return;
+    // Only a group with a members key has offsets, so the same page of offsets covers these groups.
+    const offsets = await meta.range({ prefix: OFFSETS }, { after: OFFSETS + last, limit: PAGE_KEYS, revision });
+    for (const { key, value, modRevision } of kvs) {
+      last = key.slice(MEMBERS.length);
+      yield decode(last, modRevision, value, offsets.kvs.find((one) => one.key === OFFSETS + last)?.value);
     }
   }
 }
 
-function decode(id: string, members: Buffer, offsets: Buffer | undefined): StoredGroup {
-  return { id, members: JSON.parse(members.toString()), offsets: JSON.parse(offsets?.toString() ?? '[]') };
+function decode(id: string, revision: number, members: Buffer, offsets: Buffer | undefined): StoredGroup {
+  return { ...JSON.parse(members.toString()), id, revision, offsets: JSON.parse(offsets?.toString() ?? '[]') };
 }

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { errorName } from '@robustmq/kafka-wire';
 import {
   DeleteGroups,
   DescribeGroups,
-  errorName,
   FindCoordinator,
   Heartbeat,
   JoinGroup,
@@ -11,12 +11,12 @@ import {
   OffsetCommit,
   OffsetFetch,
   SyncGroup,
-} from '@robustmq/kafka-wire';
+} from '@robustmq/kafka-wire/apis';
 import { at } from '@robustmq/stdx/at';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { createPrng } from '@robustmq/stdx/prng';
-import { partitionOf } from '../api/cluster-view.js';
 import { type CallOptions, SimulatedCluster, streamOf } from '../testing/simulated-cluster.js';
+import { partitionOf } from '../topics/topic-directory.js';
 import { currentOffsets } from './committed-offsets.js';
 
 const DAY_MS = 86_400_000;
@@ -276,6 +276,12 @@ describe('membership', () => {
     expect([await new Consumer().commit(2), await deleted(), await extra.commit(1)]).toEqual(['NONE', 'NONE', 'NONE']);
   });
 
+  test('answers every key of a request that names too many groups', async () => {
+    const coordinatorKeys = Array.from({ length: 1001 }, (_, n) => `group${n}`);
+    const { coordinators } = await cluster.call(FindCoordinator, { coordinatorKeys });
+    expect(coordinators.map(({ errorCode }) => errorName(errorCode))).toEqual(Array(1001).fill('INVALID_REQUEST'));
+  });
+
   test('describes, lists and deletes a group', async () => {
     expect([(await described()).groupState, await deleted(), ...(await listed())]).toEqual([
       'Dead',
@@ -443,11 +449,11 @@ describe('partition counts', () => {
     await cluster.stop(1);
     await cluster.start(1, { partitions: 2 });
     const { directory, disconnects } = cluster.node(1);
-    expect([directory.partitionsOf('sensors'), await consumer.commit(31, 3)]).toEqual([4, 'NONE']);
+    expect([directory.countOf('sensors').count, await consumer.commit(31, 3)]).toEqual([4, 'NONE']);
     disconnects.count = 0;
     await cluster.stop(2);
     await cluster.start(2, { partitions: 2 });
-    expect([directory.partitionsOf('sensors'), disconnects.count]).toEqual([2, 1]);
+    expect([directory.countOf('sensors').count, disconnects.count]).toEqual([2, 1]);
     expect(await consumer.commit(50)).toBe('UNKNOWN_MEMBER_ID');
     const standalone = new Consumer();
     expect(await standalone.commit(50)).toBe('ILLEGAL_GENERATION');
@@ -489,7 +495,7 @@ describe('clusters', () => {
   test('behind one address, all nodes are one broker, and members may use different nodes', async () => {
     for (const node of [1, 2, 3]) await cluster.start(node, { advertise: 'lb' });
     const first = await coordinator();
-    expect(cluster.node(2).directory.brokers({ listener: 'plain', host: '', port: 0 })).toMatchObject([{ host: 'lb' }]);
+    expect(cluster.node(2).directory.brokers({ kind: 'tcp', host: '', port: 0 })).toMatchObject([{ host: 'lb' }]);
     await rebalance(new Consumer({ node: 1 }), new Consumer({ node: 2 }), new Consumer({ node: 3 }));
     for (const node of [1, 2, 3]) expect(await listed({ node })).toEqual(['lake']);
     for (const node of [1, 2]) await cluster.stop(node);
@@ -528,12 +534,9 @@ describe('clusters', () => {
     });
     expect(await consumer.commit(6)).toBe('NONE');
     const member = { memberId: consumer.memberId, instanceId: null, generation: 1 };
-    const call = {
-      kind: 'commit',
-      member,
-      topics: [{ name: 'sensors', commits: [{ partition: 0, offset: 3, metadata: '' }] }],
-    };
-    const late = cluster.node(chosen).groups.onForwarded(JSON.stringify({ group: 'lake', allowed: ['sensors'], call }));
+    const topics = [{ name: 'sensors', partitions: [{ partitionIndex: 0, committedOffset: 3 }] }];
+    const request = { group: 'lake', allowed: ['sensors'], kind: 'commit', input: { member, topics } };
+    const late = cluster.node(chosen).groups.onForwarded(JSON.stringify(request));
     expect(JSON.parse(await cluster.finish(late))).toEqual({ error: 'COORDINATOR_NOT_AVAILABLE' });
     expect(await consumer.offsets()).toEqual([6]);
   });
@@ -587,6 +590,16 @@ describe('administration', () => {
     ]);
   });
 
+  test('lists the groups with their offsets across pages', async () => {
+    const ids = Array.from({ length: 34 }, (_, n) => `group${10 + n}`);
+    await pair({ groupId: 'group1' }); // it has no offsets
+    for (const [n, groupId] of ids.entries()) await new Consumer({ groupId }).commit(n);
+    const list = async (page: { after?: string; limit: number }) =>
+      (await cluster.finish(admin().list(page))).map((one) => [one.groupId, one.partitions[0]?.committedOffset]);
+    const all = [['group1', undefined], ...ids.map((id, n) => [id, n])];
+    expect([await list({ limit: 99 }), await list({ after: 'group10', limit: 17 })]).toEqual([all, all.slice(2, 19)]);
+  });
+
   test('resets to each kind of position, and a plan changes nothing', async () => {
     const consumer = new Consumer();
     cluster.append('a', 10);
@@ -595,7 +608,7 @@ describe('administration', () => {
     cluster.append('a', 10);
     cluster.log.start = 3;
     await consumer.commit(15);
-    expect(await cluster.finish(admin().planReset({ group: 'lake', to: 'latest' }))).toEqual([
+    expect(await cluster.finish(admin().reset({ groupId: 'lake', to: 'latest', isDryRun: true }))).toEqual([
       { stream: 'sensors', partition: 0, from: 15, to: 20 },
       { stream: 'sensors', partition: 1, to: 20 },
     ]);
@@ -603,24 +616,24 @@ describe('administration', () => {
     for (const [to, offset] of [
       ['earliest', 3],
       ['latest', 20],
-      [{ offset: 7 }, 7],
-      [{ timeMs }, 10],
+      [7, 7],
+      [new Date(timeMs).toISOString(), 10],
     ] as const) {
-      await cluster.finish(admin().reset({ group: 'lake', to }));
+      await cluster.finish(admin().reset({ groupId: 'lake', to }));
       expect(await consumer.offsets(2)).toEqual([offset, offset]);
     }
-    await cluster.finish(admin().reset({ group: 'lake', partition: 1, to: 'latest' }));
+    await cluster.finish(admin().reset({ groupId: 'lake', partition: 1, to: 'latest' }));
     expect(await consumer.offsets(2)).toEqual([10, 20]);
   });
 
   test('refuses to change a group that has members, or to reset to nowhere', async () => {
-    const reset = (request: object) => cluster.finish(admin().reset({ group: 'lake', to: 'latest', ...request }));
-    expect(await reset({})).toMatchObject({ refused: 'not-found' });
-    expect(await reset({ stream: 'missing' })).toMatchObject({ refused: 'not-found' });
-    expect(await reset({ stream: 'sensors', to: { offset: 1 } })).toMatchObject({ refused: 'invalid' });
-    expect(await reset({ stream: 'sensors', partition: 2 })).toMatchObject({ refused: 'invalid' });
+    const reset = (request: object) => cluster.finish(admin().reset({ groupId: 'lake', to: 'latest', ...request }));
+    expect(await reset({})).toMatchObject({ refused: 'NOT_FOUND' });
+    expect(await reset({ stream: 'missing' })).toMatchObject({ refused: 'NOT_FOUND' });
+    expect(await reset({ stream: 'sensors', to: 1 })).toMatchObject({ refused: 'INVALID_REQUEST' });
+    expect(await reset({ stream: 'sensors', partition: 2 })).toMatchObject({ refused: 'INVALID_REQUEST' });
     await pair();
-    expect(await reset({ stream: 'sensors' })).toMatchObject({ refused: 'has-members' });
-    expect(await cluster.finish(admin().delete('lake'))).toMatchObject({ refused: 'has-members' });
+    expect(await reset({ stream: 'sensors' })).toMatchObject({ refused: 'CONFLICT' });
+    expect(await cluster.finish(admin().delete({ groupId: 'lake' }))).toMatchObject({ refused: 'CONFLICT' });
   });
 });

@@ -1,10 +1,9 @@
 // Finds the oldest record that a group has not read. The distance to the log end does not tell whether there is one:
 // the offsets in between may belong to other partitions, to expired messages, or to the gap after a restore.
 
-import type { StreamBounds, StreamInfo, StreamReader } from '@robustmq/mqtt-broker';
-import type { Clock } from '@robustmq/stdx/clock';
+import type { StreamBounds } from '@robustmq/mqtt-broker';
 import { nextTurn } from '@robustmq/stdx/pause';
-import { partitionOf } from '../api/cluster-view.js';
+import { partitionOf, type Topic, type TopicDeps } from '../topics/topic-directory.js';
 
 /** About 16 MiB. The next scan continues where this one ended. */
 const READS_MAX = 64;
@@ -13,36 +12,29 @@ const FIRST_READ_RECORDS = 64;
 const REMEMBERED_MAX = 10_000;
 
 /** `unknown`: nothing is committed, or the scan has not reached the log end yet. */
-export type Unread = { readonly offset: number; readonly appendedAtMs: number } | 'none' | 'unknown';
+type Unread = { readonly offset: number; readonly appendedAtMs: number } | 'none' | 'unknown';
 
 export class LagScanner {
-  readonly #reader: Pick<StreamReader, 'read'>;
-  readonly #clock: Clock;
+  readonly #deps: TopicDeps;
   /** For a partition and a committed offset, the offset below which nothing is unread. Least recently used first. */
   readonly #scanned = new Map<string, number>();
 
-  constructor(reader: Pick<StreamReader, 'read'>, clock: Clock) {
-    this.#reader = reader;
-    this.#clock = clock;
+  constructor(deps: TopicDeps) {
+    this.#deps = deps;
   }
 
   /** `committed` and the result have an element for each partition. Errors: StorageError. */
-  async scan(stream: StreamInfo, bounds: StreamBounds, committed: readonly (number | undefined)[]): Promise<Unread[]> {
-    const cursors = committed.map((offset, partition) => {
-      if (offset === undefined) return undefined;
-      const key = `${stream.id} ${partition}/${committed.length} ${offset}`;
-      const cursor: { key: string; next: number; found?: Unread } = {
-        key,
-        next: Math.max(this.#scanned.get(key) ?? offset, bounds.start),
-      };
-      return cursor;
+  async scan(topic: Topic, bounds: StreamBounds, committed: readonly (number | undefined)[]): Promise<Unread[]> {
+    const cursors = committed.map((offset, partition): { key: string; next: number; found?: Unread } | undefined => {
+      const key = `${topic.id} ${partition}/${committed.length} ${offset}`;
+      return offset === undefined ? undefined : { key, next: Math.max(this.#scanned.get(key) ?? offset, bounds.start) };
     });
     for (let reads = 0; reads < READS_MAX; reads++) {
       const open = cursors.flatMap((cursor) => (cursor && !cursor.found && cursor.next < bounds.end ? [cursor] : []));
       if (open.length === 0) break;
-      if (reads > 0) await nextTurn(this.#clock);
+      if (reads > 0) await nextTurn(this.#deps.clock);
       const from = Math.min(...open.map(({ next }) => next));
-      const page = await this.#reader.read(stream, from, reads === 0 ? FIRST_READ_RECORDS : undefined);
+      const page = await this.#deps.streams.read(topic, from, reads === 0 ? FIRST_READ_RECORDS : undefined);
       for (const { topicName, offset, appendedAtMs } of page.records) {
         const cursor = cursors[partitionOf(topicName, cursors.length)];
         if (!cursor || cursor.found || offset < cursor.next) continue;
@@ -53,17 +45,10 @@ export class LagScanner {
     }
     return cursors.map((cursor) => {
       if (cursor === undefined) return 'unknown';
-      this.#remember(cursor.key, cursor.next);
+      this.#scanned.delete(cursor.key);
+      this.#scanned.set(cursor.key, cursor.next);
+      if (this.#scanned.size > REMEMBERED_MAX) this.#scanned.delete(this.#scanned.keys().next().value ?? '');
       return cursor.found ?? (cursor.next >= bounds.end ? 'none' : 'unknown');
     });
-  }
-
-  #remember(key: string, next: number): void {
-    this.#scanned.delete(key);
-    this.#scanned.set(key, next);
-    for (const oldest of this.#scanned.keys()) {
-      if (this.#scanned.size <= REMEMBERED_MAX) return;
-      this.#scanned.delete(oldest);
-    }
   }
 }

@@ -5,6 +5,7 @@
 // A member that joins, leaves or times out starts the next rebalance. Subscriptions and assignments are opaque, so
 // eager and cooperative assignors need no distinction. Both are base64 text, because they are stored and forwarded.
 
+import type { ErrorName } from '@robustmq/kafka-wire';
 import { KiB } from '@robustmq/stdx/byte-size';
 
 const MEMBERS_MAX = 100;
@@ -16,17 +17,6 @@ const REBALANCE_TIMEOUT_MS_MAX = 3_600_000;
 const INITIAL_DELAY_MS = 500;
 
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable';
-
-export type MembershipError =
-  | 'FENCED_INSTANCE_ID'
-  | 'GROUP_MAX_SIZE_REACHED'
-  | 'ILLEGAL_GENERATION'
-  | 'INCONSISTENT_GROUP_PROTOCOL'
-  | 'INVALID_SESSION_TIMEOUT'
-  | 'MEMBER_ID_REQUIRED'
-  | 'NOT_COORDINATOR'
-  | 'REBALANCE_IN_PROGRESS'
-  | 'UNKNOWN_MEMBER_ID';
 
 export interface MemberName {
   readonly memberId: string;
@@ -64,18 +54,18 @@ export interface Generation {
 export const NO_GENERATION: Generation = { generation: 0, protocol: '', leader: '', members: [] };
 
 export interface JoinResult {
-  readonly error?: MembershipError;
-  readonly memberId: string;
+  readonly error?: ErrorName;
+  readonly memberId?: string;
   /** Only the leader receives the members. */
   readonly joined?: Generation;
 }
 
 export interface SyncResult {
-  readonly error?: MembershipError;
+  readonly error?: ErrorName;
   readonly assignment?: string;
 }
 
-export interface JoinOptions {
+interface JoinOptions {
   /** The id for a member that has none. */
   readonly newMemberId: string;
   /** From JoinGroup 4, a new member first fetches its id, so that a lost response leaves no member behind. */
@@ -147,7 +137,7 @@ export class Membership {
     const member = { ...request, memberId, rebalanceTimeoutMs, assignment: previous?.member.assignment ?? '' };
     const isIssued = instanceId === null && this.#issuedIds.has(memberId);
     const error = (isNew || isIssued ? undefined : this.#identify(request)) ?? this.#admit(member, previous);
-    if (error) return Promise.resolve({ error, memberId: request.memberId });
+    if (error) return Promise.resolve({ error });
     if (isNew && instanceId === null && options.isIdRequired) {
       this.#issuedIds.add(memberId);
       for (const id of this.#issuedIds) if (this.#issuedIds.size > MEMBERS_MAX) this.#issuedIds.delete(id);
@@ -184,18 +174,18 @@ export class Membership {
     });
   }
 
-  heartbeat(request: MemberInGeneration, nowMs: number): MembershipError | undefined {
+  heartbeat(request: MemberInGeneration, nowMs: number): ErrorName | undefined {
     return this.#renew(request, nowMs) ?? (this.#state === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : undefined);
   }
 
   /** A member may commit until the next generation begins. A client that is no member may commit to an empty group. */
-  checkCommit(request: MemberInGeneration, nowMs: number): MembershipError | undefined {
+  checkCommit(request: MemberInGeneration, nowMs: number): ErrorName | undefined {
     if (request.generation < 0 && this.#state === 'Empty') return undefined;
     return this.#renew(request, nowMs) ?? (this.#state === 'CompletingRebalance' ? 'REBALANCE_IN_PROGRESS' : undefined);
   }
 
   /** An administrator may remove a static member by its instance id alone. */
-  leave({ memberId, instanceId }: MemberName, nowMs: number): MembershipError | undefined {
+  leave({ memberId, instanceId }: MemberName, nowMs: number): ErrorName | undefined {
     if (this.#issuedIds.delete(memberId)) return undefined;
     const session = memberId === '' ? this.#staticSession(instanceId) : this.#sessions.get(memberId);
     const error = this.#identify({ memberId: session?.member.memberId ?? memberId, instanceId });
@@ -204,7 +194,7 @@ export class Membership {
   }
 
   /** Removes all members, which then discard their positions and join again. */
-  removeAll(error: MembershipError, nowMs: number): void {
+  removeAll(error: ErrorName, nowMs: number): void {
     for (const session of this.#sessions.values()) this.#remove(session, error);
     this.#rebalance(nowMs);
   }
@@ -223,13 +213,13 @@ export class Membership {
     return [...this.#sessions.values()].find(({ member }) => member.instanceId === instanceId);
   }
 
-  #identify({ memberId, instanceId }: MemberName): MembershipError | undefined {
+  #identify({ memberId, instanceId }: MemberName): ErrorName | undefined {
     const session = instanceId === null ? this.#sessions.get(memberId) : this.#staticSession(instanceId);
     if (session === undefined) return 'UNKNOWN_MEMBER_ID';
     return session.member.memberId === memberId ? undefined : 'FENCED_INSTANCE_ID';
   }
 
-  #renew(request: MemberInGeneration, nowMs: number): MembershipError | undefined {
+  #renew(request: MemberInGeneration, nowMs: number): ErrorName | undefined {
     const session = this.#sessions.get(request.memberId);
     const error = this.#identify(request);
     if (error || !session) return error;
@@ -238,7 +228,7 @@ export class Membership {
     return undefined;
   }
 
-  #admit(member: Member, previous: Session | undefined): MembershipError | undefined {
+  #admit(member: Member, previous: Session | undefined): ErrorName | undefined {
     const { sessionTimeoutMs } = member;
     if (sessionTimeoutMs < SESSION_TIMEOUT_MS.min || sessionTimeoutMs > SESSION_TIMEOUT_MS.max)
       return 'INVALID_SESSION_TIMEOUT';
@@ -265,7 +255,7 @@ export class Membership {
     return { memberId, joined: memberId === this.#leader ? joined : { ...joined, members: [] } };
   }
 
-  #remove({ member: { memberId }, onJoined, onAssigned }: Session, error: MembershipError): void {
+  #remove({ member: { memberId }, onJoined, onAssigned }: Session, error: ErrorName): void {
     this.#sessions.delete(memberId);
     onJoined?.({ error, memberId });
     onAssigned?.({ error });
@@ -333,6 +323,8 @@ export class Membership {
     return Math.max(0, ...this.#members.map(({ rebalanceTimeoutMs }) => rebalanceTimeoutMs));
   }
 }
+
+export const topicsOf = (members: readonly Member[]): string[] => [...new Set(members.flatMap(({ topics }) => topics))];
 
 const isWaiting = ({ onJoined, onAssigned }: Session): boolean => onJoined !== undefined || onAssigned !== undefined;
 

@@ -10,16 +10,20 @@ import {
   type RequestInput,
   type ResponseOf,
 } from '@robustmq/kafka-wire';
+import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
-import type { ClientReader, StreamInfo, StreamRecord } from '@robustmq/mqtt-broker';
+import type { ClientReader, StreamInfo, StreamReader, StreamRecord } from '@robustmq/mqtt-broker';
 import { assert } from '@robustmq/stdx/assert';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
+import { KafkaStats, registerKafkaMetrics } from '../api/metrics.js';
+import { ResponseBudget } from '../api/response-budget.js';
+import { DEFAULT_LIMITS as limits } from '../api/runtime.js';
 import { NodeDirectory } from '../cluster/node-directory.js';
-import { type GroupsDeps, type RunningGroups, startGroups } from '../groups/start-groups.js';
+import { type RunningGroups, startGroups } from '../groups/start-groups.js';
+import { TopicDirectory } from '../topics/topic-directory.js';
 
-const PREFIX = 'mqtt/default/kafka/';
 const PAGE_RECORDS = 100;
 
 export interface NodeSettings {
@@ -84,35 +88,41 @@ export class SimulatedCluster {
     const { clock, meta } = this;
     const disconnects = { count: 0 };
     const gauges: SimulatedNode['gauges'] = new Map();
-    const plain = { host: advertise ?? `node${node}`, port: 9092, isConfigured: advertise !== undefined };
+    const tcp = { host: advertise ?? `node${node}`, port: 9092, isConfigured: advertise !== undefined };
+    const view = () => ({ nodes: this.views.get(node) ?? [...this.#nodes.keys()], drained: this.drained, silent: [] });
+    const broker = {
+      get cluster() {
+        return view();
+      },
+    };
+    const logger = nullLogger;
+    const lease = new LeaseRenewer({ ttlMs: 10_000, renewEveryMs: 3000 }, { meta, clock });
     const directory = new NodeDirectory(
-      { node, rpc: '', prefix: PREFIX, partitions: new Map([['sensors', partitions]]) },
-      {
-        meta,
-        clock,
-        logger: nullLogger,
-        brokers: () => ({ nodes: this.views.get(node) ?? [...this.#nodes.keys()], drained: this.drained, silent: [] }),
-        onPartitionsChanged: () => disconnects.count++,
-      },
+      { node, rpc: '', partitions: new Map([['sensors', partitions]]) },
+      { meta, lease, broker, clock, logger, onPartitionsChanged: () => disconnects.count++ },
     );
-    const groups = startGroups(
-      { node, prefix: PREFIX, restoredMs },
-      {
-        meta,
-        directory,
-        reader: this.#reader(),
-        forward: async (to, request, signal) =>
-          this.paused.has(to.node)
-            ? new Promise((_, reject) => signal.addEventListener('abort', reject))
-            : this.node(to.node).groups.onForwarded(request),
-        randomId: () => String(this.#ids++),
-        clock,
-        logger: nullLogger,
-        metrics: { ...nullMetrics, gauge: ({ name }, read) => gauges.set(name, read) },
-      },
-    );
+    const streams = this.#reader() as StreamReader; // the groups use no other method
+    const [stats, budget] = [new KafkaStats(), new ResponseBudget(limits.bufferedBytesMax)];
+    registerKafkaMetrics({ ...nullMetrics, gauge: ({ name }, read) => gauges.set(name, read) }, stats, budget);
+    const groups = startGroups({
+      meta,
+      nodes: directory,
+      streams,
+      topics: new TopicDirectory({ streams, nodes: directory, clock, logger }),
+      forward: async (to, request, signal) =>
+        this.paused.has(to.node)
+          ? new Promise((_, reject) => signal.addEventListener('abort', reject))
+          : this.node(to.node).groups.onForwarded(request),
+      randomId: () => String(this.#ids++),
+      restoredMs,
+      clock,
+      logger,
+      limits,
+      stats,
+      budget,
+    });
     this.#nodes.set(node, { directory, groups, gauges, disconnects });
-    await directory.start({ plain });
+    await directory.start({ tcp });
     await clock.advanceAndSettle(0);
   }
 
@@ -151,23 +161,27 @@ export class SimulatedCluster {
       peer: { address: '192.0.2.1', port: 1, scope: 'remote' },
       mayJoin: async (_, { name }) => (allowed === undefined || allowed.includes(name) ? 'allow' : 'deny'),
       reportRefused: () => {},
-    };
-    const client = {
-      reader: reader as ClientReader, // the groups use no other member
-      endpoint: { listener: 'plain', host: 'local', port: 9092 },
       signal: new AbortController().signal,
-    } as const;
+    };
+    const context = {
+      reader: reader as ClientReader, // the groups use no other member
+      endpoint: { kind: 'tcp', host: 'local', port: 9092 },
+      version,
+      clientId: 'app',
+      hold: () => {},
+    };
     const header = { version, correlationId: 1, clientId: 'app' };
     const request = decodeRequest(api, encodeRequest(api, header, body).subarray(4));
-    const response = await handler?.handle(request, { client, version, clientId: 'app', afterResponse: () => {} });
-    return decodeResponse(api, version, encodeResponse(api, header, response as never).subarray(4)); // of this API
+    const response = await handler?.handle(request, context);
+    const frame = Buffer.concat(encodeResponse(api, header, response as never)); // the response of this API
+    return decodeResponse(api, version, frame.subarray(4));
   }
 
   call<A extends AnyApi>(api: A, body: RequestInput<A>, options?: CallOptions): Promise<ResponseOf<A>> {
     return this.finish(this.send(api, body, options));
   }
 
-  #reader(): GroupsDeps['reader'] {
+  #reader(): Pick<StreamReader, 'streams' | 'bounds' | 'offsetAtTime' | 'read'> {
     const { log } = this;
     return {
       streams: () => this.streams,

@@ -3,54 +3,44 @@
 import { type KafkaRecord, RecordSetWriter } from '@robustmq/kafka-wire';
 import type { DeliveredMessage, StreamRecord } from '@robustmq/mqtt-broker';
 
-const NO_HEADERS: KafkaRecord['headers'] = [];
 /** The writer needs room beyond the last record, or it doubles its buffer. */
 const SPARE_BYTES = 1024;
 /** Some clients crash on a null record set. */
 const NO_RECORDS = Buffer.alloc(0);
 
-/** The server's headers come last, because Kafka clients use the last header with a given name. */
-function headersOf({ properties, retain }: DeliveredMessage): KafkaRecord['headers'] {
-  if (properties === undefined && !retain) return NO_HEADERS;
+function recordOf({ topicName, payload, properties, retain }: DeliveredMessage, timeMs: number): KafkaRecord {
   const { userProperties = [], contentType, responseTopic, correlationData } = properties ?? {};
+  // The server's headers come last, because Kafka clients use the last header with a given name.
   const headers: KafkaRecord['headers'][number][] = [...userProperties];
   if (contentType !== undefined) headers.push(['content-type', contentType]);
   if (retain) headers.push(['mqtt-retain', 'true']);
   if (responseTopic !== undefined) headers.push(['mqtt-response-topic', responseTopic]);
   if (correlationData !== undefined) headers.push(['mqtt-correlation-data', correlationData]);
-  return headers;
-}
-
-/** An empty retained message, which is a deletion in MQTT, becomes a tombstone. */
-function recordOf(message: DeliveredMessage, timeMs: number): KafkaRecord {
-  const { payload, retain } = message;
-  return {
-    key: Buffer.from(message.topicName),
-    value: retain && payload.length === 0 ? null : payload,
-    headers: headersOf(message),
-    timeMs,
-  };
+  // An empty retained message, which is a deletion in MQTT, becomes a tombstone.
+  return { key: Buffer.from(topicName), value: retain && payload.length === 0 ? null : payload, headers, timeMs };
 }
 
 export class PartitionCursor {
   readonly partition: number;
-  readonly fetchOffset: number;
   readonly bytesMax: number;
   errorCode = 0;
   /** The next offset to examine. */
   position: number;
-  /** The offset after the last collected record. */
+  /** The offset after the last collected record, or the requested offset. */
   collectedTo: number;
   records = 0;
   isFull = false;
   #writer: RecordSetWriter | undefined;
 
-  constructor({ partition, fetchOffset, bytesMax }: Pick<PartitionCursor, 'partition' | 'fetchOffset' | 'bytesMax'>) {
+  constructor(partition: number, fetchOffset: number, bytesMax: number) {
     this.partition = partition;
-    this.fetchOffset = fetchOffset;
     this.bytesMax = bytesMax;
     this.position = fetchOffset;
     this.collectedTo = fetchOffset;
+  }
+
+  get isCollecting(): boolean {
+    return this.errorCode === 0 && !this.isFull;
   }
 
   get bytes(): number {
@@ -76,15 +66,14 @@ export class PartitionCursor {
     return true;
   }
 
-  /** Moves the client past the skipped offsets at the end. It would otherwise never reach the end of the partition. */
-  markSkipped(form: 'marker' | 'compacted batch', timeMs: number): void {
-    if (this.position <= this.collectedTo) return;
+  /** Returns the record set. It ends with the skipped offsets, or the client would never reach the partition's end. */
+  finish(skipWith: 'marker' | 'compacted batch', timeMs: number): Buffer {
+    if (this.errorCode !== 0) return NO_RECORDS;
     this.#writer ??= new RecordSetWriter(0);
-    if (form === 'marker') this.#writer.addMarker(this.position - 1, timeMs);
-    else if (this.records === 0) this.#writer.addCompacted(this.fetchOffset, this.position - 1, timeMs);
-  }
-
-  finish(): Buffer {
-    return this.errorCode === 0 ? (this.#writer?.finish() ?? NO_RECORDS) : NO_RECORDS;
+    if (this.position > this.collectedTo) {
+      if (skipWith === 'marker') this.#writer.addMarker(this.position - 1, timeMs);
+      else if (this.records === 0) this.#writer.addCompacted(this.collectedTo, this.position - 1, timeMs);
+    }
+    return this.#writer.finish();
   }
 }

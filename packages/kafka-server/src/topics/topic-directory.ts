@@ -3,70 +3,62 @@
 import { createHash } from 'node:crypto';
 import { ErrorCode } from '@robustmq/kafka-wire';
 import type { ClientReader, MessageFilter, StreamBounds, StreamInfo, StreamReader } from '@robustmq/mqtt-broker';
-import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Logger } from '@robustmq/stdx/logger';
+import { HASH32_START, hash32Step } from '@robustmq/stdx/hash32';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { Runtime } from '../api/runtime.js';
+import type { NodeDirectory } from '../cluster/node-directory.js';
 
 export interface Topic extends StreamInfo {
   readonly topicId: string;
+  readonly partitions: number;
+  /** Increases with each change of the partition count. */
+  readonly epoch: number;
+}
+
+export interface TopicDeps extends Runtime {
+  readonly streams: StreamReader;
+  readonly nodes: NodeDirectory;
+  readonly topics: TopicDirectory;
 }
 
 /** Every client retries this error after it has refreshed its metadata. */
 export const RETRIABLE = ErrorCode.NOT_LEADER_OR_FOLLOWER;
-
 /** In a cluster, the bounds cost a call to the stream's writer. */
 const BOUNDS_CACHE_MS = 1000;
 
 export class TopicDirectory {
-  readonly #streams: StreamReader;
-  readonly #clock: Clock;
+  readonly #deps: Pick<TopicDeps, 'streams' | 'nodes' | 'clock'>;
   readonly #failures: LimitedLog;
   readonly #topicIds = new Map<string, string>();
   readonly #bounds = new Map<string, { readonly atMs: number; readonly bounds: Promise<StreamBounds> }>();
 
-  constructor({ streams, clock, logger }: { streams: StreamReader; clock: Clock; logger: Logger }) {
-    this.#streams = streams;
-    this.#clock = clock;
-    this.#failures = new LimitedLog(clock, logger, { level: 'warn' });
-  }
-
-  /** Returns the topics by name, and by their id with a leading space, which no stream name has. */
-  byKey(): ReadonlyMap<string, Topic> {
-    return new Map(
-      this.list().flatMap((topic) => [[topic.name, topic] as const, [` ${topic.topicId}`, topic] as const]),
-    );
+  constructor(deps: Pick<TopicDeps, 'streams' | 'nodes' | 'clock' | 'logger'>) {
+    this.#deps = deps;
+    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
   list(): Topic[] {
-    return this.#streams.streams().map((stream) => ({ ...stream, topicId: this.#topicIdOf(stream) }));
+    return this.#deps.streams.streams().map((stream) => {
+      const { id, name } = stream;
+      const { count: partitions, epoch } = this.#deps.nodes.countOf(name);
+      const topicId = this.#topicIds.get(id) ?? createHash('sha256').update(id).digest('hex').slice(0, 32);
+      this.#topicIds.set(id, topicId);
+      return { ...stream, topicId, partitions, epoch };
+    });
   }
 
-  /** Whether the stream still has the filters that it had when the topic was listed. */
-  hasSameFilters({ id, topicFilters }: Topic): boolean {
-    const current = this.#streams.streams().find((stream) => stream.id === id);
-    return JSON.stringify(current?.topicFilters) === JSON.stringify(topicFilters);
+  by(key: 'name' | 'topicId'): ReadonlyMap<string, Topic> {
+    return new Map(this.list().map((topic) => [topic[key], topic]));
   }
 
-  /** Finds out which former streams have become empty, so that they are not listed. */
-  async refresh(): Promise<void> {
-    await Promise.allSettled(
-      this.list().flatMap((topic) => (topic.state === 'former' ? this.recentBounds(topic) : [])),
-    );
-  }
-
-  /** Returns bounds that may be a second old. Errors: StorageError. */
-  recentBounds(topic: Topic): Promise<StreamBounds> {
-    const cached = this.#bounds.get(topic.id);
-    return cached !== undefined && this.#clock.now() - cached.atMs < BOUNDS_CACHE_MS
-      ? cached.bounds
-      : this.bounds(topic);
-  }
-
-  /** Returns the bounds as the stream's writer confirms them. Errors: StorageError. */
-  bounds(topic: Topic): Promise<StreamBounds> {
-    const bounds = this.#streams.bounds(topic);
-    this.#bounds.set(topic.id, { atMs: this.#clock.now(), bounds });
+  /** Returns the bounds as the stream's writer confirms them, or recently did. Errors: StorageError. */
+  bounds(topic: Topic, age: 'current' | 'recent' = 'current'): Promise<StreamBounds> {
+    const atMs = this.#deps.clock.now();
+    const cached = age === 'recent' ? this.#bounds.get(topic.id) : undefined;
+    if (cached !== undefined && atMs - cached.atMs < BOUNDS_CACHE_MS) return cached.bounds;
+    const bounds = this.#deps.streams.bounds(topic);
+    this.#bounds.set(topic.id, { atMs, bounds });
     return bounds;
   }
 
@@ -74,12 +66,6 @@ export class TopicDirectory {
   failed({ name }: Topic, error: unknown): number {
     this.#failures.say({ stream: name, error: errorMessage(error) }, 'a stream could not be read; Kafka clients retry');
     return RETRIABLE;
-  }
-
-  #topicIdOf({ id }: StreamInfo): string {
-    const topicId = this.#topicIds.get(id) ?? createHash('sha256').update(id).digest('hex').slice(0, 32);
-    this.#topicIds.set(id, topicId);
-    return topicId;
   }
 }
 
@@ -92,7 +78,13 @@ export async function openTopic(reader: ClientReader, topic: Topic): Promise<Mes
   return ErrorCode.TOPIC_AUTHORIZATION_FAILED;
 }
 
-/** Drops repeated entries of a request, which would multiply the work and the size of the response. */
-export const distinct = <Item>(items: readonly Item[], keyOf: (item: Item) => unknown): Item[] => [
-  ...new Map(items.map((item) => [keyOf(item), item])).values(),
-];
+/** Hashes the UTF-8 bytes of an MQTT topic. Committed offsets depend on this hash, so it must never change. */
+export function topicHash(bytes: Buffer, start = 0, end = bytes.length): number {
+  let hash = HASH32_START;
+  for (let i = start; i < end; i++) hash = hash32Step(hash, bytes[i] as number);
+  // The low bits of FNV-1a depend only on the low bits of each byte, so the high bits are folded in.
+  return (hash ^ (hash >>> 16)) >>> 0;
+}
+
+export const partitionOf = (topicName: string, partitions: number): number =>
+  topicHash(Buffer.from(topicName)) % partitions;

@@ -1,116 +1,78 @@
 // Serves the requests that describe topics, and refuses those that write to them.
 
-import {
-  DescribeConfigs,
-  DescribeLogDirs,
-  ErrorCode,
-  InitProducerId,
-  ListOffsets,
-  Metadata,
-  Produce,
-  type RequestOf,
-  type ResponseInput,
-} from '@robustmq/kafka-wire';
-import type { StreamReader } from '@robustmq/mqtt-broker';
-import type { ClusterView } from '../api/cluster-view.js';
-import { type ApiHandler, type Client, handlerOf, type RequestContext } from '../api/handler.js';
-import { distinct, openTopic, RETRIABLE, type Topic, type TopicDirectory } from './topic-directory.js';
+import { ErrorCode, type RequestOf, type ResponseInput } from '@robustmq/kafka-wire';
+import * as api from '@robustmq/kafka-wire/apis';
+import type { ClientReader } from '@robustmq/mqtt-broker';
+import { type ApiHandler, byTopic, distinct, handlerOf, type RequestContext } from '../api/handler.js';
+import { openTopic, RETRIABLE, type Topic, type TopicDeps } from './topic-directory.js';
 
-interface TopicHandlerDeps {
-  readonly topics: TopicDirectory;
-  readonly streams: StreamReader;
-  readonly cluster: ClusterView;
-  readonly clusterId: string;
-}
-
-export const topicHandlers = (deps: TopicHandlerDeps): ApiHandler[] => [
-  handlerOf(Metadata, (request, context) => metadata(request, context, deps)),
-  handlerOf(ListOffsets, (request, { client }) => listOffsets(request, client, deps)),
-  handlerOf(DescribeConfigs, (request, { client }) => describeConfigs(request, client, deps)),
+export const topicHandlers = (clusterId: string, deps: TopicDeps): ApiHandler[] => [
+  handlerOf(api.Metadata, async (request, context) => {
+    const topics = await describeTopics(request, context, deps);
+    const brokers = deps.nodes.brokers(context.endpoint);
+    return { brokers, clusterId, controllerId: brokers[0]?.nodeId, topics };
+  }),
+  handlerOf(api.ListOffsets, (request, { reader }) => listOffsets(request, reader, deps)),
+  handlerOf(api.DescribeConfigs, (request, { reader }) => describeConfigs(request, reader, deps)),
   // Some consoles need this API. The Java client reports a response without any directory as an authorization failure.
-  handlerOf(DescribeLogDirs, () => ({ results: [{ errorCode: ErrorCode.NONE, logDir: 'streams', topics: [] }] })),
+  handlerOf(api.DescribeLogDirs, () => ({ results: [{ errorCode: ErrorCode.NONE, logDir: 'streams', topics: [] }] })),
   // librdkafka fetches only from a broker that advertises Produce.
-  handlerOf(Produce, refuseProduce),
+  handlerOf(api.Produce, (request, { reader }) => refuseProduce(request, reader)),
   // The Java producer shows the error of Produce only if this request succeeds.
-  handlerOf(InitProducerId, ({ transactionalId }) =>
+  handlerOf(api.InitProducerId, ({ transactionalId }) =>
     transactionalId === null
       ? { errorCode: ErrorCode.NONE, producerId: 1n, producerEpoch: 0 }
       : { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, producerId: -1n, producerEpoch: -1 },
   ),
 ];
 
-/** Returns 0 if the topic exists and the client may read it. */
-async function errorOf({ reader }: Client, topic: Topic | undefined): Promise<number> {
-  const filter = topic === undefined ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : await openTopic(reader, topic);
-  return typeof filter === 'number' ? filter : ErrorCode.NONE;
+/** Returns the topic if it exists and the client may read it, or else an error code. */
+async function readable(reader: ClientReader, topic: Topic | undefined): Promise<Topic | number> {
+  if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+  const filter = await openTopic(reader, topic);
+  return typeof filter === 'number' ? filter : topic;
 }
 
 /** The bits of the ACL operations READ, DESCRIBE and DESCRIBE_CONFIGS. */
 const TOPIC_OPERATIONS = (1 << 3) | (1 << 8) | (1 << 10);
 
-async function metadata(
-  request: RequestOf<typeof Metadata>,
-  { client, version }: RequestContext,
-  { topics, cluster, clusterId }: TopicHandlerDeps,
-): Promise<ResponseInput<typeof Metadata>> {
-  const { reader, endpoint } = client;
-  const describe = (topic: Topic) => {
-    const leaderId = cluster.leaderOf(topic.name, endpoint);
-    const partitions = Array.from({ length: cluster.partitionsOf(topic.name) }, (_, partitionIndex) => ({
-      errorCode: ErrorCode.NONE,
+async function describeTopics(
+  request: RequestOf<typeof api.Metadata>,
+  { reader, endpoint, version }: RequestContext,
+  { topics, nodes }: TopicDeps,
+): Promise<ResponseInput<typeof api.Metadata>['topics']> {
+  // Finds out which former streams have become empty, so that they are not listed.
+  await Promise.allSettled(topics.list().map((one) => one.state === 'former' && topics.bounds(one, 'recent')));
+  const known = topics.by('name');
+  const named = version === 0 && request.topics?.length === 0 ? null : request.topics;
+  const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : undefined;
+  const described = [];
+  for (const name of new Set(named?.map((one) => one.name ?? '') ?? known.keys())) {
+    const found = known.get(name);
+    if (named === null && found && (await reader.authorize(found)) === 'deny') continue;
+    const topic = await readable(reader, found);
+    if (typeof topic === 'number') {
+      described.push({ errorCode: topic === RETRIABLE ? ErrorCode.LEADER_NOT_AVAILABLE : topic, name, partitions: [] });
+      continue;
+    }
+    const leaderId = nodes.brokerFor(name, endpoint).nodeId;
+    const partition = { errorCode: 0, leaderId, replicaNodes: [leaderId], isrNodes: [leaderId] };
+    const partitions = Array.from({ length: topic.partitions }, (_, partitionIndex) => ({
+      ...partition,
       partitionIndex,
-      leaderId,
-      replicaNodes: [leaderId],
-      isrNodes: [leaderId],
     }));
-    const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? TOPIC_OPERATIONS : undefined;
-    return {
-      errorCode: ErrorCode.NONE,
-      name: topic.name,
-      topicId: topic.topicId,
-      partitions,
-      topicAuthorizedOperations,
-    };
-  };
-  const failed = (name: string, errorCode: number) => ({
-    errorCode: errorCode === RETRIABLE ? ErrorCode.LEADER_NOT_AVAILABLE : errorCode,
-    name,
-    partitions: [],
-  });
-  await topics.refresh();
-  const described: ResponseInput<typeof Metadata>['topics'][number][] = [];
-  if (request.topics === null || (version === 0 && request.topics.length === 0)) {
-    for (const topic of topics.list()) {
-      const filter = await reader.authorize(topic);
-      if (filter !== 'deny') described.push(filter === 'undecided' ? failed(topic.name, RETRIABLE) : describe(topic));
-    }
-  } else {
-    const byKey = topics.byKey();
-    for (const { name } of distinct(request.topics, (one) => one.name)) {
-      const topic = byKey.get(name ?? '');
-      const errorCode = await errorOf(client, topic);
-      described.push(topic !== undefined && errorCode === 0 ? describe(topic) : failed(name ?? '', errorCode));
-    }
+    described.push({ errorCode: 0, name, topicId: topic.topicId, partitions, topicAuthorizedOperations });
   }
-  const brokers = cluster.brokers(endpoint);
-  return { brokers, clusterId, controllerId: brokers[0]?.nodeId, topics: described };
+  return described;
 }
 
 const LATEST = -1;
 const EARLIEST = -2;
 
-interface FoundOffset {
-  readonly errorCode: number;
-  readonly offset?: number | undefined;
-  readonly timestamp?: number | undefined;
-}
+type FoundOffset = { readonly errorCode: number; readonly offset?: number; readonly timestamp?: number };
 
 /** All partitions of a topic have the same answer, because a fetch skips the records of other partitions. */
-async function findOffset(
-  topic: Topic,
-  timestamp: number,
-  { topics, streams }: TopicHandlerDeps,
-): Promise<FoundOffset> {
+async function findOffset(topic: Topic, timestamp: number, { topics, streams }: TopicDeps): Promise<FoundOffset> {
   const errorCode = ErrorCode.NONE;
   if (timestamp < EARLIEST) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }; // defined by later versions
   try {
@@ -126,32 +88,28 @@ async function findOffset(
 }
 
 async function listOffsets(
-  request: RequestOf<typeof ListOffsets>,
-  client: Client,
-  deps: TopicHandlerDeps,
-): Promise<ResponseInput<typeof ListOffsets>> {
-  const byKey = deps.topics.byKey();
-  const seen = new Set<string>();
+  request: RequestOf<typeof api.ListOffsets>,
+  reader: ClientReader,
+  deps: TopicDeps,
+): Promise<ResponseInput<typeof api.ListOffsets>> {
+  const known = deps.topics.by('name');
   const topics = [];
-  for (const { name, partitions: wanted } of request.topics) {
-    const topic = byKey.get(name);
-    const errorCode = await errorOf(client, topic);
+  for (const [name, wanted] of byTopic(request.topics.map((one) => [one.name, one.partitions]))) {
+    const topic = await readable(reader, known.get(name));
     const found = new Map<number, FoundOffset>();
-    const partitions = [];
-    for (const { partitionIndex, timestamp } of wanted) {
-      if (topic === undefined || errorCode !== 0) partitions.push({ partitionIndex, errorCode });
-      else if (partitionIndex < 0 || partitionIndex >= deps.cluster.partitionsOf(name))
-        partitions.push({ partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION });
-      else if (seen.has(`${name} ${partitionIndex}`))
-        partitions.push({ partitionIndex, errorCode: ErrorCode.INVALID_REQUEST });
+    const partitions = new Map<number, FoundOffset>();
+    for (const { partitionIndex: index, timestamp } of wanted) {
+      if (typeof topic === 'number') partitions.set(index, { errorCode: topic });
+      else if (index < 0 || index >= topic.partitions)
+        partitions.set(index, { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION });
+      else if (partitions.has(index)) partitions.set(index, { errorCode: ErrorCode.INVALID_REQUEST });
       else {
-        seen.add(`${name} ${partitionIndex}`);
         const offset = found.get(timestamp) ?? (await findOffset(topic, timestamp, deps));
         found.set(timestamp, offset);
-        partitions.push({ ...offset, partitionIndex });
+        partitions.set(index, offset);
       }
     }
-    topics.push({ name, partitions });
+    topics.push({ name, partitions: Array.from(partitions, ([partitionIndex, one]) => ({ ...one, partitionIndex })) });
   }
   return { topics };
 }
@@ -170,22 +128,19 @@ const configsOf = ({ retentionMs, retentionBytes }: Topic) => [
 
 /** Resources other than topics have no settings. */
 async function describeConfigs(
-  { resources }: RequestOf<typeof DescribeConfigs>,
-  client: Client,
-  { topics }: TopicHandlerDeps,
-): Promise<ResponseInput<typeof DescribeConfigs>> {
-  const byKey = topics.byKey();
+  request: RequestOf<typeof api.DescribeConfigs>,
+  reader: ClientReader,
+  { topics }: TopicDeps,
+): Promise<ResponseInput<typeof api.DescribeConfigs>> {
+  const known = topics.by('name');
+  const resources = distinct(request.resources, (one) => `${one.resourceType} ${one.resourceName}`);
   const results = [];
-  for (const { resourceType, resourceName, configurationKeys: keys } of distinct(
-    resources,
-    (one) => `${one.resourceType} ${one.resourceName}`,
-  )) {
-    const topic = resourceType === TOPIC_RESOURCE ? byKey.get(resourceName) : undefined;
-    const errorCode = resourceType === TOPIC_RESOURCE ? await errorOf(client, topic) : ErrorCode.NONE;
-    const configs = (topic !== undefined && errorCode === 0 ? configsOf(topic) : [])
+  for (const { resourceType, resourceName, configurationKeys: keys } of resources) {
+    const topic = resourceType === TOPIC_RESOURCE ? await readable(reader, known.get(resourceName)) : ErrorCode.NONE;
+    const configs = (typeof topic === 'number' ? [] : configsOf(topic))
       .filter(({ name }) => !keys?.length || keys.includes(name))
       .map((config) => ({ ...config, readOnly: true, configSource: DYNAMIC_TOPIC_CONFIG }));
-    results.push({ errorCode, resourceType, resourceName, configs });
+    results.push({ errorCode: typeof topic === 'number' ? topic : 0, resourceType, resourceName, configs });
   }
   return { results };
 }
@@ -193,21 +148,15 @@ async function describeConfigs(
 const READ_ONLY = 'RobustMQ streams are read-only for Kafka clients: publish over MQTT';
 
 function refuseProduce(
-  { acks, topicData }: RequestOf<typeof Produce>,
-  { client }: RequestContext,
-): ResponseInput<typeof Produce> | undefined {
-  client.reader.reportRefused(`a Kafka client tried to produce. ${READ_ONLY}`);
-  if (acks === 0) {
-    client.reader.close(); // the only way to tell a producer that expects no response
-    return undefined;
-  }
-  const refusal = ({ index }: { readonly index: number }) => ({
-    index,
-    errorCode: ErrorCode.POLICY_VIOLATION,
-    baseOffset: -1,
-    errorMessage: READ_ONLY,
-  });
-  return {
-    responses: topicData.map(({ name, partitionData }) => ({ name, partitionResponses: partitionData.map(refusal) })),
-  };
+  request: RequestOf<typeof api.Produce>,
+  reader: ClientReader,
+): ResponseInput<typeof api.Produce> {
+  reader.reportRefused(`a Kafka client tried to produce. ${READ_ONLY}`);
+  if (request.acks === 0) reader.close(); // the only way to tell a producer that expects no response
+  const refusal = { errorCode: ErrorCode.POLICY_VIOLATION, baseOffset: -1, errorMessage: READ_ONLY };
+  const responses = request.topicData.map(({ name, partitionData }) => ({
+    name,
+    partitionResponses: partitionData.map(({ index }) => ({ ...refusal, index })),
+  }));
+  return { responses };
 }

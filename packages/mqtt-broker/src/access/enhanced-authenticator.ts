@@ -10,8 +10,8 @@ export interface EnhancedClient {
   /** The unverified user name from CONNECT. */
   readonly username: string | undefined;
   readonly peer: PeerAddress;
-  /** Default: MQTT. */
-  readonly protocol?: 'kafka' | undefined;
+  /** Whether SCRAM accepts the client's nonce twice, as some clients of other protocols than MQTT send it. */
+  readonly mayRepeatNonce?: boolean | undefined;
 }
 
 export type EnhancedStep =

@@ -48,7 +48,7 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
   }
 
   begin(client?: EnhancedClient): EnhancedExchange {
-    return new ScramExchange((username) => this.#userOf(username), this.#newNonce, client?.protocol);
+    return new ScramExchange((username) => this.#userOf(username), this.#newNonce, client);
   }
 
   #userOf(username: string): ScramUser {
@@ -81,11 +81,11 @@ interface FirstStep extends ScramUser {
 class ScramExchange implements EnhancedExchange {
   readonly #userOf: (username: string) => ScramUser;
   readonly #newNonce: () => string;
-  readonly #protocol: EnhancedClient['protocol'];
+  readonly #mayRepeatNonce: boolean;
   #firstStep: FirstStep | undefined;
 
-  constructor(userOf: (username: string) => ScramUser, newNonce: () => string, protocol: EnhancedClient['protocol']) {
-    this.#protocol = protocol;
+  constructor(userOf: (username: string) => ScramUser, newNonce: () => string, client: EnhancedClient | undefined) {
+    this.#mayRepeatNonce = client?.mayRepeatNonce ?? false;
     this.#userOf = userOf;
     this.#newNonce = newNonce;
   }
@@ -107,8 +107,7 @@ class ScramExchange implements EnhancedExchange {
     const { verifier } = user;
     const nonce = clientNonce + this.#newNonce();
     const serverFirst = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`;
-    // Before version 2.6.1, librdkafka repeats its own nonce in front of the combined one.
-    const nonces = this.#protocol === 'kafka' ? [nonce, clientNonce + nonce] : [nonce];
+    const nonces = this.#mayRepeatNonce ? [nonce, clientNonce + nonce] : [nonce];
     this.#firstStep = { username, ...user, header, clientFirstBare: bare, serverFirst, nonces };
     return { kind: 'continue', data: Buffer.from(serverFirst) };
   }

@@ -43,11 +43,14 @@ export interface MessageFilter {
   readonly passesAll: boolean;
 }
 
-interface ClientReaderDeps {
+export interface ClientReaderDeps {
   readonly connections: ConnectionDeps;
   /** Applies the share rules to a `$share/` filter. */
   readonly mayShare: (client: ClientIdentity, topicFilter: string) => boolean;
-  readonly onClosed: (reader: ClientReader) => void;
+  /** Whether the broker is shutting down. */
+  readonly isClosed: () => boolean;
+  /** Each reader is in this set until it closes. */
+  readonly open: Set<ClientReader>;
 }
 
 interface Grant {
@@ -59,6 +62,8 @@ interface Grant {
 
 /** An external authorizer does not announce that it grants more, so a denial is rechecked after this time. */
 const DENIAL_MS = 5000;
+/** What hooks and plug-ins see in place of the fields that only MQTT has. */
+const SESSION = { cleanStart: true, keepAlive: 0, will: undefined };
 const SUBSCRIPTION = { qos: 1, noLocal: false, retainAsPublished: true, retainHandling: 2 } as const;
 
 export class ClientReader implements ClientIdentity {
@@ -79,6 +84,8 @@ export class ClientReader implements ClientIdentity {
     this.peer = peer;
     this.#deps = deps;
     this.#usersGeneration = deps.connections.removedUsers?.generation ?? 0;
+    deps.open.add(this);
+    if (deps.isClosed()) this.close();
   }
 
   /** Aborts when the connection must close: after a ban, a user's removal, expiry, or the broker's shutdown. */
@@ -96,33 +103,23 @@ export class ClientReader implements ClientIdentity {
   beginExchange(method: string, clientId: string): EnhancedStepper {
     const authenticator = this.#deps.connections.enhanced(this.peer).get(method);
     assert(authenticator !== undefined, 'the method must be offered');
-    return enhancedStepper(authenticator, { clientId, username: undefined, peer: this.peer, protocol: 'kafka' });
+    return enhancedStepper(authenticator, { clientId, username: undefined, peer: this.peer, mayRepeatNonce: true });
   }
 
   /** Authenticates the client, or admits it anonymously. Errors: NOT_AUTHORIZED, whose message is for the log. */
   async logIn({ clientId, username, password, proved }: ReaderLogin): Promise<void> {
     const { newClientId, clientIds, hooks, clock } = this.#deps.connections;
     this.clientId = clientId || newClientId();
-    this.#checkAdmissible(proved?.username ?? username);
-    const session = { cleanStart: true, keepAlive: 0, will: undefined };
-    const identity = await this.#authenticate(
-      {
-        ...session,
-        protocolVersion: 5,
-        clientId: this.clientId,
-        username: proved?.username ?? username,
-        password,
-        properties: undefined,
-        bridge: false,
-      },
-      proved,
-    );
+    const name = proved?.username ?? username;
+    this.#checkAdmissible(name);
+    const connect = { ...SESSION, clientId: this.clientId, username: name, password, properties: undefined };
+    const identity = await this.#authenticate({ ...connect, protocolVersion: 5, bridge: false }, proved);
     this.username = identity.username;
     if (identity.username === undefined) this.claimedName = username;
     const required = identity.username === undefined ? undefined : clientIds.get(identity.username);
     if (required !== undefined && required !== this.clientId)
       throw refused(`this user must connect with the client id ${quoted(required)}`);
-    if (hooks.seesConnect && (await hooks.connect(this, { ...session, userProperties: [] })) === 'deny')
+    if (hooks.seesConnect && (await hooks.connect(this, { ...SESSION, userProperties: [] })) === 'deny')
       throw refused('the onConnect hook refused the client');
     this.#checkAdmissible(identity.username);
     this.#isAdmitted = true;
@@ -243,7 +240,7 @@ export class ClientReader implements ClientIdentity {
     this.#closed.abort();
     this.#expiry?.cancel();
     this.#tracked?.onEnd();
-    this.#deps.onClosed(this);
+    this.#deps.open.delete(this);
   }
 }
 

@@ -39,16 +39,18 @@ export interface StreamBounds {
   readonly end: number;
 }
 
-export interface StreamRecord extends Message {
+/** Decodes its fields only on demand, so a reader can copy the topic and the payload from `bytes` instead. */
+export class StreamRecord extends StoredMessage {
   readonly offset: number;
   /** The time that offsetAtTime() searches, in Unix milliseconds. It never decreases within a stream. */
   readonly appendedAtMs: number;
-  /** The stored form. The positions in it let a reader copy the topic and payload without decoding them. */
-  readonly bytes: Buffer;
-  readonly topicStart: number;
-  readonly topicEnd: number;
-  /** The payload extends to the end of `bytes`. -1 if the message has properties. */
-  readonly payloadStart: number;
+
+  constructor({ payload, offset, timestampMs }: StoredRecord) {
+    super(payload);
+    this.offset = offset;
+    this.appendedAtMs = timestampMs;
+    if (this.payloadStart < 0) void this.payload; // throws if the properties are corrupt
+  }
 }
 
 export interface StreamPage {
@@ -151,31 +153,16 @@ export class StreamReader {
   #decode(shard: ShardId, stored: readonly StoredRecord[], next: number): StreamPage {
     const records: StreamRecord[] = [];
     let bytes = 0;
-    for (const { offset, timestampMs, payload } of stored) {
-      bytes += payload.length;
+    for (const one of stored) {
+      bytes += one.payload.length;
       try {
-        const record = new DecodedRecord(payload, offset, timestampMs);
+        const record = new StreamRecord(one);
         if (!this.isExpired(record)) records.push(record);
       } catch (error) {
-        this.#deps.logger.error(
-          { shard, offset, error: errorMessage(error) },
-          'a stored message cannot be read; skipped',
-        );
+        const fields = { shard, offset: one.offset, error: errorMessage(error) };
+        this.#deps.logger.error(fields, 'a stored message cannot be read; skipped');
       }
     }
     return { records, next, bytes };
-  }
-}
-
-/** Decodes the names only on demand. */
-class DecodedRecord extends StoredMessage implements StreamRecord {
-  readonly offset: number;
-  readonly appendedAtMs: number;
-
-  constructor(bytes: Buffer, offset: number, appendedAtMs: number) {
-    super(bytes);
-    this.offset = offset;
-    this.appendedAtMs = appendedAtMs;
-    if (this.payloadStart < 0) void this.payload; // throws if the properties are corrupt
   }
 }

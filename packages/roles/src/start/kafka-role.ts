@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { firstOffsetAt } from '@robustmq/journal-engine/client';
+import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import { type ListenerOptions, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
 import { type Config, formatAddress, isWildcard, listenError, RuntimeError } from '@robustmq/node-runtime';
 import { GroupForwarder } from '@robustmq/node-runtime/rpc-nodes';
@@ -15,12 +16,12 @@ type KafkaListener = Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }> 
 
 /** Returns the listeners that are not off. Each is named after its table in the configuration. */
 export function kafkaListeners({ kafka }: Pick<Config, 'kafka'>): KafkaListener[] {
-  const { tls } = kafka;
-  const proxyOf = ({
-    proxy_protocol: proxyProtocol,
-    proxy_certificates: proxyCertificates,
-  }: typeof kafka | typeof tls) => ({ proxyProtocol, proxyCertificates });
   const listeners: KafkaListener[] = [];
+  const { tls } = kafka;
+  const proxyOf = (table: typeof kafka | typeof tls) => ({
+    proxyProtocol: table.proxy_protocol,
+    proxyCertificates: table.proxy_certificates,
+  });
   if (kafka.bind !== 'off') listeners.push({ name: 'kafka', kind: 'tcp', ...kafka.bind, ...proxyOf(kafka) });
   if (tls.bind !== 'off')
     listeners.push({ name: 'kafka.tls', kind: 'tls', ...tls.bind, ...proxyOf(tls), tls: tlsOf(tls) });
@@ -41,15 +42,13 @@ export function kafkaWarnings(config: Config): string[] {
     .map((name) => `kafka.partitions names ${name}, which is not a stream in mqtt.topics.streams`);
 }
 
-interface KafkaRoleDeps {
-  readonly instance: BrokerInstance;
-  readonly broker: RunningBroker;
-}
+/** The lease of this node's entry in the list of nodes that serve Kafka. */
+const LEASE_MS = 10_000;
 
 /** Resolves when the listeners are open, or with undefined if there is none. */
 export async function startKafkaRole(
   node: Node,
-  { instance, broker }: KafkaRoleDeps,
+  { instance, broker }: { readonly instance: BrokerInstance; readonly broker: RunningBroker },
 ): Promise<AsyncDisposable | undefined> {
   const { config, clock, log } = node;
   const { kafka } = config;
@@ -69,7 +68,7 @@ export async function startKafkaRole(
       limits: { connectionsMax: kafka.max_connections },
       node: config.node_id,
       rpc: formatAddress({ host: config.advertise_host, port: grpcPort }),
-      advertise: { plain: kafka.advertise, tls: kafka.tls.advertise },
+      advertise: { tcp: kafka.advertise, tls: kafka.tls.advertise },
       defaultHost: isWildcard(bound) ? config.advertise_host : bound,
       partitions: kafkaPartitions(config),
       restoredMs: (await readRestoreRecord(meta)).firstOffset / firstOffsetAt(1),
@@ -77,6 +76,7 @@ export async function startKafkaRole(
     {
       broker,
       meta,
+      lease: new LeaseRenewer({ ttlMs: LEASE_MS, renewEveryMs: LEASE_MS / 3 }, { meta, clock }),
       forward: (to, request, signal) => forwarder.forward(to.rpc, to.node, request, signal),
       randomId: randomUUID,
       clock,

@@ -1,0 +1,60 @@
+// The broker's interface for a server that lets clients read streams over another protocol than MQTT.
+
+import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
+import { refusalLog } from '../limits/refused-connection-log.js';
+import type { StreamReader } from '../streams/stream-reader.js';
+import type { Accept, Listener } from '../transport/listener-interface.js';
+import { type ListenerOptions, resolveListener } from '../transport/listener-options.js';
+import { openListener } from '../transport/open-listener.js';
+import type { PeerAddress } from '../transport/transport.js';
+import { ClientReader, type ClientReaderDeps } from './client-reader.js';
+
+export interface Readers {
+  /** Reads streams by offset, and checks no permissions. */
+  readonly streams: StreamReader;
+  /** Authenticates and authorizes one client, like an MQTT client from that address. Close it with its connection. */
+  open(peer: PeerAddress): ClientReader;
+  /** Opens listeners in this process, with TLS and the PROXY protocol. Errors: ADDRESS_IN_USE, INVALID_OPTION. */
+  listen(options: ListenOptions): Promise<{ readonly all: readonly Omit<Listener, 'url'>[]; close(): Promise<void> }>;
+}
+
+interface ListenOptions {
+  readonly listeners: readonly Extract<ListenerOptions, { readonly kind: 'tcp' | 'tls' }>[];
+  /** The limit of these listeners together, including sockets that are still in a handshake. */
+  readonly connectionsMax: number;
+  /** Called for a socket that is closed because of that limit. */
+  readonly onRefused: (address: string) => void;
+  readonly accept: Accept;
+}
+
+export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Readers => ({
+  streams,
+  open: (peer) => new ClientReader(peer, deps),
+  async listen({ listeners, connectionsMax, onRefused, accept }) {
+    const { clock, logger, limits, refusals, limitReporter } = deps.connections;
+    const sockets = new OpenSocketLimiter(connectionsMax, onRefused);
+    const all: Listener[] = [];
+    const close = async (): Promise<void> => {
+      const closing = all.map((listener) => listener.close());
+      sockets.close();
+      await Promise.all(closing);
+    };
+    const listenerDeps = {
+      accept,
+      clock,
+      logger,
+      refusals: refusalLog(refusals, limitReporter),
+      connectTimeoutMs: limits.connectTimeoutMs,
+      sockets,
+      limitReporter,
+      packetBytes: { afterConnect: 0, beforeConnect: 0 }, // only for WebSocket
+    };
+    try {
+      for (const options of listeners) all.push(await openListener(resolveListener(options, ''), listenerDeps));
+    } catch (error) {
+      await close();
+      throw error;
+    }
+    return { all, close };
+  },
+});
