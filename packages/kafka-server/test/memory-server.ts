@@ -167,7 +167,7 @@ function decodeBatches(bytes: Buffer | null) {
   const batches = [];
   while (reader.left > 0) {
     const head = reader.raw(61);
-    if (head.readInt32BE(57) === 0) throw new Error('an empty batch');
+    if (head.readInt32BE(57) === 0 && head.readInt16BE(21) === 0) throw new Error('an empty data batch');
     const records = Array.from({ length: head.readInt32BE(57) }, () => {
       varint();
       reader.u8();

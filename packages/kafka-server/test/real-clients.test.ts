@@ -130,9 +130,11 @@ describeWith('kcat', ['kcat', '-V'], () => {
     `sasl.password=${password}`,
   ];
 
-  it('reads all partitions to their end as a group, and leaves no lag', async () => {
-    const records = await kcat(['auto.offset.reset=earliest'], '-G', 'kcat', '-e', '-f', '%p %o %k %s\n', 'parts');
-    expect([byPartition(records), await committed('kcat')]).toEqual([EXPECTED, [62, 62, 62, 62]]);
+  it('commits only what it has consumed when it leaves a group early, and then reads the rest to the end', async () => {
+    const consume = (...until: readonly string[]) =>
+      kcat(['auto.offset.reset=earliest'], '-G', 'kcat', ...until, '-f', '%p %o %k %s\n', 'parts');
+    const records = [...(await consume('-c', '5')), ...(await consume('-e'))];
+    expect([byPartition(records), await committed('kcat')]).toEqual([EXPECTED, [59, 58, -1, 60]]);
   });
 
   it('starts at a time', async () => {

@@ -1,6 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { ErrorCode } from '@robustmq/kafka-wire';
 import {
+  ApiVersions,
   DescribeConfigs,
   DescribeLogDirs,
   InitProducerId,
@@ -103,6 +104,19 @@ describe('Fetch', () => {
     expect(await client.fetch(0)).toMatchObject({ offsets: [1], marker: 3 });
     expect(await client.fetch(2)).toMatchObject({ offsets: [], marker: 3 });
   });
+
+  it.each(['librdkafka', 'ClickHouse'])(
+    'sends %s no marker, which it would commit on close',
+    async (clientSoftwareName) => {
+      await using server = await startMemoryServer({ auth: DENY_B });
+      await server.publish(['sensors/a', 'sensors/b', 'sensors/b']);
+      const client = server.connect();
+      await client.request(ApiVersions, { clientSoftwareName });
+      const empty = { isControl: true, records: [], last: 2 };
+      expect((await client.fetch(0)).batches).toMatchObject([{ records: [{ offset: 0 }] }, empty]);
+      expect((await client.fetch(1)).batches).toMatchObject([empty]);
+    },
+  );
 
   it('sends a compacted batch instead of a marker in version 4, and continues a limited scan where it stopped', async () => {
     await using server = await startMemoryServer({ auth: DENY_B, kafkaLimits: { scanBytesMax: 1 } });

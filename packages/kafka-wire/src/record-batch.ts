@@ -69,7 +69,7 @@ export function encodeRecordBatch(
   return writer.finish();
 }
 
-/** Writes records with ascending offsets into as few batches as possible. It never writes an empty batch. */
+/** Writes records with ascending offsets into as few batches as possible. */
 export class RecordSetWriter {
   readonly #origin: BatchOrigin;
   #buffer: Buffer;
@@ -158,6 +158,15 @@ export class RecordSetWriter {
     this.#closeBatch(MARKER);
   }
 
+  /** Adds a control batch without its marker, as compaction leaves it. Consumers fetch past its offset. */
+  addEmpty(offset: number, timeMs: number): void {
+    this.#closeBatch(this.#origin);
+    if (this.#length + HEAD_BYTES > this.#buffer.length) this.#grow(this.#length + HEAD_BYTES);
+    this.#openBatch(offset, timeMs);
+    this.#lastOffset = offset;
+    this.#closeBatch(MARKER);
+  }
+
   /**
    * Adds a batch that extends to `last`, as if compaction had removed all its records but one at `first - 1`. A
    * consumer that has fetched from `first` discards that record.
@@ -175,7 +184,6 @@ export class RecordSetWriter {
   }
 
   #openBatch(offset: number, timeMs: number): void {
-    this.#batchAt = this.#length;
     this.#length += HEAD_BYTES;
     this.#baseOffset = offset;
     this.#baseTimeMs = timeMs;
@@ -183,7 +191,7 @@ export class RecordSetWriter {
   }
 
   #closeBatch({ attributes, producer, sequence }: BatchOrigin): void {
-    if (this.#count === 0) return;
+    if (this.#batchAt === this.#length) return;
     const batch = this.#buffer.subarray(this.#batchAt, this.#length);
     batch.writeBigInt64BE(BigInt(this.#baseOffset), 0);
     batch.writeInt32BE(batch.length - 12, 8);
@@ -199,6 +207,7 @@ export class RecordSetWriter {
     batch.writeInt32BE(this.#count, 57);
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17);
     this.#count = 0;
+    this.#batchAt = this.#length;
   }
 
   #grow(bytes: number): void {

@@ -20,6 +20,8 @@ export interface RequestContext {
   readonly version: number;
   /** The client id in the request header. */
   readonly clientId: string;
+  /** The name of the client's library (KIP-511), or empty. */
+  readonly softwareName: string;
   /** Reports the size of a response that is collected in steps. Closes the connection if the budget has no room. */
   hold(bytes: number): void;
 }

@@ -51,6 +51,7 @@ export class KafkaConnection implements TransportReceiver {
   readonly #frames = new FrameSplitter();
   /** The client id of the latest request. Undefined until there is one. */
   #clientId: string | undefined;
+  #softwareName = '';
   #isBusy = false;
   /** The size of the current response in the budget. */
   #heldBytes = 0;
@@ -144,7 +145,7 @@ export class KafkaConnection implements TransportReceiver {
     const { apiKey, version } = header;
     const clientId = header.clientId ?? '';
     this.#clientId = clientId;
-    if (apiKey === ApiVersions.key) return await this.#onApiVersions(header);
+    if (apiKey === ApiVersions.key) return await this.#onApiVersions(header, frame);
     const handler = this.#handlers.find(({ api }) => api.key === apiKey);
     const api = handler?.api ?? OWN_APIS.find(({ key }) => key === apiKey);
     if (api === undefined || !supports(api, version))
@@ -163,15 +164,18 @@ export class KafkaConnection implements TransportReceiver {
     else if (authentication.state !== 'authenticated') this.#fail('refused', `it sent ${api.name} during SASL`);
     if (authentication.state !== 'authenticated') return;
     const { reader, endpoint } = this.#client;
-    const context = { reader, endpoint, version, clientId, hold: (bytes: number) => this.#hold(bytes) };
+    const hold = (bytes: number) => this.#hold(bytes);
+    const context = { reader, endpoint, version, clientId, softwareName: this.#softwareName, hold };
     await this.#respond(api, header, await handler.handle(decodeRequest(api, frame), context));
   }
 
   /** A client with a newer version gets the supported ones in the format of version 0, and asks again (KIP-511). */
-  #onApiVersions(header: RequestHeader): Promise<void> {
+  #onApiVersions(header: RequestHeader, frame: Buffer): Promise<void> {
     const apis = [...OWN_APIS, ...this.#handlers.map(({ api }) => api)];
     const apiKeys = apis.map(({ key, versions: [min, max] }) => ({ apiKey: key, minVersion: min, maxVersion: max }));
-    return supports(ApiVersions, header.version)
+    const isSupported = supports(ApiVersions, header.version);
+    if (isSupported) this.#softwareName = decodeRequest(ApiVersions, frame).clientSoftwareName;
+    return isSupported
       ? this.#respond(ApiVersions, header, { errorCode: ErrorCode.NONE, apiKeys })
       : this.#respond(ApiVersions, { ...header, version: 0 }, { errorCode: ErrorCode.UNSUPPORTED_VERSION, apiKeys });
   }

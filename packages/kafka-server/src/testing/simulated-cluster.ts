@@ -168,6 +168,7 @@ export class SimulatedCluster {
       endpoint: { kind: 'tcp', host: 'local', port: 9092 },
       version,
       clientId: 'app',
+      softwareName: '',
       hold: () => {},
     };
     const header = { version, correlationId: 1, clientId: 'app' };

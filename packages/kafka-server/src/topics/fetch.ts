@@ -2,7 +2,8 @@
 // for. An offset is skipped if its message has expired, is withheld from the client, or belongs to another partition.
 //
 //   - A scan stops as soon as one of its partitions is full. The others then continue from the same offset next time.
-//   - No batch is empty: that makes some clients crash or spin. Skipped offsets at the end get an abort marker instead.
+//   - Skipped offsets at the end get an abort marker, because an empty batch makes some clients crash or spin.
+//   - librdkafka gets an empty batch: on close it commits a prefetched marker, past records that it has not delivered.
 //   - Clients of version 4 may deliver a marker as data, so they get a compacted batch. Some of them then advance by
 //     only one offset, so the connection remembers how far it has scanned.
 
@@ -37,6 +38,8 @@ interface RequestedTopic<Found = Topic> {
 }
 
 const MARKERS_SINCE_VERSION = 5;
+/** Wrappers of librdkafka choose their own names, so this lists the other clients. Old ones send no name. */
+const MARKER_CLIENTS = ['', 'apache-kafka-java', 'kafka-python', 'sarama'];
 const TOPIC_IDS_SINCE_VERSION = 13;
 const WAIT_MS_MAX = 30_000;
 /** A consumer that has caught up would send one Fetch per append, so it waits this long for further ones. */
@@ -255,11 +258,12 @@ class PendingFetch {
   #responseOf({ key, topic, cursors, start, end }: RequestedTopic<Topic | undefined>) {
     const { stats, clock } = this.#deps;
     const hasMarkers = this.#context.version >= MARKERS_SINCE_VERSION;
+    const marker = MARKER_CLIENTS.includes(this.#context.softwareName) ? 'marker' : 'empty batch';
     const partitions = cursors.map((cursor) => {
       const { partition: partitionIndex, errorCode, collectedTo, position } = cursor;
       if (!hasMarkers && errorCode === 0)
         this.#history.skipped.set(`${topic?.id} ${partitionIndex}`, { from: collectedTo, to: position });
-      const records = cursor.finish(hasMarkers ? 'marker' : 'compacted batch', clock.wallTime());
+      const records = cursor.finish(hasMarkers ? marker : 'compacted batch', clock.wallTime());
       stats.fetchedRecords += errorCode === 0 ? cursor.records : 0;
       stats.fetchedBytes += records.length;
       return { partitionIndex, errorCode, highWatermark: end, lastStableOffset: end, logStartOffset: start, records };

@@ -67,11 +67,12 @@ export class PartitionCursor {
   }
 
   /** Returns the record set. It ends with the skipped offsets, or the client would never reach the partition's end. */
-  finish(skipWith: 'marker' | 'compacted batch', timeMs: number): Buffer {
+  finish(skipWith: 'marker' | 'empty batch' | 'compacted batch', timeMs: number): Buffer {
     if (this.errorCode !== 0) return NO_RECORDS;
     this.#writer ??= new RecordSetWriter(0);
     if (this.position > this.collectedTo) {
       if (skipWith === 'marker') this.#writer.addMarker(this.position - 1, timeMs);
+      else if (skipWith === 'empty batch') this.#writer.addEmpty(this.position - 1, timeMs);
       else if (this.records === 0) this.#writer.addCompacted(this.collectedTo, this.position - 1, timeMs);
     }
     return this.#writer.finish();
