@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { assertNoBroker, brokerCommandsFile, separateBrokerCommands } from './broker-commands-file.mjs';
-import { BUNDLED, lettersOfOneColumn, nativeIn } from './bundling.mjs';
+import { BUNDLED, lazyBuiltins, lettersOfOneColumn, nativeIn } from './bundling.mjs';
 import { directImports } from './direct-imports.mjs';
 import { packagesIn } from './third-party.mjs';
 
@@ -55,6 +55,7 @@ const { metafile } = await build({
   plugins: [
     nativeIn('native'),
     bridgesBeside,
+    lazyBuiltins,
     lettersOfOneColumn,
     brokerCommandsFile(packages),
     directImports(packages, isSplit ? separateBrokerCommands : undefined),

@@ -1,4 +1,5 @@
 // Build options and plugins shared by all bundles.
+import { createRequire, isBuiltin } from 'node:module';
 
 /** CommonJS packages in an ESM bundle still need require, __filename and __dirname. */
 const banner = [
@@ -38,6 +39,32 @@ export const BUNDLED = {
     '@grpc/proto-loader',
   ],
   logLevel: 'warning',
+};
+
+/**
+ * Loads each module of Node when the first file that imports it runs. A static import would load all of them before
+ * every command, and evaluate their getters: those of `node:http` load the whole of `fetch`.
+ */
+export const lazyBuiltins = {
+  name: 'lazy-builtins',
+  setup(bundler) {
+    const require = createRequire(import.meta.url);
+    bundler.onResolve({ filter: /^(node:)?[a-z][\w/]*$/ }, ({ path, kind }) =>
+      isBuiltin(path) && kind === 'import-statement'
+        ? { path: path.replace(/^node:/, ''), namespace: 'builtin' }
+        : undefined,
+    );
+    bundler.onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => {
+      // esbuild drops the pure calls whose names nobody imports.
+      const names = Object.keys(require(`node:${path}`));
+      const contents = `
+        const builtin = require('node:${path}');
+        const member = (name) => builtin[name];
+        export default builtin;
+        ${names.map((name) => `export const ${name} = /* @__PURE__ */ member('${name}');`).join('\n')}`;
+      return { loader: 'js', contents };
+    });
+  },
 };
 
 /**
