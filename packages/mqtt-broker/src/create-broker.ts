@@ -50,8 +50,9 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
       clock: systemClock,
       logger,
       refusalsAt,
+      onClosed: () => stores.close(),
     } as const;
-    broker = await startBroker({ ...brokerOptions, listeners }, { ...deps, onClosed: () => stores.close() });
+    broker = await startBroker({ ...brokerOptions, listeners }, deps);
   } catch (error) {
     await stores.close();
     throw error;

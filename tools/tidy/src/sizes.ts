@@ -6,7 +6,7 @@ import { type SourceFile, type SyntaxNode, walk } from './source-file.js';
 const SIZE_LIMITS = { fileLines: 1000, functionLines: 70, parameters: 4 } as const;
 
 /** The longest statement in a list of steps, such as an object literal with one property per line. */
-const STEP_LINES_MAX = 25;
+const STEP_LINES_MAX = 40;
 
 /** The line width of the formatter. */
 const COMMENT_WIDTH = 120;

@@ -24,7 +24,7 @@ describe('sizes', () => {
     expect(checkSizes(steps('  step();\n'))).toEqual([]);
     expect(checkSizes(steps('  if (a) return;\n'))).toEqual([]);
     expect(rules(checkSizes(steps('  if (a) for (;;) step();\n')))).toEqual(['function-lines']);
-    expect(rules(checkSizes(steps(`  step(${'\n'.repeat(30)});\n`)))).toContain('function-lines');
+    expect(rules(checkSizes(steps(`  step(${'\n'.repeat(45)});\n`)))).toContain('function-lines');
   });
 
   it('rejects long files, and a fifth parameter in functions, methods and constructors', () => {

@@ -5,7 +5,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
 import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
-import type { BrokerEvent, EventQuery } from '../diagnostics/event-log.js';
+import type { BrokerEvent, EventLog, EventQuery } from '../diagnostics/event-log.js';
 import type { Counting, LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { NewMessages } from '../diagnostics/recent-messages.js';
@@ -19,7 +19,6 @@ import {
   type RowsQuery,
   topicsBelow,
 } from '../diagnostics/topic-tree-queries.js';
-import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { StoredMessage } from '../log/stored-message.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
@@ -52,7 +51,8 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly retained: RetainedStore;
   readonly dispatcher: Dispatcher;
   readonly log: QueueQueriesDeps & StreamQueriesDeps;
-  readonly limitReporter: LimitViolationReporter;
+  readonly events: EventLog;
+  readonly traces: PacketTraces;
   readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
   readonly rewindClient: (clientId: string, options: RewindOptions) => Promise<RewindResult>;
 }
@@ -138,14 +138,13 @@ export class EngineQueries {
   readonly streams: StreamQueries;
 
   constructor(deps: EngineQueriesDeps) {
-    const { clock, limitReporter, replays, retained, sessions, streams, knownEndOf, counter } = deps;
+    const { clock, events, replays, retained, sessions, streams, knownEndOf, counter } = deps;
     this.#deps = deps;
     this.portions = new SharedPortions(clock);
     this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
     const bridgeDeps = { sessions, replays, clock, retained, streams, knownEndOf, counter };
     this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);
     this.streams = new StreamQueries(deps.log);
-    const { events } = limitReporter;
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
   }
 
@@ -194,21 +193,21 @@ export class EngineQueries {
 
   /** Reports which clients of this broker would gain or lose a permission. */
   compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
-    const { clock, limitReporter, sessions } = this.#deps;
-    return comparePermissions({ clock, events: limitReporter.events, sessions: () => sessions.values() }, compared);
+    const { clock, events, sessions } = this.#deps;
+    return comparePermissions({ clock, events, sessions: () => sessions.values() }, compared);
   }
 
   /** Returns client and message events, newest first. */
   events(query: EventQuery): readonly BrokerEvent[] {
-    return this.#deps.limitReporter.events.find(query);
+    return this.#deps.events.find(query);
   }
 
   /** Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
   eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
-    return this.#deps.limitReporter.events.completeSinceMs(kind);
+    return this.#deps.events.completeSinceMs(kind);
   }
 
-  /** Stops the live view and all traces. */
+  /** Stops the live view and all traces early. A broker that closes stops them itself. */
   close(): void {
     this.#deps.liveTopics.close();
     this.traces.close();
@@ -221,7 +220,7 @@ export class EngineQueries {
 
   /** Packet traces of this broker's clients. */
   get traces(): PacketTraces {
-    return this.#deps.limitReporter.events.traces;
+    return this.#deps.traces;
   }
 
   /** Scans the topics in batches, so that the event loop is not blocked. */

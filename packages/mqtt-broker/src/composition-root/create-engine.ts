@@ -1,5 +1,6 @@
 // The engine's part of the composition root (start-broker.ts has the rules). From top to bottom: the stores, the
-// message path, the sessions, their recovery, administration, the shutdown order, and the callbacks that serve peers.
+// message path, the sessions, their recovery, administration, and the callbacks that serve peers. shutdown-order.ts
+// closes the components.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -27,7 +28,9 @@ import type { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import type { PersistentSessionDelivery } from '../delivery/persistent-session-delivery.js';
 import { QueueMemoryBudget } from '../delivery/queue-memory-budget.js';
 import type { GroupMember } from '../delivery/share-group-member.js';
+import { EventLog } from '../diagnostics/event-log.js';
 import { LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
+import { PacketTraces } from '../diagnostics/packet-traces.js';
 import { Engine, engineStats } from '../engine.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { Backlog } from '../limits/backlog.js';
@@ -69,7 +72,7 @@ import { SessionFactory } from '../session-lifecycle/session-factory.js';
 import { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
 import { SessionLogManager } from '../session-lifecycle/session-log-manager.js';
 import type { SessionPacketHandlerDeps } from '../session-lifecycle/session-packet-handler.js';
-import { ENTRIES_WORTH_A_SNAPSHOT, SessionRecovery } from '../session-lifecycle/session-recovery.js';
+import { SessionRecovery } from '../session-lifecycle/session-recovery.js';
 import { SessionRegistry } from '../session-lifecycle/session-registry.js';
 import { SessionRewinder } from '../session-lifecycle/session-rewinder.js';
 import { SessionRouting } from '../session-lifecycle/session-routing.js';
@@ -91,7 +94,9 @@ import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
 import { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { WillPublisher } from '../will/will-publisher.js';
+import { closeEngine, type EngineComponents } from './shutdown-order.js';
 
+/** startBroker() passes all of these. The defaults are for tests that run an engine without a broker. */
 interface CreateEngineDeps {
   readonly storage: ShardStorage;
   /** Additional storages, by the names used in storageRules and streams. */
@@ -107,7 +112,9 @@ interface CreateEngineDeps {
    * revoked.
    */
   readonly permissions?: CurrentPermissions;
-  /** Records which limits were reached. Default: a new reporter. */
+  /** The engine closes them. */
+  readonly traces?: PacketTraces;
+  readonly events?: EventLog;
   readonly limitReporter?: LimitViolationReporter;
   /** Detects whether another process may have taken over. Default: the check provided by `cluster`. */
   readonly ownership?: ReplacedBrokerCheck;
@@ -137,24 +144,51 @@ const NEVER_REVOKED: CurrentPermissions = {
  */
 export async function createEngine(options: ResolvedEngineOptions, deps: CreateEngineDeps): Promise<Engine> {
   const { storages = {}, meta, sessionMeta = meta, clock, logger = nullLogger, outboundMemory, onProgress } = deps;
-  const { limitReporter = new LimitViolationReporter(clock, logger), permissions = NEVER_REVOKED } = deps;
+  const { traces = new PacketTraces(clock), events = new EventLog(clock, traces) } = deps;
+  const { limitReporter = new LimitViolationReporter(clock, logger, events), permissions = NEVER_REVOKED } = deps;
   const { cluster = singleNodeCluster({ clock, logger, limitReporter }), ownership = cluster.ownershipCheck() } = deps;
   const { tenant, appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
-  const { events } = limitReporter;
+  const { retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax, retainedPageMessages } = options;
+  const { delayedMessagesMax, delayedBytesMax, cursorCommitIntervalMs, trimIntervalMs, indexCheckpointBytes } = options;
+  const { inflightMax, queuedBytesMax } = options;
   const storage = allStorages(deps.storage, { tenant, otherStorages: storages });
   const otherStorages = Object.keys(storages);
   const newBacklog = () => new Backlog(cluster.backlogs.storage, { bytesMax, messagesMax });
 
-  // Stored state, and joining the cluster
+  // Stored state, and joining the cluster.
+
+  // publishPath and duplicatePublish store messages in `retained`. retainedOnSubscribe and retainedReader match it
+  // against a new filter. Its other users only look up topics.
+  const openRetained = (losses: DataLossReporter) =>
+    RetainedStore.open({
+      options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax },
+      storage,
+      clock,
+      logger,
+      limitReporter,
+      losses,
+      newBacklog,
+      onProgress,
+    });
+  // `delayed` stores each delayed message in `delayedStore`, and takes it out when it is due.
+  const openDelayed = (losses: DataLossReporter) =>
+    DelayedStore.open({
+      options: { tenant, delayedMessagesMax, delayedBytesMax },
+      storage,
+      clock,
+      logger,
+      limitReporter,
+      losses,
+      newBacklog,
+      onProgress,
+    });
   const loadStores = async () => {
+    // Whatever reads a shard calls messagesLost() for each range of offsets that storage has lost.
     const losses = await DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
-    // The stores have no close(): closeEngine() awaits their last appends, and stops following the peers' writes.
-    const [retained, delayedStore] = await Promise.all([
-      RetainedStore.open({ options, storage, clock, logger, limitReporter, losses, newBacklog, onProgress }),
-      DelayedStore.open({ options, storage, clock, logger, limitReporter, losses, newBacklog, onProgress }),
-    ]);
+    const [retained, delayedStore] = await Promise.all([openRetained(losses), openDelayed(losses)]);
     return { losses, retained, delayedStore };
   };
+  // Opens the message shards, and calls cluster.join(). `shards` and `layout` describe the shards.
   const join = () =>
     openShardsAndJoin(options, { storage, otherStorages, meta, sessionMeta, cluster, clock, logger, onProgress });
   const loading = loadStores();
@@ -164,13 +198,16 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     loading,
   ]);
   const { ids, streams, retired } = shards;
+  // cursors asks it how far the log may be trimmed. Its other users call lowerTo() before they need older messages.
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
-  // It has no close(): lifecycle.close() awaits the last record writes.
+  // The record writer of each Session calls write() and remove(). sessionLogManager, adoption, fetcher and exclusive
+  // read the records.
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
     logger,
     lingers: deps.gathersWrites === true,
   });
+  // Opens this broker's session log below. adoption reads and removes the logs of stopped brokers through it.
   const sessionLogManager = new SessionLogManager({
     storage,
     logger,
@@ -182,24 +219,50 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // No callback may refer to this: it would keep every recovered session record in memory.
   const recoveredState = await sessionLogManager.open(cluster.epoch, sessionStore);
+  // The sessions by client id. Only lifecycle adds and removes them; other users call get(), values() and withLock().
   const registry = new SessionRegistry();
 
-  // Reading the message shards
+  // Reading the message shards.
+
+  // The offset up to which each shard is dispatched. publishPath advances it, and follower and fetcher record the ends
+  // that peers have reached. The others read it.
   const dispatched = new DispatchedOffsets(shards.ends);
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
   const onLost: DataLossReporter['messagesLost'] = (range) => losses.messagesLost(range);
+  // Persistent sessions, shares, replays, consumers and backlogScan call it with a shard and an offset to read stored
+  // messages.
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, ids);
-  const cursors = new CursorCommitter({ storage, clock, logger, options, endOf, knownEndOf, lowWatermarks, shards });
+  // Persistent sessions, shares and replays call moved() when a cursor advances. Its timers commit the cursors and trim
+  // the log. Its other users load, commit or release the cursors of one session or group.
+  const cursors = new CursorCommitter({
+    storage,
+    clock,
+    logger,
+    options: { cursorCommitIntervalMs, trimIntervalMs },
+    endOf,
+    knownEndOf,
+    lowWatermarks,
+    shards,
+  });
 
-  // Matching a message to its subscribers, and delivery
+  // Matching a message to its subscribers, and delivery.
+
   const prng = createPrng(deps.seed ?? 'share');
+  // subscriptions and groups add and remove subscribers. dispatcher calls match() with the topic of each message.
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
-  const stats = new DeliveryStats(limitReporter);
+  // Whatever sends or drops a message counts it here, and readStats() reads the counts.
+  const stats = new DeliveryStats({ limitReporter, events, traces });
+  // The queues of clean sessions and share groups call reserve() and release() with their bytes. publishPath calls
+  // pauseIfTight() with the publisher.
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
+  // dispatcher and shares record the offsets of messages for offline subscribers, and backlogScan and checkpoints add
+  // older ones. Persistent sessions and share groups look up their offsets.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
+  // dispatcher calls dispatch() with each message for a share group. routing and groups call onCapacity() when a member
+  // can take more.
   const shares = new ShareDispatcher({
     options,
     clock,
@@ -212,9 +275,15 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
+  // dispatcher adds the listeners of broker.subscribe(), and calls notify() with each message.
   const inProcessSubscribers = new InProcessSubscribers(new LimitedLog(clock, logger, { level: 'warn' }));
+  // subscriptions and routing report the changes of a persistent session. dispatcher calls pathOf() with a stored
+  // message.
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
+  // dispatcher calls fill() for large QoS 0 messages, which pauses their publisher.
   const largeMessages = new LargeMessageBackpressure(queueBudget);
+  // publishPath calls dispatch() with each message, and it calls the delivery of each matching Session. backlogScan and
+  // queries only match topics, and Engine calls listen().
   const dispatcher = new Dispatcher({
     index,
     shares,
@@ -226,6 +295,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     changedSubscriptions,
   });
+  // subscriptions begins and ends the replays of a session, routing resumes them, and publishPath reports new stream
+  // messages (onDispatched).
   const replays = new ReplaySubscriptions({
     storage,
     reader,
@@ -239,21 +310,41 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     knownEndOf,
     cursors,
   });
+  // Engine calls consume() for broker.consume(). publishPath (onDispatched) and streamChanges wake the waiting
+  // consumers.
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
-  const waitForGrowth = consumers.waitForGrowth.bind(consumers);
-  const streamReader = new StreamReader({ storage, clock, logger, streams, ids, knownEndOf, waitForGrowth, onLost });
+  // The application calls it as broker.streamReader, to read a stream by offset. queries lists the streams with it.
+  const streamReader = new StreamReader({
+    storage,
+    clock,
+    logger,
+    streams,
+    ids,
+    knownEndOf,
+    waitForGrowth: consumers.waitForGrowth.bind(consumers),
+    onLost,
+  });
+  // The retained messages that a persistent session is still due. routing, recovery and receiver set them, and the
+  // session's delivery and retainedReader clear them.
   const pendingRetained = new UndeliveredRetainedTracker(logger);
+  // subscriptions and retainedOnSubscribe call begin() for a new subscription, and routing calls resume() when the
+  // client can take the next page.
   const retainedReader = new PagedRetainedDelivery({
     retained,
     stats,
     clock,
-    options,
+    options: { retainedPageMessages },
     onComplete: pendingRetained.onComplete,
   });
+  // subscriptions and routing call send() with a session, to send the retained messages of a SUBSCRIBE.
   const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, logger });
 
-  // Publishing
+  // Publishing.
+
+  // publishPath counts each message in it. queries views the counts, and silence watches the messages.
   const liveTopics = new LiveTopicCounters(clock);
+  // The packet handlers call receive() with each PUBLISH. Engine, wills, delayed and silence publish the broker's own
+  // messages. follower and catchUp call onGrown() when a peer has appended.
   const publishPath = new PublishPath({
     clock,
     logger,
@@ -274,6 +365,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       consumers.onGrown(at.shard);
     },
   });
+  // The packet handlers and Engine give it the messages for `$delayed/`. Its timer publishes them after start() below.
   const delayed = new DelayedPublisher({
     store: delayedStore,
     publishPath,
@@ -286,7 +378,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
   });
-  // Raises the alarms for silent topics. It creates and closes the SilenceMonitor, which runs on the oldest broker.
+  // liveTopics calls it with each published message, peerHandlers with the peers' polls, and queries for its report.
+  // While this broker is the oldest, it runs a SilenceMonitor with the timers that raise the alarms.
   const silence = new SilenceWatch(
     {
       storage,
@@ -305,7 +398,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     options.watch,
   );
+  // The packet handlers call receive() with a QoS 2 PUBLISH whose packet id is already in use.
   const duplicatePublish = new DuplicateQos2Publish({ clock, publishPath, retained, storage });
+  // followPeers() and streamChanges call follow() with each shard. It then waits for the appends of peers.
   const follower = new PeerAppendFollower({ storage, clock, publishPath, dispatched });
   /** Resolves when all current publishes and retained writes have been stored or have failed. */
   const writesSettled = () => Promise.all([publishPath.log.settled(), retained.settled()]);
@@ -317,13 +412,20 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     bytes: publishPath.storedBytes + reader.bytesRead,
   });
 
-  // Sessions and their subscriptions
+  // Sessions and their subscriptions.
+
+  // Persistent sessions and unreleased append their QoS 2 steps; lifecycle, rewinder and receiver append a session's
+  // whole state. snapshotIfDue() compacts it.
   const sessionLog = new Qos2SessionLog(
     { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
     recoveredState,
   );
   const sessions = () => registry.values();
+  // Sessions and packet handlers call begin() when a QoS 2 exchange starts. Snapshots read the states of these
+  // sessions.
   const qos2Tracker = new Qos2SessionTracker();
+  // The packet handlers call release() on PUBREL. It persists the packet ids before cursors trims the log (beforeTrim)
+  // or delayed deletes a message (persistPacketId).
   const unreleased = new UnreleasedPackets(sessionLog, {
     clock,
     sessions: () => qos2Tracker.sessions(),
@@ -331,12 +433,16 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
   });
   const logEnds = () => ({ ends: publishPath.settledEnds(), delayedEnd: delayedStore.end });
-  const groupHandoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
+  // closeEngine() writes it, and groups reads it on the next group coordinator.
+  const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
+  // receiver, adoption and groups wait with it until this broker has dispatched up to given log ends.
   const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
-  const scanned = new PortionedLoop<PersistentSessionDelivery>(clock, {
+  // Tells each persistent session, a few per event-loop iteration, that a scan has finished.
+  const resumeAfterScan = new PortionedLoop<PersistentSessionDelivery>(clock, {
     items: () => registry.deliveries(),
     visit: (delivery) => delivery.onSearched(),
   });
+  // Only scanBacklog() runs it: at startup, and after this broker has taken over sessions or groups.
   const backlogScan = new BacklogScan({
     clock,
     logger,
@@ -345,14 +451,15 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     shares,
     offlineIndex,
     shards,
-    onFinished: () => scanned.begin(),
+    onFinished: () => resumeAfterScan.begin(),
   });
   const scanBacklog = () => void backlogScan.run(); // logs its own failures
+  // The timer of cursors calls writeIfDue(). recovery, receiver, adoption and groups restore offlineIndex from them.
   const checkpoints = new IndexCheckpoints({
     clock,
     logger,
     storage,
-    options,
+    options: { tenant, indexCheckpointBytes },
     shards,
     cluster,
     index,
@@ -363,23 +470,29 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     sessions,
     groups: () => groups.owners(), // created below
   });
+  // groups calls onForwarded() with each message that the group coordinator sends for a local member. routing reports
+  // that member's capacity and disconnect.
   const forwarded = new ForwardedMessageDelivery({
     clock,
     stats,
     lowWatermarks,
     sessionOf: (clientId) => registry.get(clientId),
   });
+  // Only groups calls it, to store the names of the groups that have a cursor.
+  const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
+  // subscriptions calls joined() and left() with a member, and routing calls connected(). peerHandlers passes it the
+  // peers' frames, and the timer of cursors calls review().
   const groups: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
-    options,
+    options: { tenant, inflightMax, queuedBytesMax },
     cluster,
     lowWatermarks,
     index,
     shares,
     cursors,
-    groupNames: new StoredGroupNames(cluster.fencedMeta(meta), tenant),
-    handoverRecord: groupHandoverRecord,
+    groupNames,
+    handoverRecord,
     checkpoints,
     forwarded,
     ends: () => dispatched.ends(),
@@ -387,6 +500,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     catchUp: () => catchUp.all(),
     onTaken: scanBacklog,
   });
+  // Only subscriptions calls it, to acquire and release a client's `$exclusive/` filters.
   const exclusive = new ExclusiveSubscriptionLocks({
     meta: cluster.meta,
     tenant,
@@ -398,6 +512,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       return stored?.subscriptions.some(({ topicFilter }) => topicFilter === `$exclusive/${filter}`) === true;
     },
   });
+  // The packet handlers call subscribe() and unsubscribe() with the packet. recovery and receiver restore stored
+  // subscriptions, and routing and recheck withdraw them.
   const subscriptions: SubscribeHandler = new SubscribeHandler({
     options,
     clock,
@@ -415,8 +531,12 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     exclusive,
     onGranting: (port) => recheck.granting(port), // created below
   });
+  // lifecycle and routing call remove() with the record writer of a session that has ended. It retries the deletion.
   const recordCleanup = new StaleRecordCleanup(clock, logger);
+  // routing and wills add a client's unfinished writes. lifecycle and sender await them before a handover.
   const pendingWrites = new PendingWrites(clock, logger);
+  // lifecycle calls it with a session that is detached, ended or released; its packet handler when the connection
+  // starts or leaves; and its delivery when it has capacity.
   const routing = new SessionRouting({
     index,
     subscriptions,
@@ -433,6 +553,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     pendingWrites,
     writesSettled,
   });
+  // Engine calls begin() when permissions change, and connectCoordinator calls recheck() with a resumed session.
   const recheck = new SubscriptionRecheck({
     events,
     clock,
@@ -446,7 +567,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       routing.onCapacity(session);
     },
   });
-  // lifecycle gives it the will of each lost connection, and lifecycle.close() closes it.
+  // Only lifecycle calls it, with a session whose will must be set, delayed, published or discarded.
   const wills = new WillPublisher({
     clock,
     logger,
@@ -459,6 +580,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     stats,
     onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
   });
+  // rewindClient() calls complete() with a session that an operator rewinds; lifecycle does if that was interrupted.
   const rewinder = new SessionRewinder({
     clock,
     sessionLog,
@@ -470,7 +592,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     hasAbandonedAppend,
     logEnds,
   });
+  // Only lifecycle calls it, with the old connection of a client id that connects again.
   const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
+  // The state machine of a session (session-lifecycle.ts). connectCoordinator calls takeOver(), connect() and admit(),
+  // and the packet handlers call detach(). recovery, receiver, sender and fetcher move sessions in and out. endClient()
+  // and rewindClient() act for an operator. It creates the timers for expiry and for deferred record writes.
   const lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -485,6 +611,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     recordCleanup,
     pendingWrites,
   });
+  // connectCoordinator calls create(), and recovery and receiver call restore() with a stored record. Each Session gets
+  // a record writer and a delivery, which call these arguments.
   const factory = new SessionFactory({
     options,
     clock,
@@ -505,8 +633,12 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onFenced: (session) => lifecycle.fenced(session),
   });
 
-  // Migration of sessions between brokers, and CONNECT
+  // Migration of sessions between brokers, and CONNECT.
+
+  // connectCoordinator, receiver and rewindClient() limit their waits for the metadata with it. peerHandlers.onCheck
+  // calls check().
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
+  // fetcher calls receive() with a session that a peer has sent, and adoption calls adopt() with a stored one.
   const receiver = new SessionReceiver({
     clock,
     lifecycle,
@@ -522,6 +654,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     catchUp,
     checkpoints,
   });
+  // Only peerHandlers.handOver calls it, with a peer's request for a session.
   const sender = new SessionSender({
     clock,
     logger,
@@ -534,6 +667,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retainedOnSubscribe,
     hasAbandonedAppend,
   });
+  // startServing() calls run(), and onBrokersChanged() calls check(). fetcher calls adopt() for a client that cannot
+  // wait.
   const adoption = new OrphanSessionAdoption({
     clock,
     logger,
@@ -553,6 +688,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     onProgress,
   });
+  // Only connectCoordinator calls it: fetch() with a CONNECT whose session may be on another broker.
   const fetcher = new SessionFetcher({
     clock,
     cluster,
@@ -563,8 +699,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     store: sessionStore,
     dispatched,
   });
-  // The coordinator creates a SessionPacketHandler for each connection, and all of them share this object. A handler
-  // ends in lifecycle.detach(), which its Connection triggers when it closes, or in a takeover or lifecycle.close().
+  // The arguments of all packet handlers. connectCoordinator creates a SessionPacketHandler for each admitted client.
   const packetHandlerDeps: SessionPacketHandlerDeps = {
     clock,
     stats,
@@ -583,6 +718,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     registry,
     lifecycle,
   };
+  // Each Connection calls drawTicket() and attach() with its CONNECT, through Engine, and gets its packet handler.
   const connectCoordinator = new ConnectCoordinator({
     sessionsMax: options.sessionsMax,
     cluster,
@@ -596,7 +732,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     packetHandlerDeps,
   });
 
-  // Recovery of the sessions, and their periodic persistence
+  // Recovery of the sessions, and their periodic persistence.
+
+  // Runs once, below.
   const recovery = new SessionRecovery({
     registry,
     lifecycle,
@@ -619,6 +757,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     if (hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
     await sessionLog.snapshotIfDue(logEnds(), () => qos2Tracker.states(), entriesMax);
   };
+  // Starts the timers of cursors, which call these.
   cursors.start({
     groups: () => groups.owners(),
     sessions: () => registry.deliveries(),
@@ -639,7 +778,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   scanBacklog();
 
-  // Administration
+  // Administration.
+
+  // The application calls it as broker.streams. After start() below it watches the stream plan in the metadata.
   const streamChanges = new StreamChanges({
     options,
     storage,
@@ -675,9 +816,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     rewinder,
     writeTimeout,
   };
+  // The application and the admin API call it as broker.insight.
   const queries = new EngineQueries({
     clock,
-    limitReporter,
+    events,
+    traces,
     sessions: registry,
     replays,
     retained,
@@ -691,6 +834,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });
+  // Engine.stats, which the metrics and the `$SYS` topics read.
   const readStats = () =>
     engineStats({
       registry,
@@ -710,47 +854,44 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       silence,
     });
 
-  // The shutdown order of the engine
-  /** Stops the retries of in-flight appends, and resolves when the appends have finished. */
-  const finishAppendsWithoutRetry = () =>
-    Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]);
-  const stopDelivery = async () => {
-    streamChanges.close();
-    void finishAppendsWithoutRetry(); // during a storage outage, retries would block the wills behind them
-    adoption.close();
-    backlogScan.close();
-    // Shorten the metadata timeouts before the disconnects are recorded.
-    sessionStore.expedite(clock, () =>
-      logger.warn('client disconnects could not be recorded: the metadata does not respond'),
-    );
-    await groups.close(); // first, so that no message is dispatched to a member that is about to leave
-    await lifecycle.close(); // detaches the sessions and writes their records; it needs the components below
-    forwarded.close();
-    await exclusive.close();
-    recordCleanup.close();
-    for (const component of [liveTopics, publishPath, shares, replays, consumers, largeMessages, queueBudget])
-      component.close();
-  };
-  const closeEngine = async () => {
-    await stopDelivery();
-    await silence.close();
-    await delayed.close();
-    await finishAppendsWithoutRetry(); // after the last publishers, and before the snapshot records the log ends
-    // Persist the sessions.
-    await sessionLog.whenIdle();
-    await snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
-    await checkpoints.close();
-    await groupHandoverRecord.leave(groups.owners());
-    await cursors.close(); // commits the final cursors
-    // Leave the cluster only after all state is stored.
-    follower.close();
-    retained.unfollow();
-    await cluster.close();
-    losses.close();
-    queries.close(); // ends the packet traces
+  // What closeEngine() needs, in the order in which it closes them.
+  const components: EngineComponents = {
+    clock,
+    logger,
+    streamChanges,
+    publishPath,
+    retained,
+    delayedStore,
+    adoption,
+    backlogScan,
+    sessionStore,
+    groups,
+    wills,
+    lifecycle,
+    forwarded,
+    exclusive,
+    recordCleanup,
+    liveTopics,
+    shares,
+    replays,
+    consumers,
+    largeMessages,
+    queueBudget,
+    silence,
+    delayed,
+    sessionLog,
+    snapshotIfDue,
+    checkpoints,
+    handoverRecord,
+    cursors,
+    follower,
+    cluster,
+    losses,
+    traces,
   };
 
-  // Serving the peers
+  // Serving the peers.
+
   const onBrokersChanged = () => {
     silence.onBrokersChanged();
     groups.onBrokersChanged();
@@ -758,6 +899,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     delayed.reschedule();
     streamChanges.check();
   };
+  // cluster calls these after cluster.start() below.
   const peerHandlers: PeerHandlers = {
     onMessage: (message, from) => publishPath.onPeerMessage(message, from),
     onFilterChanged: (filter) => index.forgetMatches(filter),
@@ -805,9 +947,10 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     await Promise.race([startServing(), cluster.lost]); // startServing() hangs once membership is lost
     streamChanges.start();
   } catch (error) {
-    await closeEngine();
+    await closeEngine(components);
     throw error;
   }
+  // start-broker.ts names the callers of the Engine.
   return new Engine({
     delayMaxSeconds: options.delayMaxSeconds,
     cluster,
@@ -822,6 +965,6 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     queries,
     streamChanges,
     readStats,
-    closeComponents: closeEngine,
+    closeComponents: () => closeEngine(components),
   });
 }

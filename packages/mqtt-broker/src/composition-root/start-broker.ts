@@ -1,15 +1,22 @@
-// The composition root creates the components of a broker, connects them, and starts and closes them. This file has the
-// part that faces clients, and create-engine.ts has the engine.
+// The composition root creates the components of a broker, connects them, and starts and closes them:
 //
-//   startBroker()            the entry point; it closes whatever was opened if startup fails
-//   openBroker()             the cluster, access control and the engine; then the Broker with its listeners
-//   closeBroker()            their shutdown order
-//   createConnectionDeps()   the objects that all connections share
+//   start-broker.ts     diagnostics, the cluster, access control, what connections share, and the Broker
+//   create-engine.ts    the engine: stores, the message path, sessions
+//   shutdown-order.ts   everything that is closed, in order
 //
-// A component calls only its arguments here, and the sessions and connections that it is given later. Components are
-// created in dependency order. If an earlier one must call a later one, it receives a callback, which no constructor
-// calls. A component that is in no shutdown order has nothing to close, unless a comment names its closer. A component
-// creates and closes its private helpers.
+// Components are created in dependency order, and the comment above each one names its callers. A component calls only
+// its arguments, and the objects below. If it must call a later component, it receives a callback, which no constructor
+// calls. A component creates and closes its private helpers.
+//
+// These objects exist once per client, so components create them:
+//
+//   Connection       The Broker creates it with an accepted transport and `connectionDeps`. The transport calls it with
+//                    the client's bytes. It closes with its transport, or in Broker.close().
+//   packet handler   `connectCoordinator` creates a SessionPacketHandler with the Session and `packetHandlerDeps`. The
+//                    Connection calls it with each packet after CONNECT. `lifecycle` detaches it when the Connection
+//                    closes or is taken over.
+//   Session          `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it expires,
+//                    is replaced or moves to a peer. At shutdown it is only taken offline.
 
 import { randomBytes } from 'node:crypto';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
@@ -39,7 +46,8 @@ import { ReadScheduler } from '../connection/read-scheduler.js';
 import { FlushScheduler } from '../delivery/flush-scheduler.js';
 import { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
-import type { Engine } from '../engine.js';
+import { EventLog } from '../diagnostics/event-log.js';
+import { PacketTraces } from '../diagnostics/packet-traces.js';
 import { InProcessPubSub } from '../in-process-pubsub.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { ProtocolChecks } from '../limits/protocol-checks.js';
@@ -53,6 +61,7 @@ import { plausibleClocks } from '../session-lifecycle/fallback-clock.js';
 import type { OpenListener } from '../transport/listener-interface.js';
 import { openListener } from '../transport/open-listener.js';
 import { createEngine } from './create-engine.js';
+import { type BrokerComponents, type Closable, closeBroker } from './shutdown-order.js';
 
 export interface StartBrokerDeps {
   readonly clock: Clock;
@@ -141,19 +150,6 @@ export interface StartBrokerDeps {
  */
 const SOCKETS_BYTES_MIN = 16 * MiB;
 
-/** What startup has opened so far, and closeBroker() therefore closes. */
-interface Resources {
-  readonly storageLock: { release(): void };
-  clockSteps?: { close(): Promise<void> };
-  cluster?: ClusterFacade;
-  outboundMemory?: OutboundMemoryPool;
-  access?: Access;
-  bans?: BanEnforcer;
-  engine?: Engine;
-  pubSub?: InProcessPubSub;
-  connectionDeps?: ConnectionDeps;
-}
-
 /**
  * Starts a broker: recovers sessions and retained messages, then opens the listeners. The caller owns storage and
  * metadata, and must close them after the broker.
@@ -167,11 +163,11 @@ export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps)
     tenant: resolved.engine.tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
   });
-  const resources: Resources = { storageLock };
+  const opened: BrokerComponents = { storageLock };
   try {
-    return await openBroker(resolved, deps, resources);
+    return await openBroker(resolved, deps, opened);
   } catch (error) {
-    await closeBroker(resources);
+    await closeBroker(opened);
     throw error;
   }
 }
@@ -179,36 +175,53 @@ export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps)
 async function openBroker(
   options: ResolvedBrokerOptions,
   deps: StartBrokerDeps,
-  resources: Resources,
+  opened: BrokerComponents,
 ): Promise<Broker> {
   const { storage, storages, meta, logger = nullLogger, metrics = nullMetrics, hooks = {}, prng, onProgress } = deps;
   const { cluster: place, datedBy = place === undefined ? 'this machine' : 'several machines' } = deps;
   const { soleUntilMs, soleUntilWallMs } = deps;
-  const { permissionTimeoutMs, limits, listeners } = options;
+  const { auth, permissionTimeoutMs, limits, listeners, topics } = options;
   const { tenant } = options.engine;
   const sessionMeta = deps.sessions ?? meta;
 
+  // The clock calls it with each step of the system time, which it logs and stores.
   if (!deps.keepsClockSteps)
-    resources.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
+    opened.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
   // These clocks are corrected if the system time is implausible.
   const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, datedBy });
   const clock = clocks.access;
-  // It creates the EventLog, whose PacketTraces reach the data path through DeliveryStats and the FlushScheduler. The
-  // engine's queries.close() ends the traces.
-  const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger);
+
+  // Diagnostics.
+
+  // The admin API begins and ends traces through broker.insight. While one runs, connections (through flushScheduler),
+  // the engine's publish and delivery code (through its `stats`) and events record packets in it.
+  const traces = deps.reached?.events.traces ?? new PacketTraces(clock);
+  // limitReporter, connectionLog, connections and the engine add client events. broker.insight reads them.
+  const events = deps.reached?.events ?? new EventLog(clock, traces);
+  // Listeners, connections, the cluster and the engine call report() with a limit and the client that reached it.
+  const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
+
+  // The cluster, access control and the engine.
+
   const claimed = [storage, ...Object.values(storages ?? {})];
-  // The facade creates and closes the connections to peers (PeerConnectionPool), and what is sent over them.
+  // Only the engine calls it: join() and start() at startup, and then to reach the peers. It creates the membership
+  // with its lease in join(), and the connections to the peers in start().
   // A single-node cluster uses the caller's uncorrected clock, because `soleUntilWallMs` is measured on that clock.
   const cluster = place
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
     : singleNodeCluster({ clock: deps.clock, logger, limitReporter, soleUntilMs, soleUntilWallMs });
-  resources.cluster = cluster;
+  opened.cluster = cluster;
+  // Connections and the engine call refresh() before they process packets, to learn whether this broker was replaced.
   const ownership = cluster.ownershipCheck();
+  // The write buffer of each connection counts its unsent bytes here, and the engine's queueBudget its queued bytes.
   const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
-  resources.outboundMemory = outboundMemory;
+  opened.outboundMemory = outboundMemory;
 
+  // access has the authentication methods and the ACL, and watches their files and metadata. Connections call them
+  // through `authenticate` and `authorizer` below, and the Broker calls reload(). Connections call bans.find() with
+  // each client, and bans tells the Broker when connected clients must be checked again.
   const [access, bans] = await bothOpen(
-    openAccess(options.auth, {
+    openAccess(auth, {
       meta,
       tenant,
       clock,
@@ -221,10 +234,13 @@ async function openBroker(
     }),
     deps.bans ?? BanEnforcer.open(options.flapping, { meta, tenant, clock, logger, metrics, onProgress }),
   );
-  resources.access = access;
-  resources.bans = bans;
+  opened.access = access;
+  opened.bans = bans;
+  // The engine and connections ask it whether an earlier permission still holds. A rule change calls changed().
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer);
 
+  // Connections call attach() with their CONNECT. pubSub and the `$SYS` topics call publish(), and the Broker exposes
+  // the rest.
   const engine = await createEngine(options.engine, {
     storage,
     storages,
@@ -232,6 +248,8 @@ async function openBroker(
     sessionMeta,
     clock: clocks.stored,
     logger,
+    traces,
+    events,
     limitReporter,
     ownership,
     outboundMemory,
@@ -241,7 +259,7 @@ async function openBroker(
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),
     onProgress,
   });
-  resources.engine = engine;
+  opened.engine = engine;
   const reportWarnings = () => deps.onWarnings?.([...options.warnings, ...access.warnings()]);
   reportWarnings();
   access.onRules(() => {
@@ -251,26 +269,84 @@ async function openBroker(
   });
 
   const { durability } = storage.capabilities;
+  // The Broker calls it for broker.publish() and broker.subscribe(). It validates the arguments for the engine.
   const pubSub = new InProcessPubSub(engine, { limits: limits.topics, clock, logger, durability });
-  resources.pubSub = pubSub;
-  const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
-  const connectionDeps = createConnectionDeps(options, {
-    engine,
-    access,
-    bans,
-    permissions,
-    ownership,
-    limitReporter,
-    outboundMemory,
-    hookDeps,
+  opened.pubSub = pubSub;
+
+  // What connections share. Only connections call these, unless a comment names another caller.
+
+  // Called with the credentials of a CONNECT or AUTH packet. They try the methods of `access`, then of `hooks`.
+  const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
+  const configured = both(reservedTopicsAuthorizer, access.authorizer);
+  // Called with the client and the topic of each PUBLISH and SUBSCRIBE, and by broker.judge().
+  const authorizer = new FailClosedAuthorizer({
+    authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
     clock,
     logger,
+    timeoutMs: permissionTimeoutMs,
+  });
+  // Called with a denied request, to explain it in the log or to broker.judge().
+  const denialCause = new DenialCause(access.acl);
+  const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
+  // Called at each step of a client that the application has a hook for.
+  const hookRunner = new HookRunner(hookDeps);
+  // Called with the next deadline of a connection, such as its keep-alive.
+  const timerWheel = new TimerWheel(clock);
+  opened.timerWheel = timerWheel;
+  // Called with a write buffer that has output, which it flushes at the end of the event-loop iteration.
+  const flushScheduler = new FlushScheduler(clock, outboundMemory, traces);
+  // Called before input is processed, for a share of the event-loop iteration.
+  const readScheduler = new ReadScheduler(clock);
+  // Called with the cleanup of a closed socket, which it runs when there is time.
+  const closeQueue = new TimeSlicedQueue(clock);
+  // Called with the size of a large packet before it is buffered, and again to release it.
+  const inboundMemory = new InboundMemoryBudget(clock, limits.largePacketsBytesMax);
+  opened.inboundMemory = inboundMemory;
+  // Called with a client that connects, is refused or disconnects.
+  const connectionLog = new ConnectDisconnectLog(clock, logger, events);
+  // Called with a violation of a protocol rule that may be configured as a warning.
+  const checks = new ProtocolChecks(options.checks, { clock, logger });
+  const level = deps.refusalsAt ?? 'info';
+  // One object, so that each connection holds one reference instead of thirty.
+  const connectionDeps: ConnectionDeps = {
+    serves: 'clients',
+    engine,
+    authenticate,
+    clientIds: new Map(Object.entries(auth.clientIds ?? {})),
+    extension: { current: undefined }, // the Broker sets it when the aedes API is first used
+    enhanced,
+    permissions,
+    authorizer,
+    hooks: hookRunner,
+    topics,
+    timerWheel,
+    flushScheduler,
+    readScheduler,
+    closeQueue,
+    inboundMemory,
+    clock,
+    logger,
+    connectionLog,
+    refusals: new LimitedLog(clock, logger, { level }), // the listeners also write to it
+    denials: new LimitedLog(clock, logger, { level }),
+    denialCause,
+    bans,
+    removedUsers: access.removedUsers,
+    ownership,
+    limitReporter,
+    checks,
+    limits,
+    counters: newConnectionCounters(),
     clusterId: clusterIdIn(meta),
     newClientId: deps.newClientId ?? (() => `auto-${randomBytes(16).toString('base64url')}`),
-    refusalLevel: deps.refusalsAt ?? 'info',
-  });
-  resources.connectionDeps = connectionDeps;
-  // The Broker creates and closes the listeners, a Connection for each client, the `$SYS` topics and the aedes API.
+  };
+
+  // The application calls the Broker, and closes it. The Broker creates and closes what comes and goes while it runs:
+  //   - a listener for each of `options.listeners`, with openListener(), which calls it with each accepted transport;
+  //   - a Connection for each client or bridge, and a ClientReader for each broker.openReader();
+  //   - the aedes API, with `hookDeps`, on first use.
+  // It also owns the `$SYS` topics and their timer. They and `metrics` read the counters of `engine` and
+  // `connectionDeps`.
   return await Broker.open(options, {
     engine,
     pubSub,
@@ -282,32 +358,11 @@ async function openBroker(
     openListener: deps.openListener ?? openListener,
     aedesInstance: deps.aedesInstance,
     beforeListening: deps.beforeListening,
-    closeComponents: () => closeBroker(resources).finally(() => deps.onClosed?.()),
+    closeComponents: () => closeBroker(opened).finally(() => deps.onClosed?.()),
   });
 }
 
-/** The shutdown order of a broker. Broker.close() calls it once the listeners and connections are closed. */
-async function closeBroker(resources: Resources): Promise<void> {
-  const { connectionDeps, outboundMemory, pubSub, access, bans, engine, cluster, storageLock, clockSteps } = resources;
-  connectionDeps?.timerWheel.close();
-  outboundMemory?.close();
-  connectionDeps?.inboundMemory.close();
-  pubSub?.close();
-  access?.close();
-  bans?.close();
-  try {
-    await (engine ?? cluster)?.close(); // the engine leaves the cluster; see closeEngine() in create-engine.ts
-  } finally {
-    storageLock.release();
-    await clockSteps?.close();
-  }
-}
-
-interface Closable {
-  close(): void;
-}
-
-/** Awaits two resources. If either fails to open, closes the other. */
+/** Awaits two opened. If either fails to open, closes the other. */
 async function bothOpen<A extends Closable, B extends Closable>(a: Promise<A>, b: B | Promise<B>): Promise<[A, B]> {
   try {
     return await Promise.all([a, b]);
@@ -315,61 +370,4 @@ async function bothOpen<A extends Closable, B extends Closable>(a: Promise<A>, b
     for (const one of await Promise.allSettled([a, b])) if (one.status === 'fulfilled') one.value.close();
     throw error;
   }
-}
-
-interface CreateConnectionDeps
-  extends Pick<
-    ConnectionDeps,
-    'engine' | 'bans' | 'permissions' | 'ownership' | 'limitReporter' | 'clock' | 'logger' | 'clusterId' | 'newClientId'
-  > {
-  readonly access: Access;
-  readonly outboundMemory: OutboundMemoryPool;
-  readonly hookDeps: HookRunnerDeps;
-  readonly refusalLevel: 'info' | 'warn';
-}
-
-/** All connections share the returned object, so that each holds one reference instead of thirty. */
-function createConnectionDeps(options: ResolvedBrokerOptions, deps: CreateConnectionDeps): ConnectionDeps {
-  const { engine, access, bans, permissions, ownership, limitReporter, outboundMemory, hookDeps } = deps;
-  const { clock, logger, clusterId, newClientId, refusalLevel: level } = deps;
-  const { auth, listeners, limits, topics, permissionTimeoutMs: timeoutMs } = options;
-  const { hooks } = hookDeps;
-  const { events } = limitReporter;
-  // A Connection calls these while it handles CONNECT (connect-steps.ts) and AUTH. access.close() closes the methods.
-  const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
-  const configured = both(reservedTopicsAuthorizer, access.authorizer);
-  const authorizer = hooks.authorizer ? both(configured, hooks.authorizer) : configured;
-  return {
-    serves: 'clients',
-    engine,
-    authenticate,
-    clientIds: new Map(Object.entries(auth.clientIds ?? {})),
-    extension: { current: undefined }, // filled when the aedes API is first used
-    enhanced,
-    permissions,
-    authorizer: new FailClosedAuthorizer({ authorizer, clock, logger, timeoutMs }),
-    hooks: new HookRunner(hookDeps),
-    topics,
-    timerWheel: new TimerWheel(clock),
-    // Each connection's write buffer calls it. The Broker reads its counters for $SYS and the metrics.
-    flushScheduler: new FlushScheduler(clock, outboundMemory, events.traces),
-    readScheduler: new ReadScheduler(clock),
-    closeQueue: new TimeSlicedQueue(clock),
-    inboundMemory: new InboundMemoryBudget(clock, limits.largePacketsBytesMax),
-    clock,
-    logger,
-    connectionLog: new ConnectDisconnectLog(clock, logger, events),
-    refusals: new LimitedLog(clock, logger, { level }),
-    denials: new LimitedLog(clock, logger, { level }),
-    denialCause: new DenialCause(access.acl),
-    bans,
-    removedUsers: access.removedUsers,
-    ownership,
-    limitReporter,
-    checks: new ProtocolChecks(options.checks, { clock, logger }),
-    limits,
-    counters: newConnectionCounters(),
-    clusterId,
-    newClientId,
-  };
 }

@@ -1,3 +1,4 @@
+import type { EventLog } from '../diagnostics/event-log.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { BurstRefusal } from './qos0-burst-limit.js';
@@ -20,6 +21,12 @@ export interface DroppedMessage {
   readonly topic?: string | undefined;
 }
 
+interface DeliveryStatsDeps {
+  readonly limitReporter: LimitViolationReporter;
+  readonly events: EventLog;
+  readonly traces: PacketTraces;
+}
+
 /** Delivery counters. They are plain numbers because the hot path increments them. */
 export class DeliveryStats {
   delivered = 0;
@@ -39,10 +46,12 @@ export class DeliveryStats {
   strayAcks = 0;
   readonly traces: PacketTraces;
   readonly #limitReporter: LimitViolationReporter;
+  readonly #events: EventLog;
 
-  constructor(limitReporter: LimitViolationReporter) {
+  constructor({ limitReporter, events, traces }: DeliveryStatsDeps) {
     this.#limitReporter = limitReporter;
-    this.traces = limitReporter.events.traces;
+    this.#events = events;
+    this.traces = traces;
   }
 
   /** Counts a message sent to `clients` clients. A negative number reverses an earlier count. */
@@ -54,7 +63,7 @@ export class DeliveryStats {
   /** Counts messages that matched a session but were not delivered. Pass `client` and `topic` if they are known. */
   drop(reason: DropReason, { client, topic }: DroppedMessage, count = 1): void {
     this.dropped[reason] += count;
-    this.#limitReporter.events.add('dropped', { client, topic, reason }, count);
+    this.#events.add('dropped', { client, topic, reason }, count);
   }
 
   /**

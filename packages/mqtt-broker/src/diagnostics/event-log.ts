@@ -92,10 +92,10 @@ export class EventLog {
   #count = 0;
   #bytes = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, traces = new PacketTraces(clock)) {
     this.#time = new RecordTime(clock);
     this.#startMs = this.#time.now();
-    this.traces = new PacketTraces(clock);
+    this.traces = traces;
   }
 
   add(kind: EventKind, fields: EventFields, count = 1): void {

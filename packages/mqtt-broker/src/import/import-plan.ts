@@ -53,11 +53,10 @@ export interface PlanOptions extends Pick<SelectionDeps, 'engine' | 'bridges' | 
 }
 
 /** Errors: INVALID_OPTION if retention would delete imported messages, and those of the source. */
-export function createPlan(source: ImportSource, { packetBytesMax, ...options }: PlanOptions): ImportPlan {
-  const { engine, nowMs } = options;
+export function createPlan(source: ImportSource, { engine, bridges, nowMs, packetBytesMax }: PlanOptions): ImportPlan {
   const topics = { bytesMax: engine.topicBytesMax, levelsMax: engine.topicLevelsMax };
   const messages = new SourceMessages(source, { topics, packetBytesMax }, nowMs);
-  const deps = { ...options, source, messages };
+  const deps = { source, messages, engine, bridges, nowMs };
   const separate = new Map<string, number>();
   const sharedQueues = function* () {
     for (const { clientId, entries } of selectSessions(deps)) if (!separate.has(clientId)) yield entries;
@@ -92,7 +91,18 @@ export function createPlan(source: ImportSource, { packetBytesMax, ...options }:
   checkRetention(bytes, engine);
   const retained = selectRetained(deps, inbound, skipped);
   const report = { ...counts, retained: retained.length, changed: changed.all, skipped: skipped.all };
-  return { ...deps, report, layout, separate, end: layout.size + separateRecords, retained };
+  return {
+    source,
+    messages,
+    engine,
+    bridges,
+    nowMs,
+    report,
+    layout,
+    separate,
+    end: layout.size + separateRecords,
+    retained,
+  };
 }
 
 /** Joins adjacent offsets that have the same subscription identifiers. */

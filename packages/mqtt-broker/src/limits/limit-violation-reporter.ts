@@ -39,8 +39,8 @@ export class LimitViolationReporter {
   readonly events: EventLog;
   readonly #lines: RateLimitedEventLog<LimitName>;
 
-  constructor(clock: Clock, logger: Logger) {
-    this.events = new EventLog(clock);
+  constructor(clock: Clock, logger: Logger, events = new EventLog(clock)) {
+    this.events = events;
     this.#lines = new RateLimitedEventLog(clock, (limit, fields) =>
       logger.warn({ limit, ...fields, setting: LIMIT_SETTINGS[limit] }, `a limit is reached: ${limit}`),
     );

@@ -28,6 +28,7 @@ const FENCED = new MqttError('SESSION_FENCED', 'a peer owns it');
 let clock: ManualClock;
 let registry: SessionRegistry;
 let lifecycle: SessionLifecycle;
+let wills: WillPublisher;
 let cluster: { epoch: number; tickets: { highest: number }; mayBeEvicted: boolean };
 let stored: { record: SessionRecord; revision: number } | undefined;
 /** While set, each of these steps fails with its error. */
@@ -66,6 +67,13 @@ beforeEach(() => {
     if (failures[failure]) throw failures[failure];
     calls.push(name);
   };
+  wills = new WillPublisher({
+    clock,
+    logger,
+    publishPath: { publishWill: step('will', 'will') },
+    permissions: { mayPublish: () => 'allow' },
+    shards: { streams: {} },
+  } as never);
   lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -76,13 +84,7 @@ beforeEach(() => {
       onEnded: step('deleted', 'cleanup'),
       onReleased: (_: Session, peers: string) => calls.push(`released, peers ${peers}`),
     } as never,
-    wills: new WillPublisher({
-      clock,
-      logger,
-      publishPath: { publishWill: step('will', 'will') },
-      permissions: { mayPublish: () => 'allow' },
-      shards: { streams: {} },
-    } as never),
+    wills,
     takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } as never }),
     rewinder: { complete: step('rewind', 'rewind') } as never,
     cursors: { resume: call('cursors resumed') },
@@ -96,6 +98,11 @@ beforeEach(() => {
     pendingWrites: new PendingWrites(clock, logger),
   });
 });
+
+function shutDown(): Promise<void> {
+  wills.close();
+  return lifecycle.close();
+}
 
 function newSession(lifetime: Session['lifetime'] = 'durable', clientId = 'c'): Session {
   const deps = { clock, store: store as never, onFenced: lifecycle.fenced.bind(lifecycle) };
@@ -606,7 +613,7 @@ describe('A received session', () => {
   it('keeps its messages if the broker stops before the owner is known', async () => {
     const session = loaded('receive');
     failures.meta = UNAVAILABLE;
-    await lifecycle.close();
+    await shutDown();
     expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['not owned', 'unconfirmed']);
   });
 });
@@ -646,7 +653,7 @@ describe('At shutdown', () => {
     const link = await connect(newSession(), { willDelay: 0 });
     slowStorage = slowFor(2000);
     failures.meta = UNAVAILABLE;
-    const closed = Promise.all([lifecycle.detach(link, LOST), lifecycle.close()]);
+    const closed = Promise.all([lifecycle.detach(link, LOST), shutDown()]);
     await pass(1);
     await closed;
     failures = {};
@@ -658,14 +665,14 @@ describe('At shutdown', () => {
     const session = await offline();
     cluster.mayBeEvicted = true;
     const refused = connect(session);
-    const closed = lifecycle.close();
+    const closed = shutDown();
     await expect(refused).rejects.toBe(FENCED);
     await closed;
   });
 
   it('a client is disconnected and recorded as offline, and its session gets no timers', async () => {
     const { session } = await connect(newSession(), { willDelay: 50 });
-    await lifecycle.close();
+    await shutDown();
     expect([count(`closed with ${ReasonCode.serverShuttingDown}`), stored?.record.offlineSinceMs]).toEqual([
       1,
       clock.wallTime(),
@@ -676,7 +683,7 @@ describe('At shutdown', () => {
 
   it('deferred writes are flushed, and running timers stop', async () => {
     const session = await offline();
-    await lifecycle.close();
+    await shutDown();
     expect(stored?.record.offlineSinceMs).toBe(clock.wallTime());
     await pass(200);
     expect(session.phase).toBe('offline');

@@ -17,7 +17,8 @@
 // [MQTT-3.1.4-3] A method expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and
 // `migrating` never outlast the lock.
 //
-// After close() no timer runs or is set, because a peer may own the sessions by then.
+// After close() no timer runs or is set, because a peer may own the sessions by then. The WillPublisher must be closed
+// first.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
@@ -195,7 +196,6 @@ export class SessionLifecycle {
   /** Closes all connections and stops all timers, which resume after the next start. Takes the client locks. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#wills.close();
     this.#expiries.close();
     for (const session of this.#registry.values()) {
       session.delivery.detach(); // first, so that wills published below are queued in the log

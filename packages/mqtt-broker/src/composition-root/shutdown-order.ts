@@ -1,0 +1,146 @@
+// The shutdown order of a broker, in steps 1 to 8. start-broker.ts and create-engine.ts create the components, under
+// the same names.
+//
+// A component that is not in this file needs no closing: it holds no socket, file, watch or repeating timer. It may set
+// a one-shot timer, for example to limit a wait, which is left to expire and does not keep the process alive.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import type { DelayedStore } from '../delayed/delayed-store.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import type { Qos2SessionLog } from '../session/qos2-session-log.js';
+import type { SessionStore } from '../session/session-store.js';
+import { ENTRIES_WORTH_A_SNAPSHOT } from '../session-lifecycle/session-recovery.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { HandoverRecord } from '../shared-subscriptions/handover-record.js';
+
+export interface Closable {
+  close(): void;
+}
+
+interface AsyncClosable {
+  close(): Promise<void>;
+}
+
+/** What startup has opened so far. A failed startup closes only these. */
+export interface BrokerComponents {
+  readonly storageLock: { release(): void };
+  clockSteps?: AsyncClosable;
+  cluster?: AsyncClosable;
+  outboundMemory?: Closable;
+  access?: Closable;
+  bans?: Closable;
+  engine?: AsyncClosable;
+  pubSub?: Closable;
+  timerWheel?: Closable;
+  inboundMemory?: Closable;
+}
+
+/** Called by Broker.close(), and by startBroker() if startup fails. */
+export async function closeBroker(components: BrokerComponents): Promise<void> {
+  // 1. Before this call, the Broker has closed what it creates: the `$SYS` topics, the client readers, the listeners,
+  //    the connections and the aedes API.
+
+  // 2. Close what the connections used.
+  components.timerWheel?.close();
+  components.outboundMemory?.close();
+  components.inboundMemory?.close();
+  components.pubSub?.close();
+  components.access?.close();
+  components.bans?.close();
+  try {
+    // Steps 3 to 7: engine.close() is closeEngine() below. If no engine has started, only the cluster is left.
+    await (components.engine ?? components.cluster)?.close();
+  } finally {
+    // 8. Release the storage. The caller of startBroker() then closes storage and metadata, usually in `onClosed`.
+    components.storageLock.release();
+    await components.clockSteps?.close();
+  }
+}
+
+export interface EngineComponents {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly streamChanges: Closable;
+  readonly publishPath: PublishPath;
+  readonly retained: RetainedStore;
+  readonly delayedStore: DelayedStore;
+  readonly adoption: Closable;
+  readonly backlogScan: Closable;
+  readonly sessionStore: SessionStore;
+  readonly groups: GroupCoordinator;
+  readonly wills: Closable;
+  readonly lifecycle: AsyncClosable;
+  readonly forwarded: Closable;
+  readonly exclusive: AsyncClosable;
+  readonly recordCleanup: Closable;
+  readonly liveTopics: Closable;
+  readonly shares: Closable;
+  readonly replays: Closable;
+  readonly consumers: Closable;
+  readonly largeMessages: Closable;
+  readonly queueBudget: Closable;
+  readonly silence: AsyncClosable;
+  readonly delayed: AsyncClosable;
+  readonly sessionLog: Qos2SessionLog;
+  readonly snapshotIfDue: (entriesMax: number) => Promise<void>;
+  readonly checkpoints: AsyncClosable;
+  readonly handoverRecord: HandoverRecord;
+  readonly cursors: AsyncClosable;
+  readonly follower: Closable;
+  readonly cluster: AsyncClosable;
+  readonly losses: Closable;
+  readonly traces: Closable;
+}
+
+/** Called by engine.close(), and by createEngine() if the engine cannot start serving. */
+export async function closeEngine(engine: EngineComponents): Promise<void> {
+  const { clock, logger, publishPath, retained, delayedStore, groups } = engine;
+  /** Stops the retries of appends and the expiry of retained messages. Resolves when the appends have finished. */
+  const finishAppends = () => Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]);
+
+  // 3. Stop the background work, and shorten the waits for storage and metadata.
+  engine.streamChanges.close();
+  void finishAppends(); // during a storage outage, retries would block the wills behind them
+  engine.adoption.close();
+  engine.backlogScan.close();
+  engine.sessionStore.expedite(clock, () =>
+    logger.warn('client disconnects could not be recorded: the metadata does not respond'),
+  );
+
+  // 4. Take the sessions offline.
+  await groups.close(); // first, so that no message is dispatched to a member that is about to leave
+  engine.wills.close(); // stops the retries; wills that are due are still published once
+  await engine.lifecycle.close(); // stops the sessions' timers, and awaits their last writes to sessionStore
+
+  // 5. Stop delivering and publishing.
+  engine.forwarded.close();
+  await engine.exclusive.close();
+  engine.recordCleanup.close();
+  engine.liveTopics.close();
+  publishPath.close();
+  engine.shares.close();
+  engine.replays.close();
+  engine.consumers.close();
+  engine.largeMessages.close();
+  engine.queueBudget.close();
+  await engine.silence.close();
+  await engine.delayed.close(); // also stops delayedStore from following the peers, which delayed.start() began
+  await finishAppends(); // after the last publishers, and before the snapshot records the log ends
+
+  // 6. Persist the state of sessions and share groups.
+  await engine.sessionLog.whenIdle();
+  await engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
+  await engine.checkpoints.close();
+  await engine.handoverRecord.leave(groups.owners());
+  await engine.cursors.close(); // commits the final cursors
+
+  // 7. Leave the cluster, now that all state is stored. Then end the diagnostics.
+  engine.follower.close();
+  retained.unfollow();
+  await engine.cluster.close(); // closes the connections to the peers, and leaves the broker list
+  engine.losses.close();
+  engine.liveTopics.close(); // again, because a peer's poll or an admin query may have restarted it
+  engine.traces.close();
+}
