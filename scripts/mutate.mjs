@@ -4,6 +4,7 @@
 //   pnpm mutate packages/wal/src/replay.ts            all short tests of the package that import it
 //   pnpm mutate packages/wal/src/replay.ts:40-90      these lines only
 //   pnpm mutate packages/wal/src/disk --tests faults  test files whose path contains this, including long tests
+//   pnpm mutate packages/wal/src/disk --workers 1     one test process (default: about one per core)
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,13 +16,15 @@ import { longTestsIn } from './long-tests.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { tests: { type: 'string', multiple: true } },
+  options: { tests: { type: 'string', multiple: true }, workers: { type: 'string' } },
 });
 const [, given = '', lines = ''] = /^(.*?)(:\d+-\d+)?$/.exec(positionals[0] ?? '') ?? [];
 const target = resolve(process.env.INIT_CWD ?? '.', given);
 const [kind, name, ...inside] = relative(root, target).split(sep);
 if (positionals.length !== 1 || kind !== 'packages' || inside[0] !== 'src' || !existsSync(target)) {
-  console.error('usage: pnpm mutate packages/NAME/src/FILE_OR_FOLDER[:FROM-TO] [--tests PART_OF_A_PATH]…');
+  console.error(
+    'usage: pnpm mutate packages/NAME/src/FILE_OR_FOLDER[:FROM-TO] [--tests PART_OF_A_PATH]… [--workers N]',
+  );
   process.exit(64);
 }
 
@@ -43,7 +46,9 @@ const results = await new Stryker({
   plugins: [import.meta.resolve('@stryker-mutator/jest-runner')],
   testRunner: 'jest',
   testRunnerNodeArgs: ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'],
-  jest: { config: { ...preset, ...tests, testSequencer: undefined } },
+  // To find the related tests, Jest resolves the imports of the whole package again for each mutant.
+  jest: { config: { ...preset, ...tests, testSequencer: undefined }, enableFindRelatedTests: !values.tests },
+  concurrency: values.workers && Number(values.workers),
   // String mutants mostly affect messages, and code that runs on import would need every test for each mutant.
   mutator: { excludedMutations: ['StringLiteral'] },
   ignoreStatic: true,
