@@ -313,7 +313,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Engine calls consume() for broker.consume(). publishPath (onDispatched) and streamChanges wake the waiting
   // consumers.
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
-  // The application calls it as broker.streamReader, to read a stream by offset. queries lists the streams with it.
+  // The application calls it as broker.readers.streams, to read by offset. queries lists the streams with it.
   const streamReader = new StreamReader({
     storage,
     clock,

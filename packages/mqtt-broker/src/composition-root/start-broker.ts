@@ -343,7 +343,7 @@ async function openBroker(
 
   // The application calls the Broker, and closes it. The Broker creates and closes what comes and goes while it runs:
   //   - a listener for each of `options.listeners`, with openListener(), which calls it with each accepted transport;
-  //   - a Connection for each client or bridge, and a ClientReader for each broker.openReader();
+  //   - a Connection for each client or bridge, and a ClientReader for each broker.readers.open();
   //   - the aedes API, with `hookDeps`, on first use.
   // It also owns the `$SYS` topics and their timer. They and `metrics` read the counters of `engine` and
   // `connectionDeps`.
