@@ -68,7 +68,7 @@ export interface MetaOptions {
 
 /**
  *   tickMs          50: the resolution of all timers, half a heartbeat interval
- *   heartbeatTicks  2 (100 ms), as in etcd; 3 while idle. An election waits for several heartbeats, so that one may be lost
+ *   heartbeatTicks  2 (100 ms), as in etcd; 5 while idle. An election waits for several heartbeats, so that one may be lost
  *   electionTicks   12 (randomized to 600 to 1,200 ms): above the pauses of a busy process (garbage collection
  *                   stretched a 50 ms interval to 1.1 s at worst), and below a noticeable outage
  */

@@ -74,12 +74,12 @@ it('the heartbeats of all groups share one frame per peer, and the ticks between
   timers.clear();
   await clock.advanceAndSettle(1_500);
   const beats = frames.filter(({ messages }) => messages.some(({ message }) => message.type === 'heartbeat'));
-  expect(beats).toHaveLength(10); // one in 150 ms, because the groups are idle
+  expect(beats).toHaveLength(6); // one in 250 ms, because the groups are idle
   const leader = beats[0]?.from ?? 0;
   // to send and to receive; none for the ticks in between
-  expect([turns.get(leader), turns.get(3 - leader)]).toEqual([20, 10]);
+  expect([turns.get(leader), turns.get(3 - leader)]).toEqual([12, 6]);
   // The leader has a timer for each heartbeat, and both nodes check their disks.
-  expect(timers.get(leader)).toBeLessThanOrEqual(15);
+  expect(timers.get(leader)).toBeLessThanOrEqual(11);
   expect(timers.get(3 - leader) ?? 0).toBeLessThanOrEqual(2);
   for (const { messages } of beats) expect(messages.map(({ group }) => group).sort()).toEqual([1, 2, 3]);
   await settled(clock, Promise.all(started.map((service) => service.close())));

@@ -124,6 +124,23 @@ describe('systemClock', () => {
     }
   });
 
+  it('fires coarse timers of different periods together', () => {
+    jest.useFakeTimers();
+    try {
+      const times = new Map([750, 1000, 2500].map((periodMs) => [periodMs, [] as number[]]));
+      const repeat = (periodMs: number): void => {
+        times.get(periodMs)?.push(Date.now());
+        systemClock.setTimer(periodMs, () => repeat(periodMs), 'coarse');
+      };
+      for (const periodMs of times.keys()) repeat(periodMs);
+      jest.advanceTimersByTime(10_000);
+      expect(times.get(1000)?.length).toBeGreaterThan(10);
+      for (const fired of times.values()) expect(times.get(750)).toEqual(expect.arrayContaining(fired));
+    } finally {
+      jest.useRealTimers();
+    }
+  });
+
   it('accepts delays beyond 2^31 - 1 ms instead of firing immediately', async () => {
     let fired = false;
     const timer = systemClock.setTimer(2 ** 40, () => {

@@ -34,10 +34,11 @@ export interface Clock {
   /** The steps of wallTime(). Without them, a step counts as elapsed time. */
   readonly steps?: ClockSteps | undefined;
   /**
-   * Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. Periodic work passes `aligned`, which
-   * lets the timer fire up to 250 ms early, together with the others. Each wake-up of an idle process is expensive.
+   * Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. Periodic work passes `aligned` or
+   * `coarse`, which let the timer fire up to 250 or 750 ms early, together with the others. Each wake-up of an idle
+   * process is expensive.
    */
-  setTimer(delayMs: number, fire: () => void, timing?: 'aligned'): Timer;
+  setTimer(delayMs: number, fire: () => void, timing?: 'aligned' | 'coarse'): Timer;
   /** Calls `fire` once in a later event-loop phase, after the callbacks that are already queued. */
   setImmediate(fire: () => void): void;
 }
@@ -85,18 +86,18 @@ class NodeTimer implements Timer {
   }
 }
 
-const ALIGNMENT_MS = 250;
+const ALIGNMENT_MS = { aligned: 250, coarse: 750 };
 /** Reads the clock of Node's timers, which counts whole milliseconds. */
 const timerMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 /** Differs between processes, so that the nodes of one machine are not in step. */
-const phaseMs = timerMs() % ALIGNMENT_MS;
+const phaseMs = timerMs() % ALIGNMENT_MS.coarse;
 
-/** Shortens a delay so that it ends at a multiple of ALIGNMENT_MS. */
-function aligned(delayMs: number): number {
-  if (delayMs < ALIGNMENT_MS) return delayMs;
-  const excessMs = (timerMs() + delayMs - phaseMs) % ALIGNMENT_MS;
+/** Shortens a delay so that it ends at a multiple of `stepMs`. */
+function aligned(delayMs: number, stepMs: number): number {
+  if (delayMs < stepMs) return delayMs;
+  const excessMs = (timerMs() + delayMs - phaseMs) % stepMs;
   // The previous timer of a series may have fired a millisecond early.
-  return excessMs >= ALIGNMENT_MS - 1 ? delayMs - excessMs + ALIGNMENT_MS : delayMs - excessMs;
+  return excessMs >= stepMs - 1 ? delayMs - excessMs + stepMs : delayMs - excessMs;
 }
 
 const STEP_CHECK_MS = 1_000;
@@ -137,7 +138,7 @@ export const systemClock: Clock = {
     return ms;
   },
   steps: systemSteps,
-  setTimer: (delayMs, fire, timing) => new NodeTimer(timing === 'aligned' ? aligned(delayMs) : delayMs, fire),
+  setTimer: (delayMs, fire, timing) => new NodeTimer(timing ? aligned(delayMs, ALIGNMENT_MS[timing]) : delayMs, fire),
   setImmediate: (fire) => {
     inLaterTurn(fire);
   },
@@ -190,7 +191,7 @@ export class ManualClock implements Clock {
     this.steps.check();
   }
 
-  setTimer(delayMs: number, fire: () => void, _timing?: 'aligned'): Timer {
+  setTimer(delayMs: number, fire: () => void, _timing?: 'aligned' | 'coarse'): Timer {
     const timer: PendingTimer = {
       dueMs: this.#nowMs + Math.max(0, delayMs),
       order: this.#order++,

@@ -93,6 +93,20 @@ async function end({ clock, meta, rounds }: ReturnType<typeof roundsOf>) {
   await meta.close();
 }
 
+it('reads the node list only if the metadata has changed', async () => {
+  const directory = { load: jest.fn(nothing), known: [] };
+  const { clock, meta, rounds } = roundsOf({ self: () => record, directory });
+  await rounds.start();
+  await clock.advanceAndSettle(750);
+  directory.load.mockClear();
+  await clock.advanceAndSettle(3 * 750);
+  expect(directory.load).not.toHaveBeenCalled();
+  await meta.put(JOURNAL_KEYS.node(2), Buffer.from('{}'));
+  await clock.advanceAndSettle(750);
+  expect(directory.load).toHaveBeenCalledTimes(1);
+  await end({ clock, meta, rounds });
+});
+
 it('stays live for its peers if the responses to its renewals are lost', async () => {
   const { clock, meta, rounds } = roundsOf({ self: () => record });
   await rounds.start();

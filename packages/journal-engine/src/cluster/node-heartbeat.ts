@@ -55,6 +55,7 @@ const FREE_STEP_BYTES = 64 * MiB;
  * fail.
  */
 const STOP_MS_MAX = 1_000;
+const ROUNDS_BETWEEN_READS = 10;
 const ROUNDS_BETWEEN_REMOVALS = 30;
 /** Sweeps for unneeded files are rare, because a sweep reads all of the journal's metadata. */
 const ROUNDS_BETWEEN_SWEEPS = 800;
@@ -86,6 +87,8 @@ export class NodeHeartbeat {
   readonly #fullNodes: PeerDiskWarnings;
   /** Whether something has changed since the last audit started. */
   #hasChanges = false;
+  /** The result of the last complete read, and the metadata revision and lease for which it holds. */
+  #lastRead: { readonly version: string; readonly audits: boolean } | undefined;
 
   constructor(options: NodeHeartbeatOptions, deps: NodeHeartbeatDeps) {
     this.#options = options;
@@ -171,7 +174,7 @@ export class NodeHeartbeat {
       this.#pace = 'waits';
       if (this.#stopped) return;
       const pauseMs = isDue ? 0 : this.#options.livenessMs / BEATS_PER_TTL;
-      this.#timer = this.#deps.clock.setTimer(pauseMs, () => this.#startRound(), 'aligned');
+      this.#timer = this.#deps.clock.setTimer(pauseMs, () => this.#startRound(), 'coarse');
     });
   }
 
@@ -208,11 +211,13 @@ export class NodeHeartbeat {
    * (#watches), and every action is a transaction.
    */
   async #poll(): Promise<void> {
-    const [audits] = await Promise.all([
-      this.#holdsAuditorKey(),
-      this.#pollTakeovers(),
-      this.#deps.directory.load(LOCAL_READ),
-    ]);
+    const version = `${await this.#pollTakeovers()}/${this.#lease.id}`;
+    // Without a change, read only now and then, in case a lagging member served the last read.
+    if (this.#lastRead?.version !== version || this.#rounds % ROUNDS_BETWEEN_READS === 0) {
+      const [audits] = await Promise.all([this.#holdsAuditorKey(), this.#deps.directory.load(LOCAL_READ)]);
+      this.#lastRead = { version, audits };
+    }
+    const { audits } = this.#lastRead;
     if (this.#stopped) return; // stopped during the reads
     this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
@@ -294,10 +299,11 @@ export class NodeHeartbeat {
     if (this.#lease.id === lease) this.#published = fingerprint;
   }
 
-  async #pollTakeovers(): Promise<void> {
+  /** Queues the takeover requests for this node. Returns the revision of the metadata. */
+  async #pollTakeovers(): Promise<number> {
     const { meta, queue } = this.#deps;
     const prefix = JOURNAL_KEYS.takeOvers(this.#options.nodeId);
-    const { kvs } = await meta.range({ prefix }, LOCAL_READ);
+    const { kvs, revision } = await meta.range({ prefix }, LOCAL_READ);
     for (const { key, value } of kvs) queue.add(key.slice(prefix.length), new Set([value.toString()]));
     for (let at = 0; at < kvs.length; at += DELETE_CONCURRENCY)
       await Promise.all(
@@ -308,6 +314,7 @@ export class NodeHeartbeat {
           }),
         ),
       );
+    return revision;
   }
 
   /** Returns whether this node is the auditor, and tries to acquire the key if it is free. */

@@ -7,10 +7,9 @@ export const CHANNEL_OPTIONS = {
   /** @deprecated grpc-js ignores it. */
   'grpc.min_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 1000,
-  // Detects a dead node within six seconds, and tolerates a stall of up to four.
+  // Detects a dead node within six seconds, and tolerates a stall of up to four. Pings are sent only during calls.
   'grpc.keepalive_time_ms': 2000,
   'grpc.keepalive_timeout_ms': 4000,
-  'grpc.keepalive_permit_without_calls': 1,
   'grpc.max_receive_message_length': RPC_LIMITS.messageBytesMax,
   'grpc.max_send_message_length': RPC_LIMITS.messageBytesMax,
   // The application retries, because only it knows which calls are safe to retry.

@@ -132,8 +132,9 @@ export class LeaseRenewer {
     this.#unansweredSinceMs = Number.POSITIVE_INFINITY;
   }
 
+  /** Leases with different intervals are renewed at the same moments, so that the renewals share one message. */
   #start(): void {
-    this.#timer ??= this.#deps.clock.setTimer(this.#options.renewEveryMs, () => this.#onTimer(), 'aligned');
+    this.#timer ??= this.#deps.clock.setTimer(this.#options.renewEveryMs, () => this.#onTimer(), 'coarse');
   }
 
   #onTimer(): void {

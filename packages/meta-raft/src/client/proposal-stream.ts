@@ -135,7 +135,10 @@ export class ProposalStream {
       if (keepAlive === '') this.#queue.push(proposal);
       else this.#queue.unshift(proposal);
       this.#sweepBy(deadlineMs);
-      if (this.#window) this.#flushSoon();
+      if (!this.#window) return;
+      // The timers of a node's leases fire in the same event-loop iteration, and their renewals share a message.
+      if (keepAlive === '') this.#flushSoon();
+      else this.#init.clock.setImmediate(() => this.#flushSoon());
     });
   }
 

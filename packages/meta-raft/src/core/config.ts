@@ -19,9 +19,9 @@ export interface RaftConfig {
   readonly readsMax: number;
 }
 
-/** Returns one and a half heartbeat intervals, or less if an election timeout would then have fewer than four. */
+/** Returns two and a half heartbeat intervals, or less if an election timeout would not outlast one lost heartbeat. */
 export function idleHeartbeatTicksOf(heartbeatTicks: number, electionTicks: number): number {
-  return Math.max(heartbeatTicks, Math.floor(Math.min(1.5 * heartbeatTicks, electionTicks / 4)));
+  return Math.max(heartbeatTicks, Math.floor(Math.min(2.5 * heartbeatTicks, electionTicks / 2 - 1)));
 }
 
 export function checkConfig(config: RaftConfig): RaftConfig {

@@ -144,7 +144,7 @@ export class Raft {
     const { role, ticks, config, electionElapsed, electionTimeout } = this.#state;
     if (config.idleHeartbeatTicks === undefined) return 0;
     if (role.kind !== 'leader')
-      return Math.max(0, Math.min(electionTimeout - electionElapsed - 1, Math.floor(config.electionTicks / 3)));
+      return Math.max(0, Math.min(electionTimeout - electionElapsed - 1, config.idleHeartbeatTicks + 1));
     const interval = leading.heartbeatTicks(this.#state, role);
     return Math.min(interval - (ticks % interval), config.electionTicks - electionElapsed) - 1;
   }

@@ -14,6 +14,8 @@ import type { Call } from './pending-call.js';
 
 /** The initial request timeout in ticks. A heartbeat round trip takes far less, unless a message was lost. */
 const FIRST_TIMEOUT_TICKS = 4;
+/** A deferred read waits this long for heartbeats. It exceeds the default interval of an idle leader. */
+const DEFERRED_TICKS_MAX = 7;
 /** The timeout doubles with each attempt, up to this limit. */
 const LONGEST_TIMEOUT_TICKS = 32;
 
@@ -137,7 +139,7 @@ export class ReadBarriers {
   /** Turns deferred reads into immediate reads if heartbeats did not confirm them in time. */
   #expediteDeferred(): void {
     for (const read of this.#deferred) read.ticks++;
-    while ((this.#deferred[0]?.ticks ?? 0) >= FIRST_TIMEOUT_TICKS) this.#waiting.push(...this.#deferred.splice(0, 1));
+    while ((this.#deferred[0]?.ticks ?? 0) >= DEFERRED_TICKS_MAX) this.#waiting.push(...this.#deferred.splice(0, 1));
   }
 
   /** Rejects the reads that wait for a stalled state machine, so that clients retry on another member. */

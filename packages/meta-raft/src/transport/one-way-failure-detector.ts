@@ -7,8 +7,9 @@
 import { assert } from '@robustmq/stdx/assert';
 
 /** The approximate interval at which a peer acknowledges while it is receiving messages. */
-export const ACK_INTERVAL_MS = 500;
-const CHECK_INTERVAL_MS = 250;
+export const ACK_INTERVAL_MS = 600;
+/** Shorter than the heartbeat interval of an idle leader, so that each heartbeat causes a check. */
+const CHECK_INTERVAL_MS = 210;
 /** The number of consecutive checks without an acknowledgement after which the connection is dropped. */
 const MISSED_ACKS_MAX = 6;
 /**

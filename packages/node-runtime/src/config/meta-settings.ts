@@ -68,7 +68,7 @@ export const meta = z
     ),
     heartbeat_ms: setting(
       z.int().min(10).max(10_000).prefault(100),
-      'The heartbeat interval of the Raft leader, in milliseconds. An idle leader waits 1.5 times as long if election_ms is at least six intervals.',
+      'The heartbeat interval of the Raft leader, in milliseconds. An idle leader waits up to 2.5 times as long, but less than half of election_ms.',
     ),
     election_ms: setting(
       z.int().min(50).max(60_000).prefault(600),
