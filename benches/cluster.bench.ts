@@ -23,6 +23,8 @@ const RECONNECT_DELAY_MS = 50;
 const CONCURRENCY = 32;
 /** V8 collects the garbage of the startup during the first half minute. */
 const IDLE = { settleMs: 45_000, measureMs: 10_000 };
+/** Lets a cluster finish the previous workload. Without it, NATS closes connections of sessions that move. */
+const BETWEEN_WORKLOADS_MS = 1000;
 /** Separates the SIGSTOP failovers of the rounds, which otherwise only wait for timeouts at the same time. */
 const STAGGER_MS = 2000;
 
@@ -178,8 +180,10 @@ const clusterCpuUs = (nodes: Nodes, work: () => Promise<unknown>): Promise<numbe
 
 /** The clients are spread over the nodes, so the position of the leader does not decide the result. */
 async function measureSessions(nodes: Nodes, count: number, record: Recorder): Promise<void> {
-  const cpuUsEach = async (client: (i: number) => Promise<void>) =>
-    (await clusterCpuUs(nodes, () => concurrently(count, CONCURRENCY, client))) / count;
+  const cpuUsEach = async (client: (i: number) => Promise<void>) => {
+    await sleep(BETWEEN_WORKLOADS_MS);
+    return (await clusterCpuUs(nodes, () => concurrently(count, CONCURRENCY, client))) / count;
+  };
   await cpuUsEach((i) => createSession(portOf(nodes, i), `warmup${i}`, `warmup/${i}`));
   record('create', await cpuUsEach((i) => createSession(portOf(nodes, i), `device${i}`, `device/${i}`)));
   record('resume', await cpuUsEach((i) => runClient(portOf(nodes, i), [connectPacket(`device${i}`)])));

@@ -16,9 +16,9 @@ import { buildWorkspace, root } from '../scripts/artefact.mjs';
 /** The sections in running order, with their time limits in minutes for five rounds: about twice the usual time. */
 const SECTIONS = {
   mqtt: 18,
-  sessions: 6,
+  sessions: 12,
   startup: 7,
-  cluster: 14,
+  cluster: 20,
   journal: 4,
   meta: 4,
   bridges: 4,
