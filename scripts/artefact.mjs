@@ -44,8 +44,8 @@ export async function writeArtefact(folder, { platform } = {}) {
       if (file.startsWith(`${name}.`) && file.endsWith('.mjs'))
         copyFileSync(join(app, 'dist', file), join(folder, 'lib', file)); // the program and its chunks
   }
-  copyFileSync(join(SERVER, 'dist/bridges.mjs'), join(folder, 'lib/bridges.mjs'));
-  copyFileSync(join(SERVER, 'dist/listener-process.mjs'), join(folder, 'lib/listener-process.mjs'));
+  for (const file of ['bridges.mjs', 'kafka-server.mjs', 'listener-process.mjs'])
+    copyFileSync(join(SERVER, 'dist', file), join(folder, 'lib', file));
   for (const file of nativesOf(platform))
     copyFileSync(join(SERVER, 'dist/native', file), join(folder, 'lib/native', file));
   const libraryInputs = await writeLibraries(root, join(folder, 'lib'));

@@ -29,7 +29,7 @@ const RECORDS = [
 
 /** esbuild writes a file for each import(). A require() is just as lazy, and stays in the program. */
 export const separateBrokerCommands = (source, importer) =>
-  source.replace(/await import\('(\.[^']+|@robustmq\/(?!bridges')[^']+)'\)/g, (_written, path) =>
+  source.replace(/await import\('(\.[^']+|@robustmq\/(?!bridges'|kafka-server')[^']+)'\)/g, (_written, path) =>
     SEPARATE.some((file) => resolve(importer, '..', path).replace(/\.js$/, '.ts').endsWith(normalize(file)))
       ? `await import('${MODULE}')`
       : `await require('${path}')`,

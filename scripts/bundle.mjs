@@ -29,12 +29,15 @@ const PREBUILDS = {
 
 const isServer = app !== 'robust-bench';
 const isSplit = app === 'meta-only';
-/** Only a server with a bridge loads this file. */
-const BRIDGES = 'bridges.mjs';
-const bridgesBeside = {
-  name: 'bridges-beside',
+/** Each of these packages is a file beside the program, which only a server that uses the package loads. */
+const BESIDE = ['bridges', 'kafka-server'];
+const packagesBeside = {
+  name: 'packages-beside',
   setup: (bundler) =>
-    bundler.onResolve({ filter: /^@robustmq\/bridges$/ }, () => ({ path: `./${BRIDGES}`, external: true })),
+    bundler.onResolve({ filter: new RegExp(`^@robustmq/(${BESIDE.join('|')})$`) }, ({ path }) => ({
+      path: `./${basename(path)}.mjs`,
+      external: true,
+    })),
 };
 const { pages, sources } = isServer ? await (await import('./pages.mjs')).packPages(app) : { pages: [], sources: [] };
 rmSync('dist', { recursive: true, force: true });
@@ -54,7 +57,7 @@ const { metafile } = await build({
   metafile: true,
   plugins: [
     nativeIn('native'),
-    bridgesBeside,
+    packagesBeside,
     lazyBuiltins,
     lettersOfOneColumn,
     brokerCommandsFile(packages),
@@ -64,7 +67,8 @@ const { metafile } = await build({
 const inputs = [...Object.keys(metafile.inputs), ...sources];
 if (isServer) {
   assertCommandsAreLight(metafile.inputs);
-  await buildBeside('packages/bridges/src/index.ts', `dist/${BRIDGES}`);
+  await buildBeside('packages/bridges/src/index.ts', 'dist/bridges.mjs');
+  await buildBeside('packages/kafka-server/src/index.ts', 'dist/kafka-server.mjs', [directImports(packages)]);
 }
 
 if (isSplit) assertNoBroker(`dist/${app}.mjs`, metafile.outputs);
@@ -79,8 +83,8 @@ if (usesLevel) copyNatives();
 writeLauncher();
 writeFileSync('dist/third-party.json', JSON.stringify(packagesIn(inputs)));
 
-async function buildBeside(entry, outfile) {
-  const built = await build({ ...BUNDLED, entryPoints: [join(root, entry)], outfile, metafile: true });
+async function buildBeside(entry, outfile, plugins = []) {
+  const built = await build({ ...BUNDLED, entryPoints: [join(root, entry)], outfile, plugins, metafile: true });
   inputs.push(...Object.keys(built.metafile.inputs));
   assertNarrow(outfile);
 }

@@ -4,9 +4,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 
 const IMPORT = /^import \{([^}]*)\} from '(@robustmq\/[^']+)';$/gm;
-/** `(await import('door')).name` and `const { name } = await import('door')`. The bridges are a bundle of their own. */
+/** `(await import('door')).name` and `const { name } = await import('door')`. Two packages are bundles of their own. */
 const DYNAMIC_IMPORT =
-  /(?<=(?:const \{ (\w+) \} = )?await import\(')(@robustmq\/(?!bridges')[^']+)(?='\)(?:\)\.(\w+))?)/g;
+  /(?<=(?:const \{ (\w+) \} = )?await import\(')(@robustmq\/(?!bridges'|kafka-server')[^']+)(?='\)(?:\)\.(\w+))?)/g;
 const REEXPORT = /^export \{([^}]*)\} from '(\.[^']+)\.js';$/gm;
 
 /** `packages` is the directory that contains the workspace packages. `transform` changes each source afterwards. */
