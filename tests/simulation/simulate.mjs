@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // pnpm simulate [--journal | --one-broker | --brokers | --many-brokers | --bridges | --backups | --silence] --seeds N
 // [--from SEED] [--seconds S] [--jobs J] [--plant FAULT] [--until violation] [--json FILE] [--programs FOLDER]
-// [--story]
+// [--story] [--timings T,T,…]
 //
 // Runs a simulation for a range of seeds, in J processes. Prints each seed with its trace hash, and a summary line. On
 // a violation, prints the command that replays it and exits with 1. FOLDER caches the bundles for other runs of the
@@ -28,6 +28,7 @@ const { values } = parseArgs({
     silence: { type: 'boolean', default: false },
     story: { type: 'boolean', default: false },
     seconds: { type: 'string' },
+    timings: { type: 'string', default: '0' },
     jobs: { type: 'string', default: '1' },
     plant: { type: 'string' },
     until: { type: 'string', default: 'end' },
@@ -51,12 +52,18 @@ const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((n
   return value;
 });
 
+if (!/^\d+(,\d+)*$/.test(values.timings)) {
+  process.stderr.write(`--timings is ${values.timings}. It must be a list of whole numbers, such as 0,1,2.\n`);
+  process.exit(2);
+}
+const runs = seeds * values.timings.split(',').length;
+
 const folder = values.programs ?? mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
 const program = await bundle(simulation, { folder, plant: values.plant });
 const total = { seeds: 0, simulatedMs: 0, faults: 0, violations: 0 };
 /** Additional counters of each simulation. */
 const counts = {};
-const PER_SEED = ['seed', 'trace', 'simulatedMs', 'nodes', 'disks', 'replication'];
+const PER_SEED = ['seed', 'timing', 'trace', 'simulatedMs', 'nodes', 'disks', 'replication'];
 const started = process.hrtime.bigint();
 const children = new Set();
 
@@ -77,8 +84,9 @@ function take(line) {
   total.violations++;
   if (values.until === 'violation') for (const child of children) child.kill();
   const plant = (simulation === 'meta' ? '' : ` --${simulation}`) + (values.plant ? ` --plant ${values.plant}` : '');
+  const timing = report.timing > 0 ? ` --timings ${report.timing}` : '';
   process.stdout.write(
-    `seed ${report.seed} ${hash} VIOLATION: ${report.violation}\n  replay: pnpm simulate --seeds 1 --from ${report.seed} --seconds ${seconds}${plant}\n`,
+    `seed ${report.seed} ${hash} VIOLATION: ${report.violation}\n  replay: pnpm simulate --seeds 1 --from ${report.seed} --seconds ${seconds}${timing}${plant}\n`,
   );
 }
 
@@ -99,7 +107,7 @@ function run(job) {
   const count = Math.ceil((seeds - job) / jobs);
   if (count <= 0) return Promise.resolve(0);
   const args = [program, from + job, count, seconds, jobs, values.until, values.story ? 'story' : 'none'].map(String);
-  const child = spawn(process.execPath, [...RUNTIME, ...args], {
+  const child = spawn(process.execPath, [...RUNTIME, ...args, values.timings], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, PLANTED_FAULT: values.plant ?? '' },
   });
@@ -114,7 +122,7 @@ function run(job) {
 const codes = await Promise.all(Array.from({ length: jobs }, (_, job) => run(job)));
 if (!values.programs) rmSync(folder, { recursive: true });
 /** A killed process has no exit code, and its remaining seeds were not checked. */
-const missing = values.until === 'violation' && total.violations > 0 ? 0 : seeds - total.seeds;
+const missing = values.until === 'violation' && total.violations > 0 ? 0 : runs - total.seeds;
 const isWhole = missing === 0 && codes.every((code) => code === 0 || total.violations > 0);
 if (!isWhole) process.stdout.write(`NOT WHOLE: ${missing} seeds were not run, exit codes ${codes.join(', ')}\n`);
 const hours = (total.simulatedMs / 3_600_000).toFixed(2);

@@ -44,7 +44,7 @@ export const PLANTED_FAULTS = [
   {
     name: 'compares-only-index',
     what: 'the longer log wins an election, regardless of its last term',
-    from: 955,
+    from: 50_004,
     file: `${CORE}/raft-log.ts`,
     changes: [
       [

@@ -145,8 +145,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'filters-taken-back-early',
     what: 'the old broker of a session withdraws its filters before the new broker has announced them to all peers',
+    from: 4,
     seconds: 1,
-    from: 3,
     file: `${MIGRATION}/session-fetcher.ts`,
     changes: [['void announced.then(taken, taken);', 'void announced, taken();']],
   },
@@ -187,7 +187,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'repeated-frames-count',
     what: 'messages resent after a broken connection are applied twice',
-    from: 11,
+    from: 15,
     seconds: 1,
     file: `${CLUSTER}/peer-connection.ts`,
     changes: [
@@ -202,7 +202,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'frames-of-the-dead',
     what: 'messages from a deregistered broker are still applied',
-    from: 196,
+    from: 7,
     seconds: 1,
     file: `${CLUSTER}/peer-connection-pool.ts`,
     changes: [['peer.dismiss();\n      this.#deps.onPeerLeft(peer);', 'this.#deps.onPeerLeft(peer);']],

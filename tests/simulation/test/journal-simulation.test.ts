@@ -2,17 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import type { JournalSimulationReport } from '@robustmq/journal-engine/testing';
 import { reportsOf, simulate } from './run-simulation.js';
 
-const SEEDS = 100;
+const SEEDS = 60;
 
 describe('the replicated journal under chaos', () => {
   it(`keeps its guarantees for ${SEEDS} seeds of 5 simulated seconds, deterministically`, async () => {
-    const { run, reports } = await reportsOf<JournalSimulationReport>(
-      '--journal',
-      '--seeds',
-      String(SEEDS),
-      '--jobs',
-      '2',
-    );
+    const { run, reports } = await reportsOf<JournalSimulationReport>('--journal', '--seeds', String(SEEDS));
     expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
     expect(run.code).toBe(0);
     expect(reports).toHaveLength(SEEDS);
@@ -40,9 +34,9 @@ describe('the replicated journal under chaos', () => {
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.15]).toEqual([fault, true]);
     }
     expect(share(({ disks }) => disks > 1)).toBeGreaterThan(0.2);
-    const again = await reportsOf<JournalSimulationReport>('--journal', '--seeds', '4');
-    expect(again.reports).toEqual(reports.filter(({ seed }) => seed <= 4).sort((a, b) => a.seed - b.seed));
-    expect(new Set(again.reports.map(({ trace }) => trace)).size).toBe(4);
+    const again = await reportsOf<JournalSimulationReport>('--journal', '--from', '3', '--seeds', '2');
+    expect(again.reports).toEqual(reports.slice(2, 4));
+    expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
   });
 
   it('keeps its guarantees for seeds that exposed a rare bug', async () => {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetaSimulationReport } from '@robustmq/meta-raft/testing';
-import { reportsOf } from './run-simulation.js';
+import { reportsOf, simulate } from './run-simulation.js';
 
 const SEEDS = 40;
 
 describe('the metadata service under chaos', () => {
   it(`keeps its guarantees for ${SEEDS} seeds of 60 simulated seconds, deterministically`, async () => {
-    const { run, reports } = await reportsOf<MetaSimulationReport>('--seeds', String(SEEDS), '--jobs', '2');
+    const { run, reports } = await reportsOf<MetaSimulationReport>('--seeds', String(SEEDS));
     expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
     expect(run.code).toBe(0);
     expect(reports).toHaveLength(SEEDS);
@@ -33,8 +33,12 @@ describe('the metadata service under chaos', () => {
     ]) {
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.2]).toEqual([fault, true]);
     }
-    const again = await reportsOf<MetaSimulationReport>('--seeds', '4');
-    expect(again.reports).toEqual(reports.filter(({ seed }) => seed <= 4).sort((a, b) => a.seed - b.seed));
-    expect(new Set(again.reports.map(({ trace }) => trace)).size).toBe(4);
+    const again = await reportsOf<MetaSimulationReport>('--from', '3', '--seeds', '2');
+    expect(again.reports).toEqual(reports.slice(2, 4));
+    expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
+  });
+
+  it('keeps them when every new leader is isolated', async () => {
+    expect(await simulate('--from', '50000', '--seeds', '3', '--seconds', '20')).toMatchObject({ code: 0 });
   });
 });

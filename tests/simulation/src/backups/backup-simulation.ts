@@ -81,7 +81,7 @@ class BackupSimulation {
     const world = this.#world;
     const violate = (what: string) => this.#violate(what);
     const nowMs = () => world.nowMs;
-    this.#network = new SimNetwork(world, this.#prng.fork('network'));
+    this.#network = new SimNetwork(world, this.#prng.fork(`network${options.timing || ''}`));
     this.#history = new BackupHistory({ nowMs, violate, timeline: this.#timeline, offline: this.#offline });
     this.#clients = this.#plans(this.#prng.fork('plans')).map((plan) => this.#client(plan));
     this.#first = this.#cluster = this.#newCluster(1);

@@ -29,6 +29,8 @@ export interface BrokerSimulationOptions {
   readonly seed: number;
   /** The duration of the chaos phase, in simulated seconds. */
   readonly seconds: number;
+  /** Values above 0 vary the packet delays, and keep the settings and fault schedule of the seed. */
+  readonly timing?: number;
   /** Receives a line for each event, with its time and machine. */
   readonly story?: (line: string) => void;
   readonly serving: Serving;
@@ -118,7 +120,7 @@ class BrokerSimulation {
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');
     const world = this.#world;
-    this.#network = new SimNetwork(world, this.#prng.fork('network'));
+    this.#network = new SimNetwork(world, this.#prng.fork(`network${options.timing || ''}`));
     const owners = new Owners((what) => this.#violate(what));
     const far = { world, network: this.#network, prng: this.#prng.fork('services'), owners };
     this.#storage = new SharedStorage(far, newHost(STORAGE, 1));

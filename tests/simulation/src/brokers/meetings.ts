@@ -19,6 +19,8 @@ const EXPIRY_SECONDS = 60;
 
 /** The time after which a broker that cannot reach the metadata is deregistered. */
 const UNREGISTERED_MS = 10_500;
+/** The time for which such a broker still serves, in every case. */
+const REGISTERED_MS = 6_500;
 /** The time after which two brokers with a silent connection reconnect. */
 const MUTE_MS = 7_000;
 
@@ -44,7 +46,8 @@ export async function holdMeetings(deps: MeetingsDeps): Promise<void> {
     meetings.replaceExpired(),
     meetings.retainWhileSubscribing(),
   ]);
-  const behindCut = deps.prng.pick(['nobody', 'session', 'answers', 'registration'] as const);
+  // A separate generator, so that a seed keeps its scenario when the timing of the others changes.
+  const behindCut = deps.prng.fork('cut').pick(['nobody', 'session', 'answers', 'registration'] as const);
   if (behindCut === 'session') await meetings.moveBehindCut();
   if (behindCut === 'answers') await meetings.repeatUnanswered();
   if (behindCut === 'registration') await meetings.meetUnregistered();
@@ -398,8 +401,16 @@ class Meetings {
     const publisher = await this.#connect({ to: one, clientId: 'unregistered' });
     const standing = { clientId: 'stands', expirySeconds: EXPIRY_SECONDS };
     const served = await this.#connect({ ...standing, to: other });
-    this.#cut((from, to) => (from === one && to === META) || (from === META && to === one));
-    await this.#pass(UNREGISTERED_MS);
+    const watcher = await this.#connect({ to: other, clientId: 'hears-nothing-late' });
+    await watcher.subscribe('delayed', 1);
+    const isMetadata = (from: number, to: number) => (from === one && to === META) || (from === META && to === one);
+    this.#cut(isMetadata);
+    await this.#pass(REGISTERED_MS);
+    // This message is sent while the broker is registered, and arrives when it is not.
+    this.#cut((from, to) => isMetadata(from, to) || (from === one && to === other));
+    void publisher.publish({ topic: 'delayed', payload: 'delayed', qos: 1 });
+    await this.#pass(UNREGISTERED_MS - REGISTERED_MS);
+    this.#cut(isMetadata);
     const clientId = 'not-known-there';
     const subscriber = await this.#connect({ to: other, clientId, expirySeconds: EXPIRY_SECONDS });
     await subscriber.subscribe('unregistered', 1);
@@ -407,6 +418,7 @@ class Meetings {
     void this.#publish(publisher, { topic: 'unregistered', payload: 'unregistered', qos: 1 }, sent);
     void ToldClient.connect(this.#deps, { ...standing, to: one, resumes: true });
     await this.#pass(4 * ARRIVED_MS);
+    if (watcher.got.length > 0) this.#deps.violate('a message from a deregistered broker was delivered');
     if (!served.isOpen) this.#deps.violate('a broker that was off the list has taken a client from one that serves');
     this.#cut(() => false);
     this.#expect(sent, subscriber.got, 'its broker was off the list');

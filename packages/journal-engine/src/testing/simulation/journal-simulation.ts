@@ -30,6 +30,8 @@ export interface JournalSimulationOptions {
   readonly seed: number;
   /** The duration of the chaos phase, in simulated seconds. */
   readonly seconds: number;
+  /** Values above 0 vary the packet delays, and keep the settings and fault schedule of the seed. */
+  readonly timing?: number;
 }
 
 export interface JournalSimulationReport {
@@ -111,7 +113,7 @@ class JournalSimulation {
   #repaired = 0;
   #compactions = 0;
 
-  constructor({ seed, seconds }: JournalSimulationOptions) {
+  constructor({ seed, seconds, timing }: JournalSimulationOptions) {
     this.#options = { seed, seconds };
     this.#prng = createPrng(seed);
     this.#attention = this.#prng.fork('attention');
@@ -129,7 +131,7 @@ class JournalSimulation {
     this.#meta = new SimMeta(world, this.#prng.fork('meta'), seed);
     this.#network = new SimReplicaNetwork({
       world,
-      prng: this.#prng.fork('network'),
+      prng: this.#prng.fork(`network${timing || ''}`),
       hosts: this.#hosts,
       answered: (to, request, answer) => this.#guard(() => this.#oracle.checkAnswer(to, request, answer)),
     });

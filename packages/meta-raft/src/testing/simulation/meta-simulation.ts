@@ -33,6 +33,8 @@ const HEALING_MS = 40_000;
 const CALL_SETTLES_MS = 20_000;
 /** The time for the final read, after healing. */
 const READ_MS = 3_000;
+/** In these seeds, the only fault is the isolation of every new leader. */
+const ISOLATED_LEADER_SEEDS = { from: 50_000, to: 51_000 };
 
 /** Always resolves with a report. Run only one simulation at a time per process. */
 export function simulateMeta(options: MetaSimulationOptions): Promise<MetaSimulationReport> {
@@ -79,7 +81,7 @@ class MetaSimulation {
     const world = this.#world;
     this.#network = new SimNetwork({
       world,
-      prng: this.#prng.fork('network'),
+      prng: this.#prng.fork(`network${options.timing || ''}`),
       hosts: this.#hosts,
       sent: (from, { group, message }) => this.#sent(from, group, message),
     });
@@ -113,7 +115,9 @@ class MetaSimulation {
 
   async run(): Promise<MetaSimulationReport> {
     for (const node of this.#nodes) this.#world.schedule(0, { source: 'script', fire: () => node.start() });
-    this.#nemesis.start();
+    if (ISOLATED_LEADER_SEEDS.from <= this.#options.seed && this.#options.seed < ISOLATED_LEADER_SEEDS.to)
+      this.#nemesis.isolateLeaders(this.#settings.judged);
+    else this.#nemesis.start();
     this.#clients.start();
     this.#background.start();
     this.#transactions.start();

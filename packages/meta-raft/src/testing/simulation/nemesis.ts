@@ -5,6 +5,8 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Prng } from '@robustmq/stdx/prng';
 import { isJoint, isMember } from '../../core/membership.js';
 import type { MembershipChange, MembershipStep, NodeId } from '../../core/types.js';
+import type { GroupName } from '../../driver/group-id.js';
+import { leaderOf } from './convergence.js';
 import { LossBudget } from './node-loss-budget.js';
 import { SimDamage } from './sim-bit-flips.js';
 import type { SimWorld } from './sim-event-loop.js';
@@ -38,6 +40,7 @@ export type Fault = (typeof FAULTS)[number];
 
 /** The timeout for a membership change. */
 const MEMBERSHIP_MS = 3_000;
+const LEADER_POLL_MS = 40;
 
 export interface NemesisDeps {
   readonly world: SimWorld;
@@ -89,6 +92,28 @@ export class Nemesis {
       world.schedule(-Math.log(1 - prng.next()) * meanMs, { source: 'script', fire: next });
     };
     world.schedule(prng.next() * meanMs, { source: 'script', fire: next });
+  }
+
+  /**
+   * Replaces `start`. Isolates each leader of the group soon after its first commit, and reconnects the previous one,
+   * which then campaigns with a long log of an old term.
+   */
+  isolateLeaders(group: GroupName): void {
+    const { world, prng, nodes, network } = this.#deps;
+    let isolatedTerm = 0;
+    const next = () => {
+      if (this.#state === 'stopped') return;
+      const leader = leaderOf(nodes, group);
+      const raft = leader?.running?.groups.get(group)?.raft;
+      const hasCommitted = raft?.role.kind === 'leader' && raft.status.commitIndex >= raft.role.firstIndex;
+      if (leader && hasCommitted && raft.term > isolatedTerm) {
+        isolatedTerm = raft.term;
+        this.counts.set('isolation', (this.counts.get('isolation') ?? 0) + 1);
+        network.cut((from, to) => from === leader.id || to === leader.id);
+      }
+      world.schedule(prng.next() * LEADER_POLL_MS, { source: 'script', fire: next });
+    };
+    next();
   }
 
   /** Stops injecting faults and repairs the network and disks. Pauses still run to their end. */

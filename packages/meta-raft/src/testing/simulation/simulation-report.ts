@@ -2,6 +2,8 @@ export interface MetaSimulationOptions {
   readonly seed: number;
   /** The simulated seconds of chaos. */
   readonly seconds: number;
+  /** Values above 0 vary the packet delays, and keep the settings and fault schedule of the seed. */
+  readonly timing?: number;
 }
 
 export interface MetaSimulationReport {
