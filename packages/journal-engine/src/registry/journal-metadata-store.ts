@@ -38,6 +38,7 @@ import {
 import { readClaims } from './writer-claim-store.js';
 
 const PAGE_KEYS = 1_000;
+const SET_MODE_ATTEMPTS = 3;
 /**
  * The number of shard uids that a node reserves at a time. A restart wastes the unused ones, but 2^32 uids last for 67
  * million restarts.
@@ -130,20 +131,22 @@ export class JournalMetadataStore {
   }
 
   /**
-   * Sets the node's mode. With `drains`, the auditor moves its data to other nodes. Throws UNAVAILABLE if the node
-   * re-registers concurrently. The caller then retries.
+   * Sets the node's mode. With `drains`, the auditor moves its data to other nodes. Peers mark a node as away while it
+   * is being removed, so a conflict is retried. Throws UNAVAILABLE if the record keeps changing.
    */
   async setMode(mode: NodeMode): Promise<'set' | 'unknown'> {
     const key = JOURNAL_KEYS.node(this.#nodeId);
     return await withMetaErrors(async () => {
-      const node = await this.#meta.get(key);
-      if (!node) return 'unknown';
-      const { succeeded } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', is: 'equal', than: node.modRevision }],
-        then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, node.value), mode }) } }],
-      });
-      if (!succeeded) throw new JournalError('UNAVAILABLE', `node ${this.#nodeId} has just re-registered; retry`);
-      return 'set';
+      for (let attempt = 0; attempt < SET_MODE_ATTEMPTS; attempt++) {
+        const node = await this.#meta.get(key);
+        if (!node) return 'unknown';
+        const { succeeded } = await this.#meta.transact({
+          when: [{ key, target: 'modRevision', is: 'equal', than: node.modRevision }],
+          then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, node.value), mode }) } }],
+        });
+        if (succeeded) return 'set';
+      }
+      throw new JournalError('UNAVAILABLE', `the record of node ${this.#nodeId} keeps changing; retry`);
     });
   }
 

@@ -2,7 +2,8 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
-import { listJournalNodes } from './node-admin.js';
+import { JournalMetadataStore } from './journal-metadata-store.js';
+import { listJournalNodes, setJournalNodeMode } from './node-admin.js';
 
 it('names the failed disks of a live node', async () => {
   const meta = createMemoryMeta({ clock: new ManualClock() }).connect();
@@ -17,4 +18,12 @@ it('names the failed disks of a live node', async () => {
     ['live', ['/b']],
     ['gone', []],
   ]);
+});
+
+it('sets the mode of a node that a peer marks as away at the same time', async () => {
+  const meta = createMemoryMeta({ clock: new ManualClock() }).connect();
+  await meta.put(JOURNAL_KEYS.node(3), encodeRecord({ incarnation: 'a' }));
+  const store = new JournalMetadataStore(meta, 3);
+  await Promise.all([store.setAway(), setJournalNodeMode(meta, 3, 'drains')]);
+  expect((await store.load()).node).toMatchObject({ isAway: true, mode: 'drains' });
 });
