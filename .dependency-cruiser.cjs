@@ -107,6 +107,7 @@ module.exports = {
           '^packages/stdx/src/[^/]+\\.ts$',
           '/src/index\\.ts$',
           '^packages/node-runtime/src/rpc-nodes\\.ts$',
+          '^packages/kafka-wire/src/apis\\.ts$',
           '^packages/mqtt-broker/src/aedes\\.ts$',
           '^packages/admin/src/api-schemas/v2/(index|http-request)\\.ts$',
           '/src/(access|api-schemas|cli-parser|client|cluster|memory|processes|testing|suite|external|routed|tls)/index\\.ts$',
