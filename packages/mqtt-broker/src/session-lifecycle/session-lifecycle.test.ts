@@ -37,7 +37,10 @@ let failures: { meta?: Error; will?: Error; rewind?: Error; cleanup?: Error };
 let slowStorage: Promise<void> | undefined;
 /** The calls to other components, and the published wills. */
 let calls: string[];
+/** The level and the client id of each warning and error that the lifecycle has logged. */
+let logged: string[];
 
+const logAt = (level: string) => (fields: unknown) => void logged.push(`${level} ${Object(fields).clientId}`);
 const call = (name: string) => () => void calls.push(name);
 const count = (name: string) => calls.filter((one) => one === name).length;
 const pass = (seconds: number) => clock.advanceAndSettle(seconds * 1000);
@@ -61,7 +64,7 @@ beforeEach(() => {
   clock = new ManualClock();
   registry = new SessionRegistry();
   cluster = { epoch: THIS_BROKER, tickets: { highest: 0 }, mayBeEvicted: false };
-  [stored, failures, calls, slowStorage] = [undefined, {}, [], undefined];
+  [stored, failures, calls, logged, slowStorage] = [undefined, {}, [], [], undefined];
   const step = (name: string, failure: keyof typeof failures) => async () => {
     await slowStorage;
     if (failures[failure]) throw failures[failure];
@@ -76,7 +79,7 @@ beforeEach(() => {
   } as never);
   lifecycle = new SessionLifecycle({
     clock,
-    logger,
+    logger: { ...logger, warn: logAt('warn'), error: logAt('error') },
     cluster,
     registry,
     routing: {
@@ -266,6 +269,7 @@ describe('A CONNECT', () => {
     expect(count('discarded')).toBe(0);
     await pass(1);
     await discarded;
+    expect(logged).toEqual(['error c']);
   });
 
   it('applies a pending rewind', async () => {
@@ -279,10 +283,11 @@ describe('A CONNECT', () => {
     failures.meta = UNAVAILABLE;
     const session = newSession();
     await expect(connect(session)).rejects.toBe(UNAVAILABLE);
+    expect([session.phase, registry.size]).toEqual(['ended', 0]);
     stored = { record: session.record(), revision: 1 }; // the write was applied after all
     failures = {};
     await pass(5);
-    expect([session.phase, registry.size, stored]).toEqual(['ended', 0, undefined]);
+    expect(stored).toBeUndefined();
   });
 
   it('that fails restores the will and the expiry of a resumed session', async () => {
@@ -319,6 +324,11 @@ describe('A CONNECT', () => {
     await lifecycle.detach(link, DISCONNECT); // the old connection no longer affects the session
     expect(await lifecycle.takeOver(session, { ...RESUME, cleanStart: true })).toBeUndefined();
     expect([session.phase, stored, count('will'), count('deleted')]).toEqual(['ended', undefined, 1, 1]);
+  });
+
+  it('does not resume a new session whose first connection it takes over before CONNACK', async () => {
+    const { session } = await connect(newSession(), { hasConnack: false });
+    expect([await lifecycle.takeOver(session, RESUME), count('deleted')]).toEqual([undefined, 1]);
   });
 
   it('does not resume a clean session that it takes over', async () => {
@@ -381,6 +391,18 @@ describe('A disconnect', () => {
     expect(stored?.record.expirySeconds).toBe(5);
   });
 
+  it('logs an error if it cannot be recorded', async () => {
+    const link = await connect(newSession(), { willDelay: 0 });
+    failures.meta = UNAVAILABLE;
+    await lifecycle.detach(link, DISCONNECT);
+    expect(logged).toEqual(['error c']);
+  });
+
+  it('ends a clean session, whatever expiry interval it sets', async () => {
+    const session = await offline({ expirySeconds: 0 }, { ...DISCONNECT, sessionExpirySeconds: 50 });
+    expect([session.phase, isOver(session)]).toEqual(['ended', true]);
+  });
+
   it('starts an expiry interval of several hours', async () => {
     await expectExpiryIn(10_000, await offline({ expirySeconds: 10_000 }));
   });
@@ -437,7 +459,7 @@ describe('An expired session', () => {
     await pass(99);
     failures.meta = new MetaError('UNAVAILABLE', 'unreadable', { next: 'never' });
     await pass(1);
-    expect(session.phase).toBe('ended');
+    expect([session.phase, logged]).toEqual(['ended', ['warn c']]);
   });
 
   it('is kept until its record is deleted, and counted once', async () => {
@@ -538,7 +560,7 @@ describe('A handover', () => {
     await expect(registry.withLock('c', () => connect(session))).rejects.toBe(UNAVAILABLE);
     await handOver(session, 'unsent');
     await pass(6);
-    expect([session.phase, count('will')]).toEqual(['unconfirmed', 0]);
+    expect([session.phase, count('will'), logged[0]]).toEqual(['unconfirmed', 0, 'warn c']);
     failures = {};
     await pass(1);
     expect([count('will'), stored?.record.will, count('cursors resumed')]).toEqual([1, undefined, 1]);
@@ -550,6 +572,13 @@ describe('A rejected record write', () => {
   it('releases an offline session once, and never a connected or a newer session', async () => {
     const link = await connect(newSession());
     const { session } = link;
+    const steps: Promise<unknown>[] = []; // the lock hides the failure of a step that nobody awaits
+    const withLock = registry.withLock.bind(registry);
+    registry.withLock = (clientId, step) => {
+      const done = withLock(clientId, step);
+      steps.push(done);
+      return done;
+    };
     lifecycle.fenced(session);
     await lifecycle.detach(link, LOST);
     lifecycle.fenced(newSession());
@@ -560,7 +589,7 @@ describe('A rejected record write', () => {
       lifecycle.fenced(session);
       lifecycle.fenced(session);
     });
-    await pass(0);
+    await Promise.all(steps);
     expect(count('released, peers may not know')).toBe(1);
   });
 });
@@ -605,6 +634,10 @@ describe('A received session', () => {
     expect(await lifecycle.resolveOwner(session)).toBe('not owned');
   });
 
+  it('is claimed with one write', async () => {
+    expect([await lifecycle.resolveOwner(loaded('receive')), calls]).toEqual(['owned', ['write']]);
+  });
+
   it('is owned if its client has connected meanwhile', async () => {
     const { session } = await connect(loaded('receive'));
     expect([await lifecycle.resolveOwner(session), session.phase]).toEqual(['owned', 'connected']);
@@ -622,6 +655,13 @@ describe('At startup', () => {
   it('a standalone broker takes over a session of a former cluster', async () => {
     await lifecycle.claimAsStandalone(loaded('restored', { holder: { broker: PEER, since: 1 } }));
     expect(stored?.record.holder).toEqual({ broker: STANDALONE_EPOCH, since: 1 });
+  });
+
+  it('a clean session ends and publishes its will, whatever expiry interval is stored', async () => {
+    const session = newSession('transient');
+    lifecycle.restored(session, { ...session.record(), born: 1, epoch: 1, expirySeconds: 100, will: storedWill(50) });
+    await lifecycle.startTimers();
+    expect([session.phase, count('will')]).toEqual(['ended', 1]);
   });
 
   it('a client that was connected counts as disconnected from now', async () => {
