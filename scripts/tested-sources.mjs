@@ -7,7 +7,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const BUNDLE = join(root, 'node_modules/.cache/tested-sources/sources.cjs');
+export const BUNDLE = join(root, 'node_modules/.cache/tested-sources/sources.cjs');
 
 /** CommonJS packages that tests and sources must share one instance of, as [dependent package, name]. */
 const SHARED = [['packages/node-runtime', '@grpc/grpc-js']];
