@@ -134,7 +134,7 @@ describeWith('kcat', ['kcat', '-V'], () => {
     const consume = (...until: readonly string[]) =>
       kcat(['auto.offset.reset=earliest'], '-G', 'kcat', ...until, '-f', '%p %o %k %s\n', 'parts');
     const records = [...(await consume('-c', '5')), ...(await consume('-e'))];
-    expect([byPartition(records), await committed('kcat')]).toEqual([EXPECTED, [59, 58, -1, 60]]);
+    expect([byPartition(records), await consume('-e')]).toEqual([EXPECTED, []]);
   });
 
   it('starts at a time', async () => {

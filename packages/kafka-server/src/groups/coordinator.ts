@@ -5,6 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { offsetsIn } from './committed-offsets.js';
 import { Group, type GroupDeps } from './group.js';
+import type { GroupReport } from './group-admin.js';
 import { type GroupRequest, GroupRequests, type GroupResult } from './group-requests.js';
 import { claimGroup, countGroups, type StoredGroup } from './group-store.js';
 
@@ -64,6 +65,27 @@ export class Coordinator {
     group?.update();
     if (!group?.exists || group.membership.state !== 'Empty' || !this.#isExpired(group)) return;
     if (await group.delete()) this.#deps.logger.info({ group: stored.id }, 'an unused consumer group has expired');
+  }
+
+  /**
+   * Moves commits past the offsets in which `report` found no record of their partition. Otherwise retention would
+   * delete the committed offset of a quiet partition, and its consumer would reset its position.
+   */
+  async advanceCommits({ id, offsets }: StoredGroup, { partitions }: GroupReport): Promise<void> {
+    const { topics, streams, nodes } = this.#deps;
+    for (const { stream, partition, committedOffset: from, endOffset = 0, offsetLag = endOffset } of partitions) {
+      const topic = topics.by('name').get(stream);
+      const offset = endOffset - offsetLag;
+      if (!topic || from === undefined || offset <= from || offsetsIn(offsets, topic)?.epoch !== topic.epoch) continue;
+      if (from < (await streams.bounds(topic)).start) continue; // the client must learn that records may be deleted
+      const group = await this.#open(id);
+      const current = group && offsetsIn(group.offsets, topic);
+      const commit = current?.epoch === topic.epoch ? current.commits[partition] : undefined;
+      // Metadata may describe the records relative to its offset.
+      if (!group || !current || !nodes.isSettled || commit?.offset !== from || commit.metadata !== '') continue;
+      group.setOffsets([{ ...current, commits: current.commits.with(partition, { offset, metadata: '' }) }], 'server');
+      void group.save();
+    }
   }
 
   /** The members stay stored for the next coordinator. */

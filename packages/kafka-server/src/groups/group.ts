@@ -73,14 +73,14 @@ export class Group {
   }
 
   /** Replaces the offsets of these topics. Returns false, and changes nothing, if the result would be too large. */
-  setOffsets(changed: readonly TopicOffsets[]): boolean {
+  setOffsets(changed: readonly TopicOffsets[], by: 'client' | 'server' = 'client'): boolean {
     const offsets = [...this.offsets.filter(({ id }) => !changed.some((one) => one.id === id)), ...changed]
       .filter(({ commits }) => commits.some((commit) => commit !== null))
       .sort((one, other) => (one.id < other.id ? -1 : 1));
     const json = JSON.stringify(offsets);
     if (Buffer.byteLength(json) > OFFSETS_BYTES_MAX) return false;
     if (json !== JSON.stringify(this.offsets)) this.#draft = { ...this.#draft, offsets };
-    const usedMs = this.#deps.clock.wallTime();
+    const usedMs = by === 'client' ? this.#deps.clock.wallTime() : this.usedMs;
     if (this.exists && Math.abs(usedMs - this.usedMs) > USED_RESOLUTION_MS) this.#draft = { ...this.#draft, usedMs };
     return true;
   }

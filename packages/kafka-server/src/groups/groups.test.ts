@@ -590,6 +590,33 @@ describe('administration', () => {
     ]);
   });
 
+  const committed = async () =>
+    at(await cluster.finish(admin().list({ limit: 1 })), 0).partitions.map((one) => one.committedOffset);
+
+  test('the commit of a quiet partition follows the log, up to its first unread record', async () => {
+    const consumer = new Consumer();
+    cluster.append(deviceIn(0), 10);
+    await consumer.commit(5, 0);
+    await consumer.commit(0, 1);
+    await pass(61);
+    expect(await committed()).toEqual([5, 10]);
+    for (const partition of [0, 1, 0]) cluster.append(deviceIn(partition), 10);
+    cluster.log.start = 8;
+    await pass(61);
+    expect(await committed()).toEqual([5, 20]); // 5 stays, so that its consumer learns of the deleted records
+  });
+
+  test('a group whose commits only follow the log expires', async () => {
+    await new Consumer().commit(0, 1);
+    for (let days = 0; days < 2; days++) {
+      expect(await committed()).toEqual([undefined, days]);
+      cluster.append(deviceIn(0));
+      cluster.clock.suspend(4 * DAY_MS);
+      await pass(61);
+    }
+    expect(await cluster.finish(admin().list({ limit: 1 }))).toEqual([]);
+  });
+
   test('lists the groups with their offsets across pages', async () => {
     const ids = Array.from({ length: 34 }, (_, n) => `group${10 + n}`);
     await pair({ groupId: 'group1' }); // it has no offsets

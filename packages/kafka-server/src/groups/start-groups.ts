@@ -13,6 +13,7 @@ import { listGroups } from './group-store.js';
 
 /** The interval of expiry checks and lag measurements. */
 const SWEEP_MS = 5_000;
+const SWEEPS_BETWEEN_ADVANCES = 12;
 
 export interface RunningGroups {
   readonly handlers: readonly ApiHandler[];
@@ -27,13 +28,17 @@ export function startGroups(deps: GroupDeps): RunningGroups {
   const coordinator = new Coordinator(deps);
   const route = createGroupRouter(coordinator, deps);
   const admin = new GroupAdmin(route, deps);
+  let sweeps = 0;
   const sweep = async (): Promise<void> => {
+    const advances = ++sweeps % SWEEPS_BETWEEN_ADVANCES === 0;
     coordinator.release();
     const samples = [];
     for await (const stored of listGroups(meta)) {
       if (coordinator.isClosed || !nodes.isCoordinator(stored.id)) continue;
       await coordinator.check(stored);
-      samples.push(samplesOf(await admin.report(stored)));
+      const report = await admin.report(stored);
+      samples.push(samplesOf(report));
+      if (advances) await coordinator.advanceCommits(stored, report);
     }
     stats.groups = samples;
   };
