@@ -137,7 +137,7 @@ export class Raft {
   }
 
   /**
-   * The number of upcoming ticks that send nothing and start no election. A follower reports at most a third of the
+   * The number of upcoming ticks that send nothing and start no election. A follower reports at most half of the
    * election timeout, so that a stall of all nodes, which delivers these ticks at once, does not depose the leader.
    */
   get quietTicks(): number {

@@ -11,7 +11,7 @@ export const ACK_INTERVAL_MS = 600;
 /** Shorter than the heartbeat interval of an idle leader, so that each heartbeat causes a check. */
 const CHECK_INTERVAL_MS = 210;
 /** The number of consecutive checks without an acknowledgement after which the connection is dropped. */
-const MISSED_ACKS_MAX = 6;
+const MISSED_ACKS_MAX = 7;
 /**
  * The upper bound for the allowed number of missed acknowledgements. That number doubles whenever a dropped connection
  * is reopened at the first attempt, because the network was then merely slow.
