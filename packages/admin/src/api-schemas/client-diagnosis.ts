@@ -1,8 +1,8 @@
 // POST /why: explains why a client does not receive a message, cannot publish it, or cannot connect.
 
 import * as z from 'zod';
-import { missing, ToDo } from './common-fields.js';
-import { ApiEvent, completeSinceMs } from './events.js';
+import { completeSinceMs, missing, ToDo } from './common-fields.js';
+import { ApiEvent } from './events.js';
 
 export const WhyRequest = z.strictObject({
   client: z.string().optional().describe('The client id. If omitted, `get` checks all subscribers.'),

@@ -69,3 +69,7 @@ export const ApiError = z.object({
     .describe('For WRONG_INPUT: the invalid fields, each with a reason.'),
 });
 export type ApiError = z.infer<typeof ApiError>;
+
+export const completeSinceMs = atMs
+  .optional()
+  .describe('Events before this time may be missing, because a node started then or evicted older events.');

@@ -1,7 +1,7 @@
 // GET /events, and the event `events` of the live stream.
 
 import * as z from 'zod';
-import { atMs, missing, next, PAGE, topicFilter } from './common-fields.js';
+import { atMs, completeSinceMs, missing, next, PAGE, topicFilter } from './common-fields.js';
 
 /** The kinds that `200089a2` knows. */
 export const EarlierEventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
@@ -36,10 +36,6 @@ export const EventsQuery = z.strictObject({
   ...PAGE,
   after: z.coerce.number().optional().describe('`next` from the previous response. Returns only earlier events.'),
 });
-
-export const completeSinceMs = atMs
-  .optional()
-  .describe('Events before this time may be missing, because a node started then or evicted older events.');
 
 export const Events = z.object({
   items: z.array(ApiEvent).describe('Newest first.'),

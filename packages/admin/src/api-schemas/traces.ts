@@ -1,22 +1,17 @@
 // GET, POST and DELETE /traces, and GET /trace. They require the operate role.
 
 import * as z from 'zod';
-import { atMs, missing, next, Payload, topicFilter } from './common-fields.js';
+import { atMs, missing, next, Payload } from './common-fields.js';
 
 export const TraceOf = z.enum(['client', 'user', 'address', 'topic']);
 
 /** `POST /traces`: starts recording packets. A trace may start before its client connects. */
-export const BeginTrace = z
-  .strictObject({
-    of: TraceOf,
-    value: z.string().min(1).max(65_535).describe('A client id, a user name, an address, or a topic filter.'),
-    minutes: z.number().min(1).max(60).default(60).describe('The duration of the trace in minutes.'),
-    payloads: z.boolean().default(false).describe('Also records the first 1 KiB of each payload.'),
-  })
-  .refine(({ of, value }) => of !== 'topic' || topicFilter.safeParse(value).success, {
-    path: ['value'],
-    error: 'invalid topic filter: + must occupy an entire level, and # must be the last level',
-  });
+export const BeginTrace = z.strictObject({
+  of: TraceOf,
+  value: z.string().min(1).max(65_535).describe('A client id, a user name, an address, or a topic filter.'),
+  minutes: z.number().min(1).max(60).default(60).describe('The duration of the trace in minutes.'),
+  payloads: z.boolean().default(false).describe('Also records the first 1 KiB of each payload.'),
+});
 
 export const Trace = z.object({
   id: z.string(),

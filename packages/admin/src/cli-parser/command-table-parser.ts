@@ -47,9 +47,11 @@ export interface Program<Result> {
 /** The parsed types of a flag table. */
 export type FlagTypes<F extends Flags> = InferredOptionTypes<F>;
 
-type Args = Readonly<Record<string, PositionalOptions>>;
-type Flags = Readonly<Record<string, Options>>;
-type Given<A extends Args, F extends Flags> = ArgumentsCamelCase<InferredOptionTypes<A> & InferredOptionTypes<F>>;
+export type Args = Readonly<Record<string, PositionalOptions>>;
+export type Flags = Readonly<Record<string, Options>>;
+export type Given<A extends Args, F extends Flags> = ArgumentsCamelCase<
+  InferredOptionTypes<A> & InferredOptionTypes<F>
+>;
 
 export interface CommandOf<Result, A extends Args, F extends Flags>
   extends Pick<Command<Result>, 'typed' | 'about' | 'examples' | 'epilogue'> {

@@ -5,10 +5,9 @@ import { EXIT_CODES, type ExitCode, RuntimeError } from '@robustmq/node-runtime'
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import type { Ban } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
 import { hasCode } from '../client/admin-client.js';
-import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { readPassword } from './password-input.js';
 
@@ -25,7 +24,6 @@ export const accessCommands = (open: Open): AdminCommand[] => [
   ...banCommands(open),
 ];
 
-const flags = SERVER_FLAGS;
 const ALL = { limit: 1_000_000 };
 const ROLES = [...USER_ROLES, 'none'] as const;
 
@@ -41,12 +39,11 @@ const SCRAM = {
 function userCommands(open: Open): AdminCommand[] {
   const args = { name: { type: 'string', demandOption: true, describe: 'the user name' } } as const;
   return [
-    command({
+    serverCommand(open, {
       typed: 'users add <name>',
       about: 'add a user or change its password; prompts for the password, or reads it from standard input',
       args,
       flags: {
-        ...flags,
         'without-scram': {
           type: 'boolean',
           describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
@@ -62,8 +59,7 @@ function userCommands(open: Open): AdminCommand[] {
         { typed: 'users add ann < password.txt', does: 'read the password from the first line of a file' },
         { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
       ],
-      run: async (given) => {
-        const { client, input, result, warn } = open(given);
+      run: async (given, { client, input, result, warn }) => {
         const { setUser } = await import('../operations/users.js');
         const { name: username, role, withoutScram } = given;
         const user = { username, password: await readPassword(input), role, scram: !withoutScram };
@@ -72,18 +68,16 @@ function userCommands(open: Open): AdminCommand[] {
         return warn(output);
       },
     }),
-    command({
+    serverCommand(open, {
       typed: 'users remove <name>',
       about: 'remove a user and close its connections on all nodes',
       args,
       flags: {
-        ...flags,
         ...YES_FLAG,
         'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
       },
       examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
-      run: async (given) => {
-        const context = open(given);
+      run: async (given, context) => {
         const { deleteUser } = await import('../operations/users.js');
         const { name: username, keepConnections } = given;
         return context.client.call(deleteUser, { username, keepConnections }).then(
@@ -101,14 +95,11 @@ function userCommands(open: Open): AdminCommand[] {
 }
 
 const listUsersCommand = (open: Open): AdminCommand =>
-  command({
+  serverCommand(open, {
     typed: 'users list',
     about: 'list users',
-    args: {},
-    flags,
     examples: [{ typed: 'users list', does: 'print one name per line' }],
-    run: async (given) => {
-      const { client, result, remark } = open(given);
+    run: async (_, { client, result, remark }) => {
       const { listUsers } = await import('../operations/users.js');
       const { items } = await client.call(listUsers, ALL);
       result(
@@ -128,7 +119,7 @@ function ruleCommands(open: Open): AdminCommand[] {
     describe: 'the name of the rule set; sets are evaluated in name order',
   } as const;
   return [
-    command({
+    serverCommand(open, {
       typed: 'acl set <name> <rules..>',
       about: 'create or replace a rule set',
       args: {
@@ -140,7 +131,6 @@ function ruleCommands(open: Open): AdminCommand[] {
           describe: 'each "allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER"',
         },
       },
-      flags,
       examples: [
         { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
         {
@@ -148,8 +138,7 @@ function ruleCommands(open: Open): AdminCommand[] {
           does: 'allow all other clients to read only news/#',
         },
       ],
-      run: async (given) => {
-        const { client, result, warn } = open(given);
+      run: async (given, { client, result, warn }) => {
         const { setRuleSet } = await import('../operations/access-rules.js');
         const output = await client
           .callConfirmed(setRuleSet, { name: given.name, rules: given.rules })
@@ -158,14 +147,13 @@ function ruleCommands(open: Open): AdminCommand[] {
         return warn(output);
       },
     }),
-    command({
+    serverCommand(open, {
       typed: 'acl remove <name>',
       about: 'remove a rule set',
       args: { name },
-      flags: { ...flags, ...YES_FLAG },
+      flags: YES_FLAG,
       examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
-      run: async (given) => {
-        const context = open(given);
+      run: async (given, context) => {
         const { deleteRuleSet } = await import('../operations/access-rules.js');
         return context.client.call(deleteRuleSet, { name: given.name }).then(
           (output) => context.result(output, `rule set ${given.name} removed`) ?? context.warn(output),
@@ -178,14 +166,11 @@ function ruleCommands(open: Open): AdminCommand[] {
 }
 
 const listRulesCommand = (open: Open): AdminCommand =>
-  command({
+  serverCommand(open, {
     typed: 'acl list',
     about: 'list rules in evaluation order',
-    args: {},
-    flags,
     examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
-    run: async (given) => {
-      const { client, result, remark } = open(given);
+    run: async (_, { client, result, remark }) => {
       const { listRuleSets } = await import('../operations/access-rules.js');
       const all = (await client.call(listRuleSets, ALL)).items.flatMap((set) =>
         set.rules.map((rule) => ({ name: set.name, rule })),
@@ -199,17 +184,15 @@ const listRulesCommand = (open: Open): AdminCommand =>
   });
 
 function tryRulesCommand(open: Open): AdminCommand {
-  return command({
+  return serverCommand(open, {
     typed: 'acl try <name> [rules..]',
     about: 'dry run: show which clients `acl set` would deny or allow; without rules, show the effect of `acl remove`',
     args: {
       name: { type: 'string', demandOption: true, describe: 'same as for acl set' },
       rules: { type: 'string', array: true, describe: 'same as for acl set' },
     },
-    flags,
     examples: [{ typed: "acl try 05-secret 'deny all secret/#'", does: 'preview the rule without applying it' }],
-    run: async (given) => {
-      const { client, result, remark, warn } = open(given);
+    run: async (given, { client, result, remark, warn }) => {
       const { setRuleSet } = await import('../operations/access-rules.js');
       const { toV1TriedRules } = await import('../http-api/v1/access-control.js');
       const preview = await client.preview(setRuleSet, { name: given.name, rules: given.rules ?? [] });
@@ -233,12 +216,11 @@ function banCommands(open: Open): AdminCommand[] {
     },
   } as const;
   return [
-    command({
+    serverCommand(open, {
       typed: 'bans add <kind> <value>',
       about: 'add a ban and disconnect matching clients',
       args,
       flags: {
-        ...flags,
         for: { type: 'string', describe: 'the duration, such as 90s, 10m, 12h or 30d; permanent if omitted' },
         reason: { type: 'string', describe: 'the reason, shown in the log and in the list' },
       },
@@ -246,8 +228,7 @@ function banCommands(open: Open): AdminCommand[] {
         { typed: 'bans add client press-4 --for 12h', does: 'ban a client id for 12 hours' },
         { typed: 'bans add address 10.0.0.0/8 --reason scanner', does: 'ban a network permanently' },
       ],
-      run: async (given) => {
-        const { client, result, warn } = open(given);
+      run: async (given, { client, result, warn }) => {
         const { BAN_SECONDS_MAX, createBan } = await import('../operations/bans.js');
         const { kind, value, reason } = given;
         const durationSeconds = secondsOf(given.for, BAN_SECONDS_MAX);
@@ -256,14 +237,12 @@ function banCommands(open: Open): AdminCommand[] {
         return warn(ban);
       },
     }),
-    command({
+    serverCommand(open, {
       typed: 'bans remove <kind> <value>',
       about: 'remove a ban',
       args,
-      flags,
       examples: [{ typed: 'bans remove client press-4', does: 'allow the client to connect again' }],
-      run: async (given) => {
-        const context = open(given);
+      run: async (given, context) => {
         const { deleteBan } = await import('../operations/bans.js');
         const { kind, value } = given;
         return context.client.call(deleteBan, { kind, value }).then(
@@ -272,14 +251,11 @@ function banCommands(open: Open): AdminCommand[] {
         );
       },
     }),
-    command({
+    serverCommand(open, {
       typed: 'bans list',
       about: 'list bans',
-      args: {},
-      flags,
       examples: [{ typed: 'bans list', does: 'show each ban with its expiry and reason' }],
-      run: async (given) => {
-        const { client, result, remark } = open(given);
+      run: async (_, { client, result, remark }) => {
         const { listBans } = await import('../operations/bans.js');
         const { items } = await client.call(listBans, { includeExpired: true, limit: ALL.limit });
         result(

@@ -1,24 +1,19 @@
 // The `audit` and `reload` commands.
 
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
 import { withV1Fields } from './json-output.js';
 
 const LISTED_MAX = 200;
 
 export const auditReloadCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'audit',
     about: `show the audit log: the last ${LISTED_MAX} changes made with the dashboard, the API or a command`,
-    args: {},
     flags: {
-      ...SERVER_FLAGS,
       'without-publishes': { type: 'boolean', describe: 'omit the messages that were published without --retain' },
     },
     examples: [{ typed: 'audit', does: 'show changes to users, rules, bans and nodes, oldest first' }],
-    run: async (flags) => {
-      const { client, result, remark } = open(flags);
+    run: async (flags, { client, result, remark }) => {
       const { listAuditEntries } = await import('../operations/audit-entries.js');
       const { toV1Change } = await import('../http-api/v1/access-control.js');
       const { items } = await client.call(listAuditEntries, {
@@ -32,16 +27,11 @@ export const auditReloadCommands = (open: Open): AdminCommand[] => [
       if (items.length === 0) remark('the audit log is empty');
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'reload',
     about: 'reload the configuration, and report which changes were applied and which require a restart',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'reload', does: 'exits with 78 if a setting or a file that it names is invalid' }],
-    run: async (flags) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await import('../operations/node-lifecycle.js')).reloadConfiguration, {});
-      return result(output, output.message);
-    },
+    run: async (_, { client, report }) =>
+      report(await client.call((await import('../operations/node-lifecycle.js')).reloadConfiguration, {})),
   }),
 ];

@@ -2,8 +2,8 @@
 
 import { command } from '../cli-parser/command-table-parser.js';
 import type { Creator } from './backup-handlers.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { CONFIG_FLAGS, JSON_FLAG, SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { CONFIG_FLAGS, JSON_FLAG, YES_FLAG } from './config-flags.js';
 
 export const BACKUP_GROUP = { backup: 'create, list and verify backups' };
 
@@ -16,12 +16,10 @@ const FROM_FLAG = {
 
 export function backupCommands(creator: Creator, open: Open): AdminCommand[] {
   return [
-    command({
+    serverCommand(open, {
       typed: 'backup create',
       about: 'back up the messages, sessions, users and rules of a running cluster',
-      args: {},
       flags: {
-        ...SERVER_FLAGS,
         ...YES_FLAG,
         to: {
           type: 'string',
@@ -38,15 +36,14 @@ export function backupCommands(creator: Creator, open: Open): AdminCommand[] {
         { typed: 'backup create --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
         { typed: 'backup create --url https://node1:8080', does: 'let that node write to its backup.location' },
       ],
-      run: async (flags) => (await import('./backup-handlers.js')).createBackup(creator, flags, open(flags)),
+      run: async (flags, context) => (await import('./backup-handlers.js')).createBackup(creator, flags, context),
     }),
-    command({
+    serverCommand(open, {
       typed: 'backup list',
       about: 'list the backups in a directory or bucket, newest first',
-      args: {},
-      flags: { ...SERVER_FLAGS, ...FROM_FLAG },
+      flags: FROM_FLAG,
       examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
-      run: async (flags) => (await import('./backup-handlers.js')).showBackups(flags, open(flags)),
+      run: async (flags, context) => (await import('./backup-handlers.js')).showBackups(flags, context),
     }),
     command({
       typed: 'backup check',

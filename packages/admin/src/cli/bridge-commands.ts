@@ -1,8 +1,8 @@
 // The `bridges` commands.
 
 import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { CONFIG_FLAGS, JSON_FLAG, SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { CONFIG_FLAGS, JSON_FLAG, YES_FLAG } from './config-flags.js';
 import { asLine } from './node-commands.js';
 
 export const BRIDGE_GROUP = { bridges: 'manage bridges, which forward messages to other systems' };
@@ -16,13 +16,11 @@ const NAME_ARG = {
 const operations = () => import('../operations/bridges.js');
 
 export const bridgeCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'bridges list',
     about: 'show the state, node and lag of each bridge',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
-    run: async (flags) => (await import('./bridge-status-commands.js')).listBridges(flags, open(flags)),
+    run: async (flags, context) => (await import('./bridge-status-commands.js')).listBridges(flags, context),
   }),
   command({
     typed: 'bridges check <name>',
@@ -34,61 +32,45 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
     ],
     run: async ({ name, ...flags }) => (await import('./bridge-status-commands.js')).testBridge(name, open(flags)),
   }),
-  command({
+  serverCommand(open, {
     typed: 'bridges retry <name>',
     about: 'retry a failing bridge immediately',
     args: NAME_ARG,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
-    run: async ({ name, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await operations()).retryBridge, { name });
-      return result(output, output.message);
-    },
+    run: async ({ name }, { client, report }) => report(await client.call((await operations()).retryBridge, { name })),
   }),
-  command({
+  serverCommand(open, {
     typed: 'bridges resend <name>',
     about: 'resend the dead letters of a bridge to its target',
     args: NAME_ARG,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'bridges resend history', does: 'resend the dead letters that have not been resent yet' }],
-    run: async ({ name, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await operations()).resendDeadLetters, { name });
-      return result(output, output.message);
-    },
+    run: async ({ name }, { client, report }) =>
+      report(await client.call((await operations()).resendDeadLetters, { name })),
   }),
-  command({
+  serverCommand(open, {
     typed: 'bridges deliver <name>',
     about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
     args: { name: FORMER_NAME },
-    flags: {
-      ...SERVER_FLAGS,
-      to: { type: 'string', demandOption: true, describe: 'the bridge that delivers the queue' },
-    },
+    flags: { to: { type: 'string', demandOption: true, describe: 'the bridge that delivers the queue' } },
     examples: [
       {
         typed: 'bridges deliver cloud --to head_office',
         does: 'deliver the old queue after renaming cloud to head_office',
       },
     ],
-    run: async ({ name, to, ...flags }) => {
-      const { client, result } = open(flags);
+    run: async ({ name, to }, { client, result }) => {
       const output = await client.call((await operations()).assignBridgeQueue, { name, to });
       return result(output, output.message.replace(/\.$/, ''));
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'bridges discard <name>',
     about: 'delete the queue of a renamed or removed bridge',
     args: { name: FORMER_NAME },
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'bridges discard cloud', does: 'delete the queued messages without sending them' }],
-    run: async ({ name, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await operations()).deleteBridgeQueue, { name });
-      return result(output, asLine(output.message));
-    },
+    run: async ({ name }, { client, report }) =>
+      report(await client.call((await operations()).deleteBridgeQueue, { name }), asLine),
   }),
   command({
     typed: 'bridges import <file>',

@@ -5,10 +5,9 @@ import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { describeUnreachable, type TerminalFlags } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { command } from '../cli-parser/command-table-parser.js';
 import { hasCode } from '../client/admin-client.js';
-import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 import { balanceClients } from './rebalance-clients.js';
 
@@ -21,62 +20,50 @@ const POLL_INTERVAL_MS = 2_000;
 const operations = () => import('../operations/nodes.js');
 
 export const brokerCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'brokers list',
     about: 'list brokers with their client and session counts and unreachable peers',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'brokers list', does: 'list the brokers of the whole cluster' }],
-    run: (flags) => list(flags, open(flags)),
+    run: list,
   }),
-  command({
+  serverCommand(open, {
     typed: 'brokers drain <node>',
     about: 'move the clients of a node to its peers, and refuse new connections',
     args: NODE_ARG,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'brokers drain 2', does: 'prepare node 2 for maintenance' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const { client, result } = open(flags);
+    run: async ({ node: nodeId }, { client, result }) => {
       const output = await client.call((await operations()).drainNode, { nodeId });
       return result(output, `${asLine(output.message)}. \`brokers list\` shows the remaining clients`);
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'brokers serve <node>',
     about: 'let a drained node accept clients again',
     args: NODE_ARG,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'brokers serve 2', does: 'accept new connections; `brokers balance` moves existing clients' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await operations()).resumeNode, { nodeId });
-      return result(output, asLine(output.message));
-    },
+    run: async ({ node: nodeId }, { client, report }) =>
+      report(await client.call((await operations()).resumeNode, { nodeId }), asLine),
   }),
-  command({
+  serverCommand(open, {
     typed: 'brokers balance',
     about: 'disconnect clients from nodes above the average until the distribution is even',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'brokers balance', does: 'rebalance after a node has joined or restarted' }],
-    run: (flags) => balance(open(flags)),
+    run: (_, context) => balance(context),
   }),
-  command({
+  serverCommand(open, {
     typed: 'brokers remove <node>',
     about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
     args: NODE_ARG,
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
-    run: ({ node, ...flags }) => remove(node, open(flags)),
+    run: ({ node }, context) => remove(node, context),
   }),
-  command({
+  serverCommand(open, {
     typed: 'brokers forget <node>',
     about: 'stop reporting an unreachable node that will not return',
     args: NODE_ARG,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'brokers forget 3', does: 'forget node 3; it is listed again if it restarts' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const { client, result, print } = open(flags);
+    run: async ({ node: nodeId }, { client, result, print }) => {
       const { forgetNode } = await operations();
       const output = await onceOffline(nodeId, () => client.call(forgetNode, { nodeId }), { print });
       return result(output, asLine(output.message));

@@ -4,12 +4,11 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
 import type { Client, ClientSummary } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
 import { hasCode } from '../client/admin-client.js';
 import type { Reports } from '../http-api/node-reports.js';
 import { KICK_MS } from '../operations/temporary-kick-ban.js';
-import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { eventLine } from './text-output.js';
 
@@ -18,35 +17,31 @@ export const CLIENT_GROUP = { clients: 'list, inspect, disconnect and rewind cli
 const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
 
 export const clientCommands = (open: Open, zoneProblem: string | undefined): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'clients list',
     about: 'list the connected clients of all nodes',
-    args: {},
     flags: {
-      ...SERVER_FLAGS,
       matching: { type: 'string', describe: 'only clients whose client id, user name or address contains this text' },
     },
     examples: [{ typed: 'clients list --matching press', does: 'list the clients that match "press"' }],
-    run: async (flags) => listClients(flags, open(flags)),
+    run: listClients,
   }),
-  command({
+  serverCommand(open, {
     typed: 'clients kick <client>',
     about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
     args,
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [
       { typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' },
     ],
-    run: async (flags) => kick(flags.client, open(flags)),
+    run: async (flags, context) => kick(flags.client, context),
   }),
-  command({
+  serverCommand(open, {
     typed: 'clients show <client>',
     about: 'show the subscriptions, queued messages and events of a client',
     args,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'clients show press-4', does: 'show a client, connected or offline' }],
-    run: async ({ client: clientId, ...flags }) => {
-      const { client, result, warn } = open(flags);
+    run: async ({ client: clientId }, { client, result, warn }) => {
       const { getClient } = await import('../operations/clients.js');
       const { toV1Client } = await import('../http-api/v1/clients.js');
       const found = await client.call(getClient, { clientId });
@@ -55,28 +50,24 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
       warn(found);
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'clients forget <client>',
     about: 'delete the session of a client, with its subscriptions and queued messages',
     args,
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'clients forget press-4', does: 'delete the session of a decommissioned device' }],
-    run: async ({ client: clientId, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await import('../operations/clients.js')).deleteSession, { clientId });
-      result(output, output.message);
-    },
+    run: async ({ client: clientId }, { client, report }) =>
+      report(await client.call((await import('../operations/clients.js')).deleteSession, { clientId })),
   }),
   rewindCommand(open, zoneProblem),
 ];
 
 const rewindCommand = (open: Open, zoneProblem: string | undefined): AdminCommand =>
-  command({
+  serverCommand(open, {
     typed: 'clients rewind <client>',
     about: 'deliver past messages of streams to a client again',
     args,
     flags: {
-      ...SERVER_FLAGS,
       from: {
         type: 'string',
         demandOption: true,
@@ -89,9 +80,8 @@ const rewindCommand = (open: Open, zoneProblem: string | undefined): AdminComman
       { typed: 'clients rewind billing --from 14:00 --dry-run', does: 'show what it would receive' },
       { typed: 'clients rewind billing --from 14:00', does: 'deliver the messages since 14:00 again' },
     ],
-    run: async (flags) => {
+    run: async (flags, { client, print, result }) => {
       const { client: clientId, stream, dryRun } = flags;
-      const { client, print, result } = open(flags);
       const { rewindSession } = await import('../operations/rewind.js');
       const { toV1Rewind } = await import('../http-api/v1/clients.js');
       // Resolve the time here, because the server may be in another time zone.

@@ -15,9 +15,10 @@ import {
 import { readRunningServer, type Terminal, type TerminalFlags, unlessInterrupted, withMetadata } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { Command } from '../cli-parser/command-table-parser.js';
+import type { Result } from '../api-schemas/v2/index.js';
+import type { Args, Command, Flags, Given } from '../cli-parser/command-table-parser.js';
 import { AdminClient } from '../client/admin-client.js';
-import type { ConfigFlags, RemoteFlags } from './config-flags.js';
+import { type ConfigFlags, type RemoteFlags, SERVER_FLAGS } from './config-flags.js';
 
 export interface CommandContext extends Terminal {
   readonly client: AdminClient;
@@ -25,6 +26,8 @@ export interface CommandContext extends Terminal {
   readonly userName: string;
   /** Prints warnings, and the nodes that did not respond. */
   readonly warn: (output: Warnings) => undefined;
+  /** Prints the message of a change, as `format` words it, and its warnings. */
+  readonly report: (output: Result, format?: (message: string) => string) => undefined;
   /** Loads the configuration. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
   readonly load: () => LoadedConfig;
   /** Audits a change that the command made to the files of a node. `what` is a sentence without a subject. */
@@ -37,6 +40,28 @@ export type Open = (flags: ConfigFlags & RemoteFlags & TerminalFlags) => Command
 /** The exit code is 0 unless the command returns another. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without a return statement returns void
 export type AdminCommand = Command<Promise<ExitCode | undefined | void>>;
+
+interface ServerCommand<A extends Args, F extends Flags> extends Pick<AdminCommand, 'typed' | 'about' | 'examples'> {
+  readonly args?: A;
+  /** In addition to SERVER_FLAGS. */
+  readonly flags?: F;
+  readonly run: (given: Given<A, F & typeof SERVER_FLAGS>, context: CommandContext) => ReturnType<AdminCommand['run']>;
+}
+
+/** Defines a command that runs operations, on the local node or on another machine. */
+export function serverCommand<A extends Args = Record<never, never>, F extends Flags = Record<never, never>>(
+  open: Open,
+  { typed, about, args, flags, examples, run }: ServerCommand<A, F>,
+): AdminCommand {
+  return {
+    typed,
+    about,
+    args: args ?? {},
+    flags: { ...SERVER_FLAGS, ...flags },
+    examples,
+    run: async (given) => run(given as Parameters<typeof run>[0], open(given)), // yargs parses what is declared
+  };
+}
 
 interface Warnings {
   readonly warnings?: readonly string[] | undefined;
@@ -69,14 +94,16 @@ export function commandContext(flags: ConfigFlags & RemoteFlags, parts: ContextP
     const { localTransport } = await import('../client/local-transport.js');
     return localTransport({ loaded: load(), program, caller: { name: user.who, role: 'admin', address: user.from } });
   };
+  const warn: CommandContext['warn'] = ({ warnings = [], unreachableNodes = [] }) => {
+    for (const warning of warnings) terminal.remark(`warning: ${warning}`);
+    for (const { nodeId, reason } of unreachableNodes) terminal.remark(`node ${nodeId} did not respond: ${reason}`);
+  };
   return {
     ...terminal,
     client: new AdminClient(connect, terminal),
     userName: user.who,
-    warn: ({ warnings = [], unreachableNodes = [] }) => {
-      for (const warning of warnings) terminal.remark(`warning: ${warning}`);
-      for (const { nodeId, reason } of unreachableNodes) terminal.remark(`node ${nodeId} did not respond: ${reason}`);
-    },
+    warn,
+    report: (output, format) => terminal.result(output, format?.(output.message) ?? output.message) ?? warn(output),
     load,
     auditOffline: offlineAuditor(user, terminal.remark),
   };

@@ -1,21 +1,17 @@
 // The `losses` commands.
 
 import type { DataLoss } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 
 export const LOSS_GROUP = { losses: 'list and confirm data losses that the broker has detected' };
 
 export const lossCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'losses list',
     about: 'list unconfirmed losses',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'losses list', does: 'show lost messages and sessions' }],
-    run: async (flags) => {
-      const { client, result } = open(flags);
+    run: async (_, { client, result }) => {
       const { listLosses } = await import('../operations/data-losses.js');
       const { items } = await client.call(listLosses, { limit: 1_000_000 });
       return result(
@@ -24,14 +20,12 @@ export const lossCommands = (open: Open): AdminCommand[] => [
       );
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'losses confirm',
     about: 'confirm all losses, which clears the health warning and the metric',
-    args: {},
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'losses confirm', does: 'confirm after reviewing the list' }],
-    run: async (flags) => {
-      const { client, result } = open(flags);
+    run: async (_, { client, result }) => {
       const output = await client.call((await import('../operations/data-losses.js')).confirmLosses, {});
       const lines = output.confirmed.map(({ message }) => `confirmed: ${message}`);
       return result(output, lines.length === 0 ? 'no losses to confirm' : lines);

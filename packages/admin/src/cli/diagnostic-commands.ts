@@ -1,9 +1,8 @@
 // The `why`, `publish` and `events` commands. They print the same explanations as the dashboard.
 
 import type { Diagnosis } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { eventLine, timeOf } from './text-output.js';
 
@@ -11,7 +10,7 @@ const EVENTS_MAX = 100;
 
 export function diagnosticCommands(open: Open): AdminCommand[] {
   return [
-    command({
+    serverCommand(open, {
       typed: 'why <client> <does> [topic]',
       about: 'explain why a client cannot connect, publish, subscribe or receive a message',
       args: {
@@ -23,13 +22,11 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
         },
         topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
       },
-      flags: SERVER_FLAGS,
       examples: [
         { typed: 'why app-9 get garden/valve', does: 'show why app-9 does not receive these messages' },
         { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
       ],
-      run: async ({ client: clientId, does, topic, ...flags }) => {
-        const { client, result, warn } = open(flags);
+      run: async ({ client: clientId, does, topic }, { client, result, warn }) => {
         const { getDiagnosis } = await import('../operations/diagnosis.js');
         const { toV1Why } = await import('../http-api/v1/clients.js');
         const diagnosis = await client.call(getDiagnosis, {
@@ -42,14 +39,12 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
       },
     }),
     publishCommand(open),
-    command({
+    serverCommand(open, {
       typed: 'events [client]',
       about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
       args: { client: { type: 'string', describe: 'only events of this client id' } },
-      flags: SERVER_FLAGS,
       examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
-      run: async ({ client: clientId, ...flags }) => {
-        const { client, result, remark, warn } = open(flags);
+      run: async ({ client: clientId }, { client, result, remark, warn }) => {
         const { listEvents } = await import('../operations/events.js');
         const { toV1Event } = await import('../http-api/v1/events.js');
         const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
@@ -67,7 +62,7 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
 }
 
 const publishCommand = (open: Open): AdminCommand =>
-  command({
+  serverCommand(open, {
     typed: 'publish <topic> [text]',
     about: 'publish a message, and report for each subscriber whether it was delivered, queued or dropped',
     args: {
@@ -75,7 +70,6 @@ const publishCommand = (open: Open): AdminCommand =>
       text: { type: 'string', describe: 'the payload; empty if omitted' },
     },
     flags: {
-      ...SERVER_FLAGS,
       ...YES_FLAG,
       qos: { choices: [0, 1, 2] as const, default: 1 as const, describe: 'the QoS level' },
       retain: {
@@ -84,8 +78,7 @@ const publishCommand = (open: Open): AdminCommand =>
       },
     },
     examples: [{ typed: "publish hello/world 'it works'", does: 'publish to all subscribers' }],
-    run: async ({ topic, text: payload, qos, retain, ...flags }) => {
-      const { client, result, warn } = open(flags);
+    run: async ({ topic, text: payload, qos, retain }, { client, result, warn }) => {
       const { publish } = await import('../operations/publish.js');
       const { toV1Published } = await import('../http-api/v1/topics.js');
       const input = { topic, payload, qos, retain };

@@ -2,9 +2,8 @@
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { JournalNode } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 
 export const JOURNAL_GROUP = { journal: 'manage the journal nodes of a running cluster' };
@@ -12,55 +11,45 @@ export const JOURNAL_GROUP = { journal: 'manage the journal nodes of a running c
 const operations = () => import('../operations/journal.js');
 
 export const journalCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'journal nodes',
     about: 'list journal nodes with their segment and shard counts',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'journal nodes', does: 'show the progress of a drain' }],
-    run: async (flags) => {
-      const { client, result } = open(flags);
+    run: async (_, { client, result }) => {
       const { items } = await client.call((await operations()).listJournalNodes, { limit: 1000 });
       return result(items.map(withAliases), items.map(describeNode));
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'journal drain <node>',
     about: 'move all data off a node, to decommission it; exit code 1 if the data cannot move yet',
     args: NODE_ARG,
     flags: {
-      ...SERVER_FLAGS,
       'allow-pending': { type: 'boolean', describe: 'exit with 0 even if the nodes that take the data join later' },
     },
     examples: [{ typed: 'journal drain 2', does: 'replicate the data of node 2 to the other nodes' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const { client, result } = open(flags);
+    run: async ({ node: nodeId, ...flags }, { client, report }) => {
       const output = await client.call((await operations()).drainJournalNode, { nodeId });
-      result(output, asLine(output.message));
+      report(output, asLine);
       const isExpected = output.blockedBy === 'noOtherNode' && flags.allowPending;
       return output.blockedBy === undefined || isExpected ? EXIT_CODES.ok : EXIT_CODES.runtime;
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'journal serve <node>',
     about: 'return a drained node to service',
     args: NODE_ARG,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'journal serve 2', does: 'cancel the drain of node 2' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await operations()).resumeJournalNode, { nodeId });
-      return result(output, asLine(output.message));
-    },
+    run: async ({ node: nodeId }, { client, report }) =>
+      report(await client.call((await operations()).resumeJournalNode, { nodeId }), asLine),
   }),
-  command({
+  serverCommand(open, {
     typed: 'journal forget <node>',
     about: 'remove a stopped, fully drained node from the list',
     args: NODE_ARG,
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'journal forget 2', does: 'forget node 2 after draining and stopping it' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const { client, result, print } = open(flags);
+    run: async ({ node: nodeId }, { client, result, print }) => {
       const { removeJournalNode } = await operations();
       const output = await onceOffline(nodeId, () => client.call(removeJournalNode, { nodeId }), { print });
       return result(output, [output.message, ...(output.warnings ?? [])].map(asLine));

@@ -4,10 +4,8 @@ import { interrupted, NOTHING_CHANGED, unlessInterrupted } from '@robustmq/roles
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { Trace, TraceEntry } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
 import { hasCode } from '../client/admin-client.js';
-import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { SERVER_FLAGS } from './config-flags.js';
+import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
 import { withV1Fields } from './json-output.js';
 import { payloadText, timeOf } from './text-output.js';
 
@@ -18,36 +16,29 @@ const COUNT_MS = 3_000;
 
 export function watchCommands(open: Open): AdminCommand[] {
   return [
-    command({
+    serverCommand(open, {
       typed: 'subscribe <filter>',
       about: 'print the messages published to a topic filter on any node, until Ctrl-C',
       args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-      flags: {
-        ...SERVER_FLAGS,
-        count: { type: 'number', describe: 'exit after this many messages' },
-      },
+      flags: { count: { type: 'number', describe: 'exit after this many messages' } },
       examples: [
         { typed: "subscribe 'hello/#'", does: 'subscribe, then run `publish hello/world hi` in another terminal' },
       ],
-      run: async (flags) => subscribe(flags, open(flags)),
+      run: subscribe,
     }),
-    command({
+    serverCommand(open, {
       typed: 'topics [filter]',
       about: `print the busiest topics, sampled for ${COUNT_MS / 1000} seconds`,
       args: { filter: { type: 'string', describe: 'a topic filter or search words' } },
-      flags: {
-        ...SERVER_FLAGS,
-        limit: { type: 'number', default: 20, describe: 'the maximum number of topics' },
-      },
+      flags: { limit: { type: 'number', default: 20, describe: 'the maximum number of topics' } },
       examples: [{ typed: "topics 'garden/#'", does: 'show the message rate and last value of each topic' }],
-      run: async (flags) => listTopics(flags, open(flags)),
+      run: listTopics,
     }),
-    command({
+    serverCommand(open, {
       typed: 'trace <value>',
       about: 'print the packets and deliveries of a client or topic, until Ctrl-C',
       args: { value: { type: 'string', demandOption: true, describe: 'a client id, or a filter with a wildcard' } },
       flags: {
-        ...SERVER_FLAGS,
         of: {
           choices: ['client', 'user', 'address', 'topic'] as const,
           describe: 'the kind of <value>, if it is neither a client id nor a filter',
@@ -58,7 +49,7 @@ export function watchCommands(open: Open): AdminCommand[] {
         { typed: 'trace press-4', does: 'trace a client, even before it connects' },
         { typed: "trace 'garden/#'", does: 'trace the publishes and deliveries on these topics' },
       ],
-      run: async (flags) => trace(flags, open(flags)),
+      run: trace,
     }),
   ];
 }

@@ -2,9 +2,8 @@
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { Member } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { asLine, NODE_ARG } from './node-commands.js';
 import { columns } from './text-output.js';
 
@@ -18,14 +17,11 @@ const ADDRESS_ARGS = {
 const operations = () => import('../operations/members.js');
 
 export const memberCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'members list',
     about: 'list the metadata members with the leader, the quorum and their lag; exit code 0 if there is a quorum',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'members list', does: 'also works while the quorum is lost' }],
-    run: async (flags) => {
-      const { client, result } = open(flags);
+    run: async (_, { client, result }) => {
       const output = await client.call((await operations()).listMembers, { limit: 1000 });
       const table = columns([['NODE', 'ADDRESS', 'ROLE', 'LAG', 'STATUS'], ...output.items.map(cellsOf)]);
       result(output, [...(output.items.length > 0 ? table : []), output.message]);
@@ -33,57 +29,45 @@ export const memberCommands = (open: Open): AdminCommand[] => [
       return output.quorum.available ? EXIT_CODES.ok : EXIT_CODES.unavailable;
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'members add <node> <address>',
     about: 'add a learner, which becomes a voter once it runs with meta.join and has caught up',
     args: ADDRESS_ARGS,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'members add 4 node4.example.net:1228', does: 'add node 4, and print its settings' }],
-    run: async ({ node: nodeId, address, ...flags }) => {
-      const context = open(flags);
-      return report(context, await context.client.call((await operations()).addMember, { nodeId, address }));
-    },
+    run: async ({ node: nodeId, address }, { client, report }) =>
+      report(await client.call((await operations()).addMember, { nodeId, address }), asLine),
   }),
-  command({
+  serverCommand(open, {
     typed: 'members update <node> <address>',
     about: 'change the address of a member',
     args: ADDRESS_ARGS,
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'members update 3 10.0.0.13:1228', does: 'move the stopped node 3' }],
-    run: async ({ node: nodeId, address, ...flags }) => {
-      const context = open(flags);
-      return report(context, await context.client.call((await operations()).updateMember, { nodeId, address }));
-    },
+    run: async ({ node: nodeId, address }, { client, report }) =>
+      report(await client.call((await operations()).updateMember, { nodeId, address }), asLine),
   }),
-  command({
+  serverCommand(open, {
     typed: 'members remove <node>',
     about: 'remove a member for good, which also stops its process',
     args: NODE_ARG,
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'members remove 3', does: 'remove node 3, unless that would lose the quorum' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const context = open(flags);
-      return report(context, await context.client.call((await operations()).removeMember, { nodeId }));
-    },
+    run: async ({ node: nodeId }, { client, report }) =>
+      report(await client.call((await operations()).removeMember, { nodeId }), asLine),
   }),
-  command({
+  serverCommand(open, {
     typed: 'members transfer-leadership [node]',
     about: 'make another voter the leader',
     args: { node: { type: 'number', describe: 'the new leader; by default, the healthy voter with the least lag' } },
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'members transfer-leadership 2', does: 'make node 2 the leader' }],
-    run: async ({ node: nodeId, ...flags }) => {
-      const context = open(flags);
-      return report(context, await context.client.call((await operations()).transferLeadership, { nodeId }));
-    },
+    run: async ({ node: nodeId }, { client, report }) =>
+      report(await client.call((await operations()).transferLeadership, { nodeId }), asLine),
   }),
-  command({
+  serverCommand(open, {
     typed: 'meta snapshot',
     about: 'save the metadata of a running cluster to a file; unlike a backup, it has no messages',
-    args: {},
-    flags: { ...SERVER_FLAGS, ...YES_FLAG, to: { type: 'string', demandOption: true, describe: 'the file to write' } },
+    flags: { ...YES_FLAG, to: { type: 'string', demandOption: true, describe: 'the file to write' } },
     examples: [{ typed: 'meta snapshot --to metadata.snapshot', does: 'save a file for `restore --from`' }],
-    run: async (flags) => (await import('./save-snapshot.js')).saveSnapshot(flags.to, open(flags)),
+    run: async (flags, context) => (await import('./save-snapshot.js')).saveSnapshot(flags.to, context),
   }),
 ];
 
@@ -94,8 +78,3 @@ const cellsOf = ({ nodeId, address, role, status, raftLogLagEntries, error }: Me
   String(raftLogLagEntries ?? '-'),
   error === undefined ? status : `${status}: ${error}`,
 ];
-
-function report({ result, warn }: CommandContext, output: { message: string; warnings?: string[] | undefined }) {
-  result(output, asLine(output.message));
-  return warn(output);
-}

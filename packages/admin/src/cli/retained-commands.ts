@@ -1,22 +1,19 @@
 // The `retained` commands.
 
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { payloadText } from './text-output.js';
 
 export const RETAINED_GROUP = { retained: 'list or remove retained messages' };
 
 export const retainedCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'retained list [filter]',
     about: 'list up to 1,000 retained messages, sorted by topic',
     args: { filter: { type: 'string', describe: "a topic filter, such as 'garden/#'" } },
-    flags: SERVER_FLAGS,
     examples: [{ typed: "retained list 'garden/#'", does: 'print the topic and payload of each message' }],
-    run: async ({ filter: topicFilter = '#', ...flags }) => {
-      const { client, result, remark } = open(flags);
+    run: async ({ filter: topicFilter = '#' }, { client, result, remark }) => {
       const { listRetainedMessages } = await import('../operations/retained-messages.js');
       const { toV1Retained } = await import('../http-api/v1/retained.js');
       const { items, total } = await client.call(listRetainedMessages, { topicFilter, limit: 1000 });
@@ -26,16 +23,15 @@ export const retainedCommands = (open: Open): AdminCommand[] => [
       if (total === 0) remark(`no retained messages match ${topicFilter}`);
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'retained remove <filter>',
     about: 'remove the matching retained messages; without a terminal, --yes or --confirm, only count them',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic filter, such as 'garden/#'" } },
-    flags: { ...SERVER_FLAGS, ...YES_FLAG, confirm: { type: 'number', describe: 'the expected number of messages' } },
+    flags: { ...YES_FLAG, confirm: { type: 'number', describe: 'the expected number of messages' } },
     examples: [
       { typed: "retained remove 'old/#' --confirm 412", does: 'remove the messages only if exactly 412 match' },
     ],
-    run: async ({ filter: topicFilter, confirm: expected, ...flags }) => {
-      const { client, result, asks, confirm } = open(flags);
+    run: async ({ filter: topicFilter, confirm: expected, ...flags }, { client, result, asks, confirm }) => {
       const { deleteRetainedMessages } = await import('../operations/retained-messages.js');
       let expectedCount = expected;
       if (expectedCount === undefined && !flags.yes) {

@@ -2,23 +2,19 @@
 
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { SilentTopics } from '../api-schemas/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
 import { plural } from '../peer-queries/status-descriptions.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 
 export const SILENT_GROUP = { silent: 'list, forget or resume topics that are no longer published' };
 
 export const silentCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'silent list',
     about: 'list up to 1,000 silent topics, grouped by client',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'silent', does: 'show which topics have stopped, and for how long' }],
-    run: async (flags) => {
-      const { client, result, warn } = open(flags);
+    run: async (_, { client, result, warn }) => {
       const { listSilentTopics } = await import('../operations/watched-topics.js');
       const { toV1SilentTopics } = await import('../http-api/v1/silent-topics.js');
       const list = await client.call(listSilentTopics, { limit: 1000 });
@@ -27,30 +23,25 @@ export const silentCommands = (open: Open): AdminCommand[] => [
       warn(list);
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'silent forget <filter>',
     about: 'clear the alarms of topics, and stop watching those without a configured limit',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: "silent forget 'cellar/freezer/#'", does: 'stop reporting a device that was removed' }],
-    run: async ({ filter, ...flags }) => {
-      const { client, result } = open(flags);
+    run: async ({ filter }, { client, report }) => {
       const { forgetWatchedTopics } = await import('../operations/watched-topics.js');
-      const output = await client.call(forgetWatchedTopics, { topicFilter: filter });
-      result(output, output.message);
+      return report(await client.call(forgetWatchedTopics, { topicFilter: filter }));
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'silent resume <filter>',
     about: 'watch forgotten topics again',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-    flags: SERVER_FLAGS,
     examples: [{ typed: "silent resume 'cellar/freezer/#'", does: 'undo silent forget' }],
-    run: async ({ filter, ...flags }) => {
-      const { client, result } = open(flags);
+    run: async ({ filter }, { client, report }) => {
       const { resumeWatchedTopics } = await import('../operations/watched-topics.js');
-      const output = await client.call(resumeWatchedTopics, { topicFilter: filter });
-      result(output, output.message);
+      return report(await client.call(resumeWatchedTopics, { topicFilter: filter }));
     },
   }),
 ];

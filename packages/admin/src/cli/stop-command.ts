@@ -16,7 +16,6 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
 import { hasCode } from '../client/admin-client.js';
-import { stoppedNode } from '../operations/audit-messages.js';
 import type { CommandContext } from './command-context.js';
 import { identityOf } from './node-id-from-directory.js';
 
@@ -66,7 +65,7 @@ async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContex
     const nodeId = identityOf(dataPath)?.node_id ?? config.node_id;
     if (!isStopping && !stop.aborted) {
       process.kill(pid, 0); // throws without the permission
-      await auditOffline({ ...config, data_path: dataPath }, stoppedNode(nodeId));
+      await auditOffline({ ...config, data_path: dataPath }, `stopped node ${nodeId}`);
     }
     // A second signal would end the graceful shutdown, so check again.
     const current = await readRunningServer(dataPath);

@@ -4,9 +4,8 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import type { ApiToken } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { YES_FLAG } from './config-flags.js';
 import { asLine } from './node-commands.js';
 import { columns } from './text-output.js';
 
@@ -18,12 +17,11 @@ const LIFETIME_MS_MAX = 100 * 365 * 86_400_000;
 const operations = () => import('../operations/tokens.js');
 
 export const tokenCommands = (open: Open): AdminCommand[] => [
-  command({
+  serverCommand(open, {
     typed: 'tokens create <name>',
     about: 'create an API token, and print its secret once',
     args: NAME_ARG,
     flags: {
-      ...SERVER_FLAGS,
       role: {
         type: 'string',
         choices: ['view', 'read', 'operate', 'admin'] as const,
@@ -36,39 +34,32 @@ export const tokenCommands = (open: Open): AdminCommand[] => [
       },
     },
     examples: [{ typed: 'tokens create deploy --role admin --expires 90d', does: 'print a token for 90 days' }],
-    run: async ({ name, role, expires, ...flags }) => {
-      const { client, result, remark } = open(flags);
+    run: async ({ name, role, expires }, { client, result, remark }) => {
       const expiresAt = expires === undefined ? undefined : expiryOf(expires);
       const output = await client.call((await operations()).createToken, { name, role, expiresAt });
       result(output, output.token);
       remark('store this token now: it cannot be shown again');
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'tokens list',
     about: 'list the API tokens, without their secrets',
-    args: {},
-    flags: SERVER_FLAGS,
     examples: [{ typed: 'tokens list', does: 'show the role and the expiry of each token' }],
-    run: async (flags) => {
-      const { client, result, remark } = open(flags);
+    run: async (_, { client, result, remark }) => {
       const output = await client.call((await operations()).listTokens, { limit: 1000 });
       const rows = output.items.map(cellsOf);
       result(output, rows.length === 0 ? [] : columns([['NAME', 'ROLE', 'EXPIRES', 'CREATED', 'BY'], ...rows]));
       if (rows.length === 0) remark('no tokens');
     },
   }),
-  command({
+  serverCommand(open, {
     typed: 'tokens revoke <name>',
     about: 'revoke an API token on all nodes',
     args: NAME_ARG,
-    flags: { ...SERVER_FLAGS, ...YES_FLAG },
+    flags: YES_FLAG,
     examples: [{ typed: 'tokens revoke deploy', does: 'also closes its event streams' }],
-    run: async ({ name, ...flags }) => {
-      const { client, result } = open(flags);
-      const output = await client.call((await operations()).revokeToken, { id: name });
-      return result(output, asLine(output.message));
-    },
+    run: async ({ name }, { client, report }) =>
+      report(await client.call((await operations()).revokeToken, { id: name }), asLine),
   }),
 ];
 

@@ -29,7 +29,7 @@ export type CommandResponse = { readonly output: object } | { readonly problem: 
 /** Errors of the handler: USAGE if the command should run the operation itself, or only a later version has it. */
 export function commandHandler(node: Node, cluster: ClusterQueries): (given: unknown) => Promise<CommandResponse> {
   const services = nodeServices(node, cluster);
-  const reports = nodeReports(node, cluster);
+  const reports = nodeReports(node, async () => cluster);
   return async (given) => {
     const request = CommandRequest.parse(given);
     if ('ping' in request) return { output: {} };

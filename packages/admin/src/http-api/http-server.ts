@@ -1,4 +1,11 @@
-import { bindFlag, formatAddress, loadHttpTls, RuntimeError, startHttpServer } from '@robustmq/node-runtime';
+import {
+  bindFlag,
+  formatAddress,
+  type HttpHandler,
+  loadHttpTls,
+  RuntimeError,
+  startHttpServer,
+} from '@robustmq/node-runtime';
 import {
   addressesOf,
   ClusterNodes,
@@ -14,26 +21,37 @@ import {
 } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { History } from '../peer-queries/metrics-history.js';
-import { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
-import { createQueryHandler } from '../peer-queries/peer-query-handlers.js';
-import { commandHandler } from './command-requests.js';
-import { serveDashboard } from './dashboard.js';
+import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import { loginUrl, newCode } from './login-sessions.js';
 import { nodeReports } from './node-reports.js';
 import { protectedRoutes } from './protected-routes.js';
 
+/** Defers loading code that only requests need, because constructing its schemas would delay every start. */
+function onFirstUse<Value>(load: () => Promise<Value>): () => Promise<Value> {
+  let loaded: Promise<Value> | undefined;
+  return () => {
+    loaded ??= load();
+    return loaded;
+  };
+}
+
 /** Returns the handler of the queries that other nodes and commands send to this node. */
 export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
   const { app, clock, config, facts, health } = node;
-  const history = new History(node);
-  const answer = createQueryHandler({ app, clock, config, facts, health, history, summary: () => summaryOf(node) });
-  const runCommand = commandHandler(node, clusterOf(node));
-  return (query, input) => (query === 'command' ? runCommand(input) : answer(query, input));
+  const queried = { app, clock, config, facts, health, history: new History(node), summary: () => summaryOf(node) };
+  const queries = onFirstUse(async () =>
+    (await import('../peer-queries/peer-query-handlers.js')).createQueryHandler(queried),
+  );
+  const commands = onFirstUse(async () =>
+    (await import('./command-requests.js')).commandHandler(node, await clusterOf(node)),
+  );
+  return async (query, input) => (query === 'command' ? (await commands())(input) : (await queries())(query, input));
 }
 
-function clusterOf(node: Node): ClusterQueries {
+async function clusterOf(node: Node): Promise<ClusterQueries> {
+  const fanOut = await import('../peer-queries/peer-query-fan-out.js');
   const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
-  return new ClusterQueries(node.clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
+  return new fanOut.ClusterQueries(node.clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
 }
 
 /**
@@ -47,8 +65,9 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     await writeServerFile(node, addressesOf(node));
     return undefined;
   }
-  const cluster = clusterOf(node);
-  const dashboard = serveDashboard(node, cluster);
+  const cluster = onFirstUse(() => clusterOf(node));
+  const dashboard = onFirstUse(async () => (await import('./dashboard.js')).serveDashboard(node, await cluster()));
+  const others: HttpHandler = async (request, response) => (await dashboard()).handler(request, response);
   const token = await writeAdminToken(config.data_path).catch((error: unknown) => {
     log.debug(`admin.token was not written: ${errorMessage(error)}`);
     return undefined;
@@ -59,8 +78,8 @@ export async function startHttp(node: Node): Promise<AsyncDisposable | undefined
     health,
     metrics,
     ...nodeReports(node, cluster),
-    others: dashboard.handler,
-    refuses: protectedRoutes({ config, token, identify: dashboard.identify }),
+    others,
+    refuses: protectedRoutes({ config, token, identify: async (request) => (await dashboard()).identify(request) }),
   };
   const tls = await loadHttpTls(config.http.tls);
   const http = await startHttpServer({ bind, tls }, deps).catch(async (error: unknown) => {

@@ -9,7 +9,7 @@ import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
-import { Role } from '../api-schemas/index.js';
+import { Role } from '../api-schemas/common-fields.js';
 import { ApiTokenStore, isExpired } from '../operations/api-token-store.js';
 import { OperationError, unavailable } from '../operations/operation-error.js';
 

@@ -3,10 +3,10 @@
 import { addressesOf, clientCount, describeClients, describeStorage, hasDashboard, type Node } from '@robustmq/roles';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 
-export const nodeReports = (node: Node, cluster: ClusterQueries) => ({
+export const nodeReports = (node: Node, cluster: () => Promise<ClusterQueries>) => ({
   status: () => statusOf(node),
-  clients: (matching: string) => connectedClients(cluster, matching),
-  brokers: () => brokersOf(node, cluster),
+  clients: async (matching: string) => connectedClients(await cluster(), matching),
+  brokers: async () => brokersOf(node, await cluster()),
 });
 
 export interface Reports {

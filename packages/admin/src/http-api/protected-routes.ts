@@ -4,7 +4,6 @@ import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Config, HttpHandler } from '@robustmq/node-runtime';
 import { asOperationError, OperationError } from '../operations/operation-error.js';
-import { errorResponse } from './api-server.js';
 import type { Identity } from './login-sessions.js';
 import { toV1Error } from './v1/errors.js';
 
@@ -28,6 +27,7 @@ export function protectedRoutes({ config, token, identify }: ProtectedRoutesDeps
         headers: { 'www-authenticate': 'Basic realm="RobustMQ", charset="UTF-8"' },
       });
     } catch (error) {
+      const { errorResponse } = await import('./api-server.js');
       await errorResponse(response, asOperationError(error), toV1Error);
       return true;
     }

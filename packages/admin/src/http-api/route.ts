@@ -39,7 +39,7 @@ export interface Route {
   readonly handle: (input: never, exchange: Exchange) => Promise<object>;
 }
 
-export type RouteDefinition<Input extends z.ZodType, Output extends z.ZodType<object>> = Omit<Route, 'handle'> & {
+type RouteDefinition<Input extends z.ZodType, Output extends z.ZodType<object>> = Omit<Route, 'handle'> & {
   readonly input: Input;
   readonly output: Output;
   readonly handle: (input: z.output<Input>, exchange: Exchange) => Promise<z.output<NoInfer<Output>>>;

@@ -2,12 +2,13 @@
 
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
-import { ALL_ITEMS, toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { Result, RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
 import { describePermission, describePermissionChanges, plural } from '../peer-queries/status-descriptions.js';
 import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
+import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { asInvalidField, OperationError, requireItem } from './operation-error.js';
+import { asInvalidField, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
@@ -41,22 +42,11 @@ export const listRuleSets = defineOperation({
   },
 });
 
-const getRuleSet = defineOperation({
+const getRuleSet = itemOperation(listRuleSets, {
   name: 'getRuleSet',
-  summary: 'Returns a set of access rules',
-  method: 'GET',
-  path: '/authorization/rules/{name}',
-  role: 'admin',
-  needs: 'metadata',
+  noun: 'rule set',
   input: z.strictObject({ name }),
   output: RuleSet,
-  run: async (input, context) => {
-    const { items } = await listRuleSets.run(ALL_ITEMS, context);
-    return requireItem(
-      items.find((one) => one.name === input.name),
-      `rule set ${input.name}`,
-    );
-  },
 });
 
 export const setRuleSet = defineOperation({

@@ -6,11 +6,12 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { readBackupStatus } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
-import { ALL_ITEMS, PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
+import { PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
 import { Backup, BackupList, BackupProgress, BackupRun } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, requireItem, unavailable } from './operation-error.js';
+import { OperationError, unavailable } from './operation-error.js';
 import { toLastSuccess } from './overview.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 
@@ -53,22 +54,11 @@ export const listBackups = defineOperation({
   },
 });
 
-const getBackup = defineOperation({
+const getBackup = itemOperation(listBackups, {
   name: 'getBackup',
-  summary: 'Returns a backup in backup.location',
-  method: 'GET',
-  path: '/backups/{name}',
-  role: 'admin',
-  needs: 'node',
+  noun: 'backup',
   input: z.strictObject({ name: Backup.shape.name }),
   output: Backup,
-  run: async (input, context) => {
-    const { items } = await listBackups.run(ALL_ITEMS, context);
-    return requireItem(
-      items.find((one) => one.name === input.name),
-      `backup ${input.name}`,
-    );
-  },
 });
 
 export const getBackupStatus = defineOperation({

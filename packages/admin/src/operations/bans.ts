@@ -1,10 +1,11 @@
 import { loadClockSteps } from '@robustmq/meta-raft/client';
 import { BanStore, isBridge, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
-import { ALL_ITEMS, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
+import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { Ban, BanList, CreatedBan, Result } from '../api-schemas/v2/index.js';
+import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
-import { asInvalidField, OperationError, requireItem } from './operation-error.js';
+import { asInvalidField, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { nameWarning, presentWarnings } from './user-name-warnings.js';
 
@@ -42,23 +43,7 @@ export const listBans = defineOperation({
   },
 });
 
-const getBan = defineOperation({
-  name: 'getBan',
-  summary: 'Returns a ban',
-  method: 'GET',
-  path: '/bans/{kind}/{value}',
-  role: 'operate',
-  needs: 'metadata',
-  input: Target,
-  output: Ban,
-  run: async ({ kind, value }, context) => {
-    const { items } = await listBans.run({ includeExpired: false, limit: ALL_ITEMS.limit }, context);
-    return requireItem(
-      items.find((one) => one.kind === kind && one.value === value),
-      `ban of the ${kind} ${value}`,
-    );
-  },
-});
+const getBan = itemOperation(listBans, { name: 'getBan', noun: 'ban', input: Target, output: Ban });
 
 export const createBan = defineOperation({
   name: 'createBan',

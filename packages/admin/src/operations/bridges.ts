@@ -2,12 +2,13 @@
 
 import { BridgeMetadataStore, clusterOrphans, type NodeBridges } from '@robustmq/roles';
 import * as z from 'zod';
-import { ALL_ITEMS, PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
+import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Bridge, BridgeList, type OrphanedBridgeQueue, Result } from '../api-schemas/v2/index.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, requireItem, unavailable } from './operation-error.js';
+import { OperationError, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const name = z.string().max(256);
@@ -65,24 +66,7 @@ export const listBridges = defineOperation({
   },
 });
 
-const getBridge = defineOperation({
-  name: 'getBridge',
-  summary: 'Returns a bridge',
-  method: 'GET',
-  path: '/bridges/{name}',
-  role: 'view',
-  needs: 'cluster',
-  input: OfBridge,
-  output: Bridge,
-  run: async (input, context) => {
-    const { items, unreachableNodes } = await listBridges.run(ALL_ITEMS, context);
-    return requireItem(
-      items.find((one) => one.name === input.name),
-      `bridge ${input.name}`,
-      unreachableNodes,
-    );
-  },
-});
+const getBridge = itemOperation(listBridges, { name: 'getBridge', noun: 'bridge', input: OfBridge, output: Bridge });
 
 export const retryBridge = defineOperation({
   name: 'retryBridge',

@@ -10,12 +10,13 @@ import {
 } from '@robustmq/journal-engine/client';
 import { countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
 import * as z from 'zod';
-import { ALL_ITEMS, nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
+import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { JournalDrain, JournalNode, JournalNodeList, JournalReplication, Result } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { itemOperation } from './item-operation.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, requireItem } from './operation-error.js';
+import { OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const REPLICA_COUNT_MS_MAX = 5_000;
@@ -47,22 +48,11 @@ export const listJournalNodes = defineOperation({
     pageOf((await listHoldings(await meta())).map(toJournalNode), page, (node) => node.nodeId),
 });
 
-const getJournalNode = defineOperation({
+const getJournalNode = itemOperation(listJournalNodes, {
   name: 'getJournalNode',
-  summary: 'Returns a journal node',
-  method: 'GET',
-  path: '/journal/nodes/{nodeId}',
-  role: 'view',
-  needs: 'metadata',
+  noun: 'journal node',
   input: OfNode,
   output: JournalNode,
-  run: async (input, context) => {
-    const { items } = await listJournalNodes.run(ALL_ITEMS, context);
-    return requireItem(
-      items.find((one) => one.nodeId === input.nodeId),
-      `journal node ${input.nodeId}`,
-    );
-  },
 });
 
 const getJournalReplication = defineOperation({

@@ -15,9 +15,10 @@ import {
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
 import { quorumOf } from '@robustmq/roles';
 import * as z from 'zod';
-import { ALL_ITEMS, nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
+import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { LeadershipTransfer, Member, MemberList, Result } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { itemOperation } from './item-operation.js';
 import {
   assertAllowed,
   IN_ETCD,
@@ -27,7 +28,7 @@ import {
   readMembership,
 } from './membership.js';
 import { type Context, Download, defineOperation } from './operation.js';
-import { invalidField, OperationError, requireItem } from './operation-error.js';
+import { invalidField, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import * as quorum from './quorum-checks.js';
 
@@ -86,22 +87,11 @@ export const listMembers = defineOperation({
   },
 });
 
-const getMember = defineOperation({
+const getMember = itemOperation(listMembers, {
   name: 'getMember',
-  summary: 'Returns a metadata member',
-  method: 'GET',
-  path: '/cluster/members/{nodeId}',
-  role: 'view',
-  needs: 'metadata',
+  noun: 'metadata member',
   input: z.strictObject({ nodeId }),
   output: Member,
-  run: async (input, context) => {
-    const { items } = await listMembers.run(ALL_ITEMS, context);
-    return requireItem(
-      items.find((one) => one.nodeId === input.nodeId),
-      `metadata member ${input.nodeId}`,
-    );
-  },
 });
 
 export const addMember = defineOperation({

@@ -4,7 +4,6 @@ import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { ReloadResult, ShutdownResult } from '../api-schemas/v2/index.js';
-import { stoppedNode } from './audit-messages.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
 import { findObstacle, STOP_LEASE } from './safe-stop.js';
@@ -55,7 +54,7 @@ export const stopNode = defineOperation({
         hint: 'Send the request to that node.',
       });
     if (input.whenSafe && config.storage.type === 'journal') await lockStop(context);
-    await context.audit(stoppedNode(here));
+    await context.audit(`stopped node ${here}`);
     // A second signal would end the process without a graceful shutdown.
     if (!context.node.context.stopSignal.aborted) process.kill(process.pid, 'SIGTERM');
     return { message: `Node ${here} is stopping.`, nodeId: here, deadlineSeconds: config.shutdown.deadline_ms / 1000 };

@@ -1,16 +1,10 @@
 import * as z from 'zod';
-import {
-  ALL_ITEMS,
-  HALF_CHARACTER,
-  isWellFormed,
-  timeInput,
-  toTimestamp,
-  WHOLE_PAGE,
-} from '../api-schemas/v2/common-fields.js';
+import { HALF_CHARACTER, isWellFormed, timeInput, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { ApiToken, ApiTokenList, CreatedApiToken, Result, Role } from '../api-schemas/v2/index.js';
 import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
+import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
-import { invalidField, OperationError, requireItem } from './operation-error.js';
+import { invalidField, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const name = z
@@ -47,23 +41,7 @@ export const listTokens = defineOperation({
   },
 });
 
-const getToken = defineOperation({
-  name: 'getToken',
-  summary: 'Returns an API token, without its secret',
-  method: 'GET',
-  path: '/api-tokens/{id}',
-  role: 'admin',
-  needs: 'metadata',
-  input: ById,
-  output: ApiToken,
-  run: async (input, context) => {
-    const { items } = await listTokens.run(ALL_ITEMS, context);
-    return requireItem(
-      items.find((one) => one.id === input.id),
-      `token ${input.id}`,
-    );
-  },
-});
+const getToken = itemOperation(listTokens, { name: 'getToken', noun: 'API token', input: ById, output: ApiToken });
 
 export const createToken = defineOperation({
   name: 'createToken',

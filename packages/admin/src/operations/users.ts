@@ -2,6 +2,7 @@ import { AccessStore, type User as StoredUser } from '@robustmq/mqtt-broker/acce
 import * as z from 'zod';
 import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { DeletedUser, Result, Role, User, UserList } from '../api-schemas/v2/index.js';
+import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
 import { asInvalidField, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
@@ -42,16 +43,11 @@ export const listUsers = defineOperation({
     pageOf((await (await storeOf(context)).users()).map(toUser), page, (user) => user.username),
 });
 
-const getUser = defineOperation({
+const getUser = itemOperation(listUsers, {
   name: 'getUser',
-  summary: 'Returns a user',
-  method: 'GET',
-  path: '/users/{username}',
-  role: 'admin',
-  needs: 'metadata',
+  noun: 'user',
   input: z.strictObject({ username }),
   output: User,
-  run: async ({ username: name }, context) => toUser((await findUser(name, context)) ?? throwNoUser(name)),
 });
 
 const UserSettings = z.strictObject({

@@ -1,13 +1,12 @@
 // Handles the queries of inspection-query-schemas.ts.
 
 import type { InspectedMessage, RunningBroker } from '@robustmq/mqtt-broker';
-import { RuntimeError } from '@robustmq/node-runtime';
 import { runningBroker } from '@robustmq/roles';
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { Stream, WatchedTopic } from '../api-schemas/v2/index.js';
 import type { INSPECTION_QUERIES, PeerMessage } from './inspection-query-schemas.js';
 import { messageOf } from './message-to-json.js';
-import type { NodeWithHistory } from './node-status.js';
+import { brokerOf, type NodeWithHistory } from './node-status.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 
 type Inspection = RunningBroker['insight'];
@@ -27,9 +26,9 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const pending = status?.pending && { changes: [...status.pending.changes], message: status.pending.reason };
     return { isServing: status !== undefined, pending };
   },
-  streams: async () => ({ streams: (await streamsOf(node).list()).map(toStream) }),
+  streams: async () => ({ streams: (await brokerOf(node).insight.streams.list()).map(toStream) }),
   'stream messages': async (query) => {
-    const page = await streamsOf(node).messages(query);
+    const page = await brokerOf(node).insight.streams.messages(query);
     return {
       page: page && { ...page, messages: page.messages.map((one) => ({ ...toPeer(one), offset: one.offset })) },
     };
@@ -44,12 +43,6 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     return { page: found && { items: found.topics.map(toWatchedTopic), total: found.total, rules } };
   },
 });
-
-function streamsOf(node: NodeWithHistory): Inspection['streams'] {
-  const broker = runningBroker(node);
-  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
-  return broker.insight.streams;
-}
 
 const toPeer = (message: InspectedMessage): PeerMessage => ({
   ...messageOf(message, message.publishedAtMs),

@@ -2,6 +2,7 @@
 
 import { statfs } from 'node:fs/promises';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
+import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { describePending, healthProblems, type Node, ownChecks, runningBroker } from '@robustmq/roles';
 import type { History } from './metrics-history.js';
@@ -11,6 +12,13 @@ import { describeSilence } from './silent-topics.js';
 export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
   readonly history: History;
   readonly summary: () => Promise<BrokerSummary>;
+}
+
+/** Errors: RuntimeError USAGE. */
+export function brokerOf(node: NodeWithHistory): RunningBroker {
+  const broker = runningBroker(node);
+  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
+  return broker;
 }
 
 export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'node'>> {

@@ -3,13 +3,12 @@
 import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
-import { runningBroker } from '@robustmq/roles';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { EarlierEventKind } from '../api-schemas/index.js';
 import { closestMatch } from './closest-match.js';
 import { inspectionHandlers } from './inspection-query-handlers.js';
 import { firstLevel, messageOf, payloadOf } from './message-to-json.js';
-import { type NodeWithHistory, nodeStatus } from './node-status.js';
+import { brokerOf, type NodeWithHistory, nodeStatus } from './node-status.js';
 import { type Input, QUERIES, type QueryName, type QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
 
@@ -227,24 +226,8 @@ function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][numb
 
 const bridgesOf = ({ facts }: NodeWithHistory) => facts.brokerInstance?.bridges;
 
-function brokerOf(node: NodeWithHistory): RunningBroker {
-  const broker = runningBroker(node);
-  if (broker === undefined) throw new RuntimeError('USAGE', 'it is not serving clients');
-  return broker;
-}
-
-async function topics(
-  { insight }: RunningBroker,
-  { open, after, since, matching, limitAll, ...input }: Input<'topics'>,
-): Promise<QueryResult<'topics'>> {
-  const found = await insight.topics({
-    ...input,
-    open: open.map((branch) => branch ?? undefined),
-    after,
-    since,
-    matching,
-    limitAll,
-  });
+async function topics({ insight }: RunningBroker, input: Input<'topics'>): Promise<QueryResult<'topics'>> {
+  const found = await insight.topics({ ...input, open: input.open.map((branch) => branch ?? undefined) });
   const rows: QueryResult<'topics'>['rows'] = [];
   await insight.portions.visit(found.rows, ({ last, sample, ...row }) => {
     const value = last && payloadOf(last.payload, last.payloadBytes, ROW_VALUE_BYTES_MAX);
@@ -261,19 +244,11 @@ async function topics(
   };
 }
 
-interface RetriedBridge {
-  /** The names of the bridges that this node runs now. */
-  readonly running: string[];
-  readonly letters?: number;
-  readonly unrouted?: number;
-  readonly hasMore?: boolean;
-}
-
 /** Does nothing unless this node runs the bridge. Errors: MetaError, StorageError. */
 async function retryBridge(
   bridges: readonly Bridge[],
-  { name, resend }: { readonly name: string; readonly resend: boolean },
-): Promise<RetriedBridge> {
+  { name, resend }: Input<'retry bridge'>,
+): Promise<QueryResult<'retry bridge'>> {
   const running = bridges.filter(({ state }) => state.kind !== 'elsewhere');
   const bridge = running.find((one) => one.name === name);
   const count = resend ? await bridge?.resendDeadLetters() : undefined;

@@ -1,9 +1,13 @@
 // The dashboard queries between nodes. Each has a name and a JSON request and response, and is sent with the Ask call
 // of proto/robustmq/node. Both sides validate with the same schema. Fields may be added but never redefined, because
-// the peer may run the previous or next version.
+// the peer may run the previous or next version. Several have the shape of /api/v1, which is just as stable.
 
 import * as z from 'zod';
 import {
+  ApiEvent,
+  BridgeRow,
+  ClientRow,
+  ClientState,
   EventKind,
   OrphanedQueue,
   Payload,
@@ -12,16 +16,14 @@ import {
   RewindRequest,
   SilentTopics,
   TopicMessage,
+  TopicRow,
   Trace,
   TraceEntry,
   TraceOf,
 } from '../api-schemas/index.js';
 import { INSPECTION_QUERIES } from './inspection-query-schemas.js';
 
-const topicRow = z.object({
-  path: z.string(),
-  rate: z.number(),
-  topics: z.number(),
+const topicRow = TopicRow.extend({
   /**
    * The number of topics that had a retained message before counting started. Nodes of earlier versions require this
    * field.
@@ -29,10 +31,6 @@ const topicRow = z.object({
   retained: z.number(),
   /** A sample of topic hashes, if requested. */
   sample: z.array(z.number()).optional(),
-  isBranch: z.boolean(),
-  value: Payload.optional(),
-  atMs: z.number().optional(),
-  isRetained: z.boolean(),
 });
 
 /** Messages per second, and the acknowledgement latency. */
@@ -51,31 +49,11 @@ const deliveryOutcome = z.enum([
   'nobody',
 ]);
 
-const clientState = z.enum(['now', 'away', 'slow', 'losing']);
+const clientRow = ClientRow.omit({ node: true, say: true }).required({ waiting: true });
 
-const clientRow = z.object({
-  id: z.string(),
-  state: clientState,
-  user: z.string().optional(),
-  address: z.string().optional(),
-  mqtt: z.string().optional(),
-  sinceMs: z.number().optional(),
-  waiting: z.number(),
-  in: z.number().optional(),
-  out: z.number().optional(),
-});
-
-const brokerEvent = z.object({
+/** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
+const brokerEvent = ApiEvent.omit({ id: true, node: true, say: true }).extend({
   number: z.number(),
-  /** Earlier versions reject a response with an unknown kind, so the request must opt in to each new one. */
-  kind: EventKind,
-  atMs: z.number(),
-  lastMs: z.number(),
-  count: z.number(),
-  client: z.string().optional(),
-  user: z.string().optional(),
-  address: z.string().optional(),
-  topic: z.string().optional(),
   action: z.string().optional(),
   reason: z.string(),
 });
@@ -173,17 +151,7 @@ export const QUERIES = {
   bridges: {
     input: z.object({}),
     answer: z.object({
-      bridges: z.array(
-        z.object({
-          name: z.string(),
-          state: z.enum(['connecting', 'connected', 'waiting', 'held']),
-          nextMs: z.number().optional(),
-          why: z.string().optional(),
-          behindMs: z.number(),
-          acknowledgedMs: z.number().optional(),
-          refused: z.number(),
-        }),
-      ),
+      bridges: z.array(BridgeRow.omit({ node: true }).extend({ acknowledgedMs: z.number().optional() })),
       orphaned: z.array(OrphanedQueue.omit({ node: true, say: true })).optional(),
     }),
   },
@@ -191,6 +159,7 @@ export const QUERIES = {
   'retry bridge': {
     input: z.object({ name: z.string(), resend: z.boolean() }),
     answer: z.object({
+      /** The names of the bridges that the node runs. */
       running: z.array(z.string()),
       letters: z.number().optional(),
       unrouted: z.number().optional(),
@@ -263,7 +232,7 @@ export const QUERIES = {
   clients: {
     input: z.object({
       matching: z.string(),
-      state: clientState.optional(),
+      state: ClientState.optional(),
       top: z.enum(['in', 'out', 'waiting']).optional(),
       after: z.string().optional(),
       limit: z.number(),

@@ -66,7 +66,5 @@ export const BanList = listOf(Ban);
 export type BanList = z.infer<typeof BanList>;
 
 export const CreatedBan = Result.extend(Ban.shape);
-export type CreatedBan = z.infer<typeof CreatedBan>;
 
 export const DeletedUser = Result.extend({ connectionsClosed: z.boolean() });
-export type DeletedUser = z.infer<typeof DeletedUser>;

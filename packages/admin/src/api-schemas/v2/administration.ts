@@ -38,7 +38,6 @@ export const ReloadResult = Result.extend({
   restartRequired: z.array(z.string()).describe('The changed settings that take effect after a restart.'),
   pending: z.array(z.string()).describe('Accepted, but not in effect yet, such as streams that other nodes lack.'),
 });
-export type ReloadResult = z.infer<typeof ReloadResult>;
 
 export const ShutdownResult = Result.extend({
   nodeId,

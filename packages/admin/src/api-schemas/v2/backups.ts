@@ -43,7 +43,6 @@ export const CreatedBackup = z.object({
   deleted: z.array(z.string()).describe('The old backups that were deleted.'),
   warnings: z.array(z.string()),
 });
-export type CreatedBackup = z.infer<typeof CreatedBackup>;
 
 export const BackupRun = z.object({
   status: z.enum(['running', 'succeeded', 'failed']),

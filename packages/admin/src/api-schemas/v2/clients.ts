@@ -45,7 +45,6 @@ export const Subscription = z.object({ clientId, topicFilter: z.string(), qos, n
 export type Subscription = z.infer<typeof Subscription>;
 
 export const SubscriptionList = listOf(Subscription).extend({ unreachableNodes });
-export type SubscriptionList = z.infer<typeof SubscriptionList>;
 
 export const Client = ClientSummary.extend({
   keepAliveSeconds: z.number().optional(),
@@ -88,4 +87,3 @@ export const Rewind = Result.extend({
 export type Rewind = z.infer<typeof Rewind>;
 
 export const RewindPreview = Preview.extend(Rewind.shape);
-export type RewindPreview = z.infer<typeof RewindPreview>;

@@ -137,3 +137,11 @@ export const ProblemDetails = z.object({
     .describe('The invalid fields of the request.'),
 });
 export type ProblemDetails = z.infer<typeof ProblemDetails>;
+
+export const historyCompleteSince = timestamp
+  .optional()
+  .describe('Earlier events may be missing, because a node started then or evicted older events.');
+
+export const recentlyStartedNodes = z
+  .array(z.object({ nodeId, startedAt: timestamp }))
+  .describe('Nodes that started within the period of this response. Their earlier data is not available.');

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { unreachableNodes } from './common-fields.js';
-import { BrokerEvent, historyCompleteSince } from './events.js';
+import { historyCompleteSince, unreachableNodes } from './common-fields.js';
+import { BrokerEvent } from './events.js';
 import { Recommendation } from './overview.js';
 
 export const DiagnosisCheck = z.object({

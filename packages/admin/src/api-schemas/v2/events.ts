@@ -1,5 +1,12 @@
 import * as z from 'zod';
-import { listOf, nodeId, timestamp, unreachableNodes } from './common-fields.js';
+import {
+  historyCompleteSince,
+  listOf,
+  nodeId,
+  recentlyStartedNodes,
+  timestamp,
+  unreachableNodes,
+} from './common-fields.js';
 
 export const EventType = z.enum([
   'connected',
@@ -36,14 +43,6 @@ export const BrokerEvent = z.object({
   topic: z.string().optional().describe('A topic, or the filter of a subscription.'),
 });
 export type BrokerEvent = z.infer<typeof BrokerEvent>;
-
-export const historyCompleteSince = timestamp
-  .optional()
-  .describe('Earlier events may be missing, because a node started then or evicted older events.');
-
-export const recentlyStartedNodes = z
-  .array(z.object({ nodeId, startedAt: timestamp }))
-  .describe('Nodes that started within the period of this response. Their earlier data is not available.');
 
 export const EventList = listOf(BrokerEvent).extend({ historyCompleteSince, recentlyStartedNodes, unreachableNodes });
 export type EventList = z.infer<typeof EventList>;

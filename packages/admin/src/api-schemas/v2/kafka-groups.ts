@@ -45,7 +45,5 @@ const changes = z.array(
 );
 
 export const KafkaGroupReset = Result.extend({ changes });
-export type KafkaGroupReset = z.infer<typeof KafkaGroupReset>;
 
 export const KafkaGroupResetPreview = Preview.extend({ changes });
-export type KafkaGroupResetPreview = z.infer<typeof KafkaGroupResetPreview>;

@@ -39,4 +39,3 @@ export const LeadershipTransfer = Result.extend({
   leaderNodeId: nodeId,
   changed: z.boolean().describe('False if the node was already the leader.'),
 });
-export type LeadershipTransfer = z.infer<typeof LeadershipTransfer>;

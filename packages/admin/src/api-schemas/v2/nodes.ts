@@ -5,14 +5,12 @@ import { NodeSummary } from './overview.js';
 export const NodeList = listOf(NodeSummary)
   .extend({ unreachableNodes })
   .describe('Sorted by id. Includes the nodes that do not respond.');
-export type NodeList = z.infer<typeof NodeList>;
 
 export const NodeRemoval = Result.extend({
   done: z.boolean().describe('If false, repeat the request until the replicas have been re-created.'),
   removedFromMetadata: z.boolean().describe('Whether this request removed the node from the metadata members.'),
   replicasLeftToMove: z.number().optional().describe('Absent unless the node is a journal node.'),
 });
-export type NodeRemoval = z.infer<typeof NodeRemoval>;
 
 export const Rebalancing = Result.extend({
   nodes: z.array(z.object({ nodeId, disconnectedClients: z.number() })).describe('Empty if the clients are balanced.'),
@@ -24,7 +22,6 @@ export const Setting = z.object({
   value: z.string().describe('The value as TOML. Secrets are redacted.'),
   source: z.string().describe('A file and line, an environment variable, or a flag.'),
 });
-export type Setting = z.infer<typeof Setting>;
 
 export const SettingList = z
   .object({ respondingNodeId, items: z.array(Setting) })

@@ -1,6 +1,12 @@
 import * as z from 'zod';
-import { listOf, nodeId, respondingNodeId, timestamp, unreachableNodes } from './common-fields.js';
-import { recentlyStartedNodes } from './events.js';
+import {
+  listOf,
+  nodeId,
+  recentlyStartedNodes,
+  respondingNodeId,
+  timestamp,
+  unreachableNodes,
+} from './common-fields.js';
 
 export const Recommendation = z.object({
   message: z.string(),
@@ -21,7 +27,6 @@ export const Alarm = z.object({
 export type Alarm = z.infer<typeof Alarm>;
 
 export const AlarmList = listOf(Alarm).extend({ unreachableNodes });
-export type AlarmList = z.infer<typeof AlarmList>;
 
 export const Metrics = z
   .object({

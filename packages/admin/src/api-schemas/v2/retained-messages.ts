@@ -1,13 +1,8 @@
 import * as z from 'zod';
-import { listOf, Payload, qos, Result, timestamp, total } from './common-fields.js';
+import { listOf, Result, total } from './common-fields.js';
+import { Message } from './topics.js';
 
-export const RetainedMessage = z.object({
-  topic: z.string(),
-  payload: Payload,
-  qos,
-  publisherClientId: z.string().optional().describe('Absent if it is not known.'),
-  publishedAt: timestamp,
-});
+export const RetainedMessage = Message.omit({ retain: true, properties: true });
 export type RetainedMessage = z.infer<typeof RetainedMessage>;
 
 export const RetainedMessageList = listOf(RetainedMessage)
@@ -16,4 +11,3 @@ export const RetainedMessageList = listOf(RetainedMessage)
 export type RetainedMessageList = z.infer<typeof RetainedMessageList>;
 
 export const DeletedMessages = Result.extend({ deletedCount: z.number() });
-export type DeletedMessages = z.infer<typeof DeletedMessages>;

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { listOf, nodeId, sessionNodeId, timestamp, unreachableNodes } from './common-fields.js';
 import { Message } from './topics.js';
 
-export const StoredMessage = Message.extend({ expiresAt: timestamp.optional() });
+const StoredMessage = Message.extend({ expiresAt: timestamp.optional() });
 export type StoredMessage = z.infer<typeof StoredMessage>;
 
 const PARTIAL = 'A page is bounded in size and scan time, so it may be short or empty and still have a `nextCursor`.';
@@ -17,7 +17,6 @@ export type QueuedMessage = z.infer<typeof QueuedMessage>;
 export const QueuedMessageList = listOf(QueuedMessage)
   .extend({ sessionNodeId, warnings: z.array(z.string()).describe('What is not listed.') })
   .describe(`In delivery order, with the QoS of the delivery. Plug-ins are not applied. ${PARTIAL}`);
-export type QueuedMessageList = z.infer<typeof QueuedMessageList>;
 
 export const Stream = z.object({
   name: z.string(),

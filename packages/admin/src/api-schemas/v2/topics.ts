@@ -60,7 +60,6 @@ export const LiveMessages = z.object({
   skippedMessageCount: z.number(),
   unreachableNodes,
 });
-export type LiveMessages = z.infer<typeof LiveMessages>;
 
 export const TopicHistory = z.object({
   points: z

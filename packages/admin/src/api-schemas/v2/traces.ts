@@ -31,4 +31,3 @@ export const TraceEntryList = z.object({
   nextCursor: z.string().describe('Pass it as `cursor` to get the entries that follow.'),
   unreachableNodes,
 });
-export type TraceEntryList = z.infer<typeof TraceEntryList>;

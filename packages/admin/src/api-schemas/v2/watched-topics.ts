@@ -18,7 +18,6 @@ export const SilenceAlarm = z.object({
   topicCount: z.number(),
   topics: z.array(SilentTopic).describe('At most 1,000 on all pages together.'),
 });
-export type SilenceAlarm = z.infer<typeof SilenceAlarm>;
 
 export const SilentTopicList = listOf(SilenceAlarm)
   .extend({

@@ -1,22 +1,6 @@
 // Users, access rules, bans, the audit log and the reload.
 
-import * as z from 'zod';
-import {
-  AddBan,
-  BanQuery,
-  Bans,
-  type Change,
-  Changes,
-  Done,
-  Named,
-  Reloaded,
-  RemoveUser,
-  Rules,
-  SetRules,
-  SetUser,
-  TriedRules,
-  Users,
-} from '../../api-schemas/index.js';
+import * as v1 from '../../api-schemas/index.js';
 import { ALL_ITEMS } from '../../api-schemas/v2/common-fields.js';
 import type { AuditEntry, Result, RuleSetPreview } from '../../api-schemas/v2/index.js';
 import { deleteRuleSet, listRuleSets, setRuleSet } from '../../operations/access-rules.js';
@@ -25,13 +9,9 @@ import { createBan, deleteBan, listBans } from '../../operations/bans.js';
 import { reloadConfiguration } from '../../operations/node-lifecycle.js';
 import { OperationError } from '../../operations/operation-error.js';
 import { deleteUser, listUsers, setUser } from '../../operations/users.js';
-import { toMissing, toMs, v1Route } from './adapter.js';
+import { toDone, toMissing, toMs, v1Route } from './adapter.js';
 
-const nothing = z.strictObject({});
 const CHANGES_SHOWN = 200;
-
-const toDone = ({ message, warnings }: Result): Done =>
-  warnings?.length ? { say: `${message} Warning: ${warnings[0]}.`, warnings } : { say: message };
 
 const isNotFound = (error: unknown): error is OperationError =>
   error instanceof OperationError && error.code === 'NOT_FOUND';
@@ -48,14 +28,14 @@ function explainNoUser(error: unknown): never {
   throw new OperationError(error.code, error.message, { hint: 'Specify a password to add the user.', fields });
 }
 
-export const toV1Change = ({ createdAt, user, sourceHost, message }: AuditEntry): Change => ({
+export const toV1Change = ({ createdAt, user, sourceHost, message }: AuditEntry): v1.Change => ({
   who: user,
   from: sourceHost,
   what: message,
   atMs: Date.parse(createdAt),
 });
 
-export const toV1TriedRules = (preview: RuleSetPreview): TriedRules => ({
+export const toV1TriedRules = (preview: RuleSetPreview): v1.TriedRules => ({
   ...toDone(preview),
   items: preview.permissionChanges.map(({ clientId, username, nodeId, change, action, topic, message }) => ({
     client: clientId,
@@ -71,58 +51,34 @@ export const toV1TriedRules = (preview: RuleSetPreview): TriedRules => ({
 });
 
 export const accessControlRoutes = [
-  v1Route({
-    method: 'GET',
-    path: '/users',
-    role: 'admin',
-    summary: 'Lists users',
-    input: nothing,
-    output: Users,
-    handle: async (_, { run }) => ({
-      items: (await run(listUsers, ALL_ITEMS)).items.map(({ username, role }) => ({ name: username, role })),
+  v1Route('GET /users', listUsers, {
+    output: v1.Users,
+    handle: async (_, run) => ({
+      items: (await run(ALL_ITEMS)).items.map(({ username, role }) => ({ name: username, role })),
     }),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/users',
-    role: 'admin',
-    summary: 'Adds or updates a user',
-    input: SetUser,
-    output: Done,
+  v1Route('POST /users', setUser, {
+    input: v1.SetUser,
+    output: v1.Done,
     fieldNames: { username: 'name' },
-    handle: ({ name, password, role }, { run }) =>
-      run(setUser, { username: name, password, role }).then(toDone, explainNoUser),
+    handle: ({ name, password, role }, run) => run({ username: name, password, role }).then(toDone, explainNoUser),
   }),
-  v1Route({
-    method: 'DELETE',
-    path: '/users',
-    role: 'admin',
-    summary: 'Removes a user and closes its connections',
-    input: RemoveUser,
-    output: Done,
-    handle: ({ name, connections }, { run }) =>
-      run(deleteUser, { username: name, keepConnections: connections === 'keep' }).then(toDone, explainNoUser),
+  v1Route('DELETE /users', deleteUser, {
+    input: v1.RemoveUser,
+    output: v1.Done,
+    handle: ({ name, connections }, run) =>
+      run({ username: name, keepConnections: connections === 'keep' }).then(toDone, explainNoUser),
   }),
-  v1Route({
-    method: 'GET',
-    path: '/changes',
-    role: 'admin',
-    summary: 'Lists the audit log',
-    input: nothing,
-    output: Changes,
-    handle: async (_, { run }) => ({
-      items: (await run(listAuditEntries, { limit: CHANGES_SHOWN, includePublishes: false })).items.map(toV1Change),
+  v1Route('GET /changes', listAuditEntries, {
+    output: v1.Changes,
+    handle: async (_, run) => ({
+      items: (await run({ limit: CHANGES_SHOWN, includePublishes: false })).items.map(toV1Change),
     }),
   }),
-  v1Route({
-    method: 'GET',
-    path: '/rules',
-    role: 'admin',
-    summary: 'Lists access rules in evaluation order',
-    input: nothing,
-    output: Rules,
-    handle: async (_, { run }) => {
-      const list = await run(listRuleSets, ALL_ITEMS);
+  v1Route('GET /rules', listRuleSets, {
+    output: v1.Rules,
+    handle: async (_, run) => {
+      const list = await run(ALL_ITEMS);
       return {
         configured: list.rulesFromConfigFile,
         items: list.items,
@@ -131,75 +87,45 @@ export const accessControlRoutes = [
       };
     },
   }),
-  v1Route({
-    method: 'POST',
-    path: '/rules',
-    role: 'admin',
-    summary: 'Adds or replaces a set of access rules',
-    input: SetRules,
-    output: Done,
-    handle: (set, { run }) => run(setRuleSet, set).then(toDone),
+  v1Route('POST /rules', setRuleSet, {
+    input: v1.SetRules,
+    output: v1.Done,
+    handle: (set, run) => run(set).then(toDone),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/rules/try',
-    role: 'admin',
+  v1Route('POST /rules/try', setRuleSet, {
     summary: 'Previews which clients a rule change would deny or allow',
-    input: SetRules,
-    output: TriedRules,
-    handle: (set, { preview }) => preview(setRuleSet, set).then(toV1TriedRules),
+    input: v1.SetRules,
+    output: v1.TriedRules,
+    handle: (set, _, { preview }) => preview(setRuleSet, set).then(toV1TriedRules),
   }),
-  v1Route({
-    method: 'DELETE',
-    path: '/rules',
-    role: 'admin',
-    summary: 'Removes a set of access rules',
-    input: Named,
-    output: Done,
-    handle: (set, { run }) => run(deleteRuleSet, set).catch(ignoreNotFound).then(toDone),
+  v1Route('DELETE /rules', deleteRuleSet, {
+    input: v1.Named,
+    output: v1.Done,
+    handle: (set, run) => run(set).catch(ignoreNotFound).then(toDone),
   }),
-  v1Route({
-    method: 'GET',
-    path: '/bans',
-    role: 'operate',
-    summary: 'Lists bans',
-    input: nothing,
-    output: Bans,
-    handle: async (_, { run }) => ({
-      items: (await run(listBans, ALL_ITEMS)).items.map(({ expiresAt, ...ban }) => ({
+  v1Route('GET /bans', listBans, {
+    output: v1.Bans,
+    handle: async (_, run) => ({
+      items: (await run(ALL_ITEMS)).items.map(({ expiresAt, ...ban }) => ({
         ...ban,
         untilMs: toMs(expiresAt),
       })),
     }),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/bans',
-    role: 'operate',
-    summary: 'Bans clients, users or addresses',
-    input: AddBan,
-    output: Done,
-    handle: ({ forMs, ...ban }, { run }) =>
-      run(createBan, { ...ban, durationSeconds: forMs && forMs / 1000 }).then(toDone),
+  v1Route('POST /bans', createBan, {
+    input: v1.AddBan,
+    output: v1.Done,
+    handle: ({ forMs, ...ban }, run) => run({ ...ban, durationSeconds: forMs && forMs / 1000 }).then(toDone),
   }),
-  v1Route({
-    method: 'DELETE',
-    path: '/bans',
-    role: 'operate',
-    summary: 'Removes a ban',
-    input: BanQuery,
-    output: Done,
-    handle: (ban, { run }) => run(deleteBan, ban).catch(ignoreNotFound).then(toDone),
+  v1Route('DELETE /bans', deleteBan, {
+    input: v1.BanQuery,
+    output: v1.Done,
+    handle: (ban, run) => run(ban).catch(ignoreNotFound).then(toDone),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/reload',
-    role: 'admin',
-    summary: 'Reloads the configuration of this node',
-    input: nothing,
-    output: Reloaded,
-    handle: async (_, { run }) => {
-      const { applied, pending, restartRequired, message } = await run(reloadConfiguration, {});
+  v1Route('POST /reload', reloadConfiguration, {
+    output: v1.Reloaded,
+    handle: async (_, run) => {
+      const { applied, pending, restartRequired, message } = await run({});
       return { applied, pending, waiting: restartRequired, say: message };
     },
   }),

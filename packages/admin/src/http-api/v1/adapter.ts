@@ -1,29 +1,52 @@
 // What the routes of /api/v1 share. Such a route has no logic: it renames its input, runs an operation, and renames
 // the output.
 
-import type { z } from 'zod';
-import type { MissingNode, Payload, ToDo } from '../../api-schemas/index.js';
+import * as z from 'zod';
+import type { Done, MissingNode, Payload, ToDo } from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
+import type { Operation } from '../../operations/operation.js';
 import { OperationError } from '../../operations/operation-error.js';
 import { decodeCursor, encodeCursor } from '../../operations/paging.js';
-import { defineRoute, type Route, type RouteDefinition } from '../route.js';
+import type { Exchange, Route } from '../route.js';
 
-/** `fieldNames` maps the input fields of the operation to those of the route, for errors. */
-export function v1Route<Input extends z.ZodType, Output extends z.ZodType<object>>(
-  definition: RouteDefinition<Input, Output> & { readonly fieldNames?: Readonly<Record<string, string>> },
+const NO_INPUT = z.strictObject({});
+
+interface Adapter<Of extends Operation, Input extends z.ZodType, Output extends z.ZodType<object>> {
+  /** By default, that of the operation. */
+  readonly summary?: string;
+  /** By default, the route takes no fields. */
+  readonly input?: Input;
+  readonly output: Output;
+  /** Maps the input fields of the operation to those of the route, for errors. */
+  readonly fieldNames?: Readonly<Record<string, string>>;
+  /** `run` runs the operation of the route. */
+  readonly handle: (
+    input: z.output<Input>,
+    run: (input: z.input<Of['input']>) => Promise<z.output<Of['output']>>,
+    exchange: Exchange,
+  ) => Promise<z.output<NoInfer<Output>>>;
+}
+
+/** The route requires the role of its operation. */
+export function v1Route<Of extends Operation, Input extends z.ZodType, Output extends z.ZodType<object>>(
+  line: `${v2.Method} /${string}`,
+  operation: Of,
+  { summary = operation.summary, input, output, fieldNames = {}, handle }: Adapter<Of, Input, Output>,
 ): Route {
-  const { handle, fieldNames = {} } = definition;
+  const [method, path] = line.split(' ') as [v2.Method, string]; // as its type says
   const renameFields = (error: unknown): never => {
     if (!(error instanceof OperationError) || error.details.fields === undefined) throw error;
     const fields = error.details.fields.map(({ field, message }) => ({ field: fieldNames[field] ?? field, message }));
     const detail = error.message.replace(/^\w+(?=: )/, (field) => fieldNames[field] ?? field);
     throw new OperationError(error.code, detail, { ...error.details, fields });
   };
-  return defineRoute<Input, Output>({
-    ...definition,
-    handle: (input, exchange) => handle(input, exchange).catch(renameFields),
-  });
+  const adapted: Route['handle'] = (given, exchange) =>
+    handle(given, (fields) => exchange.run(operation, fields), exchange).catch(renameFields);
+  return { method, path, role: operation.role, summary, input: input ?? NO_INPUT, output, handle: adapted };
 }
+
+export const toDone = ({ message, warnings }: v2.Result): Done =>
+  warnings?.length ? { say: `${message} Warning: ${warnings[0]}.`, warnings } : { say: message };
 
 export const toMs = (time: string | undefined): number | undefined =>
   time === undefined ? undefined : Date.parse(time);

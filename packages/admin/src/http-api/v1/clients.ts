@@ -11,7 +11,7 @@ import {
 import { getDiagnosis } from '../../operations/diagnosis.js';
 import { rewindSession } from '../../operations/rewind.js';
 import { describeState } from '../../peer-queries/status-descriptions.js';
-import { toCursor, toMissing, toMs, toNext, toV1Payload, toV1ToDo, v1Route } from './adapter.js';
+import { toCursor, toDone, toMissing, toMs, toNext, toV1Payload, toV1ToDo, v1Route } from './adapter.js';
 import { toV1Event } from './events.js';
 
 const ORDERS = { in: 'publishedPerSecond', out: 'deliveredPerSecond', waiting: 'queuedMessages' } as const;
@@ -66,15 +66,11 @@ export const toV1Why = (diagnosis: v2.Diagnosis): v1.Why => ({
 });
 
 export const clientRoutes = [
-  v1Route({
-    method: 'GET',
-    path: '/clients',
-    role: 'view',
-    summary: 'Lists clients and sessions',
+  v1Route('GET /clients', listClients, {
     input: v1.ClientsQuery,
     output: v1.Clients,
-    handle: async ({ matching, state, node, top, limit, after }, { run }) => {
-      const { items, total, nextCursor, unreachableNodes } = await run(listClients, {
+    handle: async ({ matching, state, node, top, limit, after }, run) => {
+      const { items, total, nextCursor, unreachableNodes } = await run({
         search: matching,
         deliveryState: state && CLIENT_STATES[state],
         nodeId: node,
@@ -85,49 +81,31 @@ export const clientRoutes = [
       return { items: items.map(toV1ClientRow), total, next: toNext(nextCursor), missing: toMissing(unreachableNodes) };
     },
   }),
-  v1Route({
-    method: 'GET',
-    path: '/client',
-    role: 'view',
-    summary: 'Returns the details of a client',
+  v1Route('GET /client', getClient, {
     input: v1.ClientQuery,
     output: v1.Client,
-    handle: async ({ id }, { run }) => toV1Client(await run(getClient, { clientId: id })),
+    handle: async ({ id }, run) => toV1Client(await run({ clientId: id })),
   }),
-  v1Route({
-    method: 'DELETE',
-    path: '/client',
-    role: 'operate',
+  v1Route('DELETE /client', disconnectClient, {
     summary: 'Disconnects a client',
     input: v1.EndClientQuery,
     output: v1.EndedClient,
-    handle: async ({ id, session }, { run }) => ({
-      say: (await run(session ? deleteSession : disconnectClient, { clientId: id })).message,
-    }),
+    handle: ({ id, session }, _, { run }) =>
+      run(session ? deleteSession : disconnectClient, { clientId: id }).then(toDone),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/client/rewind',
-    role: 'operate',
-    summary: 'Delivers past messages to a client again',
+  v1Route('POST /client/rewind', rewindSession, {
     input: v1.RewindRequest,
     output: v1.Rewind,
-    handle: async ({ id, from, timeZone, stream, dryRun }, { run, preview }) => {
+    handle: async ({ id, from, timeZone, stream, dryRun }, _, { run, preview }) => {
       const input = { clientId: id, from, timeZone, stream };
       return toV1Rewind(await (dryRun ? preview(rewindSession, input) : run(rewindSession, input)));
     },
   }),
-  v1Route({
-    method: 'POST',
-    path: '/why',
-    role: 'view',
-    summary: 'Explains why a client receives no messages or is denied an action',
+  v1Route('POST /why', getDiagnosis, {
     input: v1.WhyRequest,
     output: v1.Why,
     fieldNames: { clientId: 'client' },
-    handle: async ({ client, user, does, topic }, { run }) =>
-      toV1Why(
-        await run(getDiagnosis, { action: does === 'get' ? 'receive' : does, clientId: client, username: user, topic }),
-      ),
+    handle: async ({ client, user, does, topic }, run) =>
+      toV1Why(await run({ action: does === 'get' ? 'receive' : does, clientId: client, username: user, topic })),
   }),
 ];

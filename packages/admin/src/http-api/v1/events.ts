@@ -29,16 +29,12 @@ const toV1Events = (page: EventList): Events => ({
   missing: toMissing(page.unreachableNodes),
 });
 
-export const eventsRoute = v1Route({
-  method: 'GET',
-  path: '/events',
-  role: 'view',
-  summary: 'Lists events, newest first',
+export const eventsRoute = v1Route('GET /events', listEvents, {
   input: EventsQuery,
   output: Events,
-  handle: async ({ client, topic, kind, limit, after }, { run }) => {
+  handle: async ({ client, topic, kind, limit, after }, run) => {
     const cursor = toCursor(after?.toString());
     const type = kind && EVENT_TYPES[kind];
-    return toV1Events(await run(listEvents, { clientId: client, topicFilter: topic, type, limit, cursor }));
+    return toV1Events(await run({ clientId: client, topicFilter: topic, type, limit, cursor }));
   },
 });

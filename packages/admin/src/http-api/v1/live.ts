@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type LiveEvents, LivePong, LiveQuery, LiveStream } from '../../api-schemas/index.js';
 import type { StreamEvents } from '../../api-schemas/v2/index.js';
 import type { EventFormat, EventStreams } from '../event-stream.js';
-import { v1Route } from './adapter.js';
+import { defineRoute } from '../route.js';
 import { toV1Error } from './errors.js';
 import { toV1Event } from './events.js';
 import { toV1OverviewNow } from './overview.js';
@@ -34,7 +34,7 @@ function formatFor(topic: string | undefined): EventFormat {
 }
 
 export const liveRoutes = (streams: EventStreams) => [
-  v1Route({
+  defineRoute({
     method: 'GET',
     path: '/live',
     role: 'view',
@@ -56,7 +56,7 @@ export const liveRoutes = (streams: EventStreams) => [
       return streams.serve(input, exchange, formatFor(name));
     },
   }),
-  v1Route({
+  defineRoute({
     method: 'POST',
     path: '/live/pong',
     role: 'view',

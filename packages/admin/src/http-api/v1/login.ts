@@ -1,10 +1,10 @@
 import * as z from 'zod';
 import { Login, LoginRequest } from '../../api-schemas/index.js';
 import type { LoginApi } from '../login.js';
-import { v1Route } from './adapter.js';
+import { defineRoute } from '../route.js';
 
 export const loginRoutes = ({ logIn, logOut }: LoginApi, version: string) => [
-  v1Route({
+  defineRoute({
     method: 'POST',
     path: '/login',
     role: undefined,
@@ -16,7 +16,7 @@ export const loginRoutes = ({ logIn, logOut }: LoginApi, version: string) => [
       return { name, role, version };
     },
   }),
-  v1Route({
+  defineRoute({
     method: 'GET',
     path: '/login',
     role: 'view',
@@ -25,7 +25,7 @@ export const loginRoutes = ({ logIn, logOut }: LoginApi, version: string) => [
     output: Login,
     handle: async (_, { caller: { name, role } }) => ({ name, role, version }),
   }),
-  v1Route({
+  defineRoute({
     method: 'POST',
     path: '/logout',
     role: undefined,

@@ -1,17 +1,8 @@
-import * as z from 'zod';
-import {
-  BridgeName,
-  type BridgeRow,
-  Bridges,
-  BrokerOrder,
-  Done,
-  type OrphanedQueue,
-  Settings,
-} from '../../api-schemas/index.js';
+import * as v1 from '../../api-schemas/index.js';
 import type { Bridge, OrphanedBridgeQueue } from '../../api-schemas/v2/index.js';
 import { listBridges, resendDeadLetters, retryBridge } from '../../operations/bridges.js';
 import { drainNode, listSettings, resumeNode } from '../../operations/nodes.js';
-import { toMissing, v1Route } from './adapter.js';
+import { toDone, toMissing, v1Route } from './adapter.js';
 
 const STATES = {
   connecting: 'connecting',
@@ -20,7 +11,7 @@ const STATES = {
   rejectedByTarget: 'held',
 } as const;
 
-const toV1Bridge = (bridge: Bridge): BridgeRow => ({
+const toV1Bridge = (bridge: Bridge): v1.BridgeRow => ({
   name: bridge.name,
   state: STATES[bridge.status],
   nextMs: bridge.retryInMs,
@@ -30,7 +21,7 @@ const toV1Bridge = (bridge: Bridge): BridgeRow => ({
   node: bridge.nodeId,
 });
 
-const toV1Queue = (queue: OrphanedBridgeQueue): OrphanedQueue => ({
+const toV1Queue = (queue: OrphanedBridgeQueue): v1.OrphanedQueue => ({
   name: queue.name,
   filters: queue.topicFilters,
   queued: queue.queuedMessages,
@@ -43,38 +34,24 @@ const toV1Queue = (queue: OrphanedBridgeQueue): OrphanedQueue => ({
 });
 
 export const nodeAndBridgeRoutes = [
-  v1Route({
-    method: 'POST',
-    path: '/broker',
-    role: 'operate',
+  v1Route('POST /broker', drainNode, {
     summary: 'Drains a node, or returns it to service',
-    input: BrokerOrder,
-    output: Done,
-    handle: async ({ node, does }, { run }) => ({
-      say: (await run(does === 'drain' ? drainNode : resumeNode, { nodeId: node })).message,
-    }),
+    input: v1.BrokerOrder,
+    output: v1.Done,
+    handle: ({ node, does }, _, { run }) =>
+      run(does === 'drain' ? drainNode : resumeNode, { nodeId: node }).then(toDone),
   }),
-  v1Route({
-    method: 'GET',
-    path: '/settings',
-    role: 'admin',
-    summary: 'Lists the settings of this node',
-    input: z.strictObject({}),
-    output: Settings,
-    handle: async (_, { run }) => {
-      const { respondingNodeId: nodeId, items } = await run(listSettings, {});
+  v1Route('GET /settings', listSettings, {
+    output: v1.Settings,
+    handle: async (_, run) => {
+      const { respondingNodeId: nodeId, items } = await run({});
       return { node: nodeId, items: items.map(({ key, value, source }) => ({ key, value, from: source })) };
     },
   }),
-  v1Route({
-    method: 'GET',
-    path: '/bridges',
-    role: 'view',
-    summary: 'Lists the bridges to other systems',
-    input: z.strictObject({}),
-    output: Bridges,
-    handle: async (_, { run }) => {
-      const { items, orphanedQueues, unreachableNodes } = await run(listBridges, { limit: 1000 });
+  v1Route('GET /bridges', listBridges, {
+    output: v1.Bridges,
+    handle: async (_, run) => {
+      const { items, orphanedQueues, unreachableNodes } = await run({ limit: 1000 });
       return {
         items: items.map(toV1Bridge),
         orphaned: orphanedQueues.length > 0 ? orphanedQueues.map(toV1Queue) : undefined,
@@ -82,22 +59,14 @@ export const nodeAndBridgeRoutes = [
       };
     },
   }),
-  v1Route({
-    method: 'POST',
-    path: '/bridge/retry',
-    role: 'operate',
-    summary: 'Retries a waiting bridge immediately',
-    input: BridgeName,
-    output: Done,
-    handle: async (input, { run }) => ({ say: (await run(retryBridge, input)).message }),
+  v1Route('POST /bridge/retry', retryBridge, {
+    input: v1.BridgeName,
+    output: v1.Done,
+    handle: (input, run) => run(input).then(toDone),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/bridge/resend',
-    role: 'operate',
-    summary: 'Resends the dead letters of a bridge',
-    input: BridgeName,
-    output: Done,
-    handle: async (input, { run }) => ({ say: (await run(resendDeadLetters, input)).message }),
+  v1Route('POST /bridge/resend', resendDeadLetters, {
+    input: v1.BridgeName,
+    output: v1.Done,
+    handle: (input, run) => run(input).then(toDone),
   }),
 ];

@@ -58,14 +58,11 @@ export const toV1OverviewNow = (overview: v2.Overview): v1.OverviewNow => ({
   backup: overview.backup && toV1Backup(overview.backup),
 });
 
-export const overviewRoute = v1Route({
-  method: 'GET',
-  path: '/overview',
-  role: 'view',
+export const overviewRoute = v1Route('GET /overview', getOverview, {
   summary: 'Returns problems, metrics and nodes',
   input: v1.OverviewQuery,
   output: v1.Overview,
-  handle: async (input, { run }) => {
+  handle: async (input, _, { run }) => {
     const range = input.history === 'day' ? '24h' : '15m';
     const [overview, history] = await Promise.all([run(getOverview, {}), run(getMetricsHistory, { range })]);
     return {

@@ -1,7 +1,7 @@
 import { Done, RemoveRetainedQuery, RetainedList, RetainedQuery, type RetainedRow } from '../../api-schemas/index.js';
 import type { RetainedMessage } from '../../api-schemas/v2/index.js';
 import { deleteRetainedMessages, listRetainedMessages } from '../../operations/retained-messages.js';
-import { toCursor, toNext, toV1Payload, v1Route } from './adapter.js';
+import { toCursor, toDone, toNext, toV1Payload, v1Route } from './adapter.js';
 
 export const toV1Retained = ({
   topic,
@@ -18,28 +18,18 @@ export const toV1Retained = ({
 });
 
 export const retainedRoutes = [
-  v1Route({
-    method: 'GET',
-    path: '/retained',
-    role: 'read',
-    summary: 'Lists retained messages',
+  v1Route('GET /retained', listRetainedMessages, {
     input: RetainedQuery,
     output: RetainedList,
-    handle: async ({ filter, limit, after }, { run }) => {
-      const page = await run(listRetainedMessages, { topicFilter: filter, limit, cursor: toCursor(after) });
+    handle: async ({ filter, limit, after }, run) => {
+      const page = await run({ topicFilter: filter, limit, cursor: toCursor(after) });
       return { items: page.items.map(toV1Retained), total: page.total, next: toNext(page.nextCursor), missing: [] };
     },
   }),
-  v1Route({
-    method: 'DELETE',
-    path: '/retained',
-    role: 'operate',
-    summary: 'Removes retained messages',
+  v1Route('DELETE /retained', deleteRetainedMessages, {
     input: RemoveRetainedQuery,
     output: Done,
     fieldNames: { expectedCount: 'confirm' },
-    handle: async ({ filter, confirm }, { run }) => ({
-      say: (await run(deleteRetainedMessages, { topicFilter: filter, expectedCount: confirm })).message,
-    }),
+    handle: ({ filter, confirm }, run) => run({ topicFilter: filter, expectedCount: confirm }).then(toDone),
   }),
 ];

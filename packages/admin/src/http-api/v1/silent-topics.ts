@@ -1,9 +1,8 @@
-import * as z from 'zod';
 import { Done, ForgetTopics, SilentTopics } from '../../api-schemas/index.js';
 import type { SilentTopicList } from '../../api-schemas/v2/index.js';
 import { forgetWatchedTopics, listSilentTopics, resumeWatchedTopics } from '../../operations/watched-topics.js';
 import { LISTED_TOPICS_MAX } from '../../peer-queries/silent-topics.js';
-import { toMissing, v1Route } from './adapter.js';
+import { toDone, toMissing, v1Route } from './adapter.js';
 
 export const toV1SilentTopics = (list: SilentTopicList): SilentTopics => ({
   say: list.message,
@@ -25,27 +24,19 @@ export const toV1SilentTopics = (list: SilentTopicList): SilentTopics => ({
   missing: toMissing(list.unreachableNodes),
 });
 
-const changeRoute = (path: string, summary: string, operation: typeof forgetWatchedTopics) =>
-  v1Route({
-    method: 'POST',
-    path,
-    role: 'operate',
-    summary,
+export const silentTopicRoutes = [
+  v1Route('GET /silent', listSilentTopics, {
+    output: SilentTopics,
+    handle: async (_, run) => toV1SilentTopics(await run({ limit: LISTED_TOPICS_MAX })),
+  }),
+  v1Route('POST /silent/forget', forgetWatchedTopics, {
     input: ForgetTopics,
     output: Done,
-    handle: async ({ filter }, { run }) => ({ say: (await run(operation, { topicFilter: filter })).message }),
-  });
-
-export const silentTopicRoutes = [
-  v1Route({
-    method: 'GET',
-    path: '/silent',
-    role: 'view',
-    summary: 'Lists silent topics, grouped by client',
-    input: z.strictObject({}),
-    output: SilentTopics,
-    handle: async (_, { run }) => toV1SilentTopics(await run(listSilentTopics, { limit: LISTED_TOPICS_MAX })),
+    handle: ({ filter }, run) => run({ topicFilter: filter }).then(toDone),
   }),
-  changeRoute('/silent/forget', 'Forgets topics, and clears their alarms', forgetWatchedTopics),
-  changeRoute('/silent/resume', 'Watches forgotten topics again', resumeWatchedTopics),
+  v1Route('POST /silent/resume', resumeWatchedTopics, {
+    input: ForgetTopics,
+    output: Done,
+    handle: ({ filter }, run) => run({ topicFilter: filter }).then(toDone),
+  }),
 ];

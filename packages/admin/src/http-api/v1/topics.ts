@@ -103,14 +103,11 @@ export const toV1Published = (result: v2.PublishResult): v1.Published => ({
 });
 
 export const topicRoutes = [
-  v1Route({
-    method: 'GET',
-    path: '/topics',
-    role: 'view',
+  v1Route('GET /topics', listTopics, {
     summary: 'Lists topics with their rates and values',
     input: v1.TopicsQuery,
     output: v1.Topics,
-    handle: async ({ under, matching, sort, limit, after }, { run }) => {
+    handle: async ({ under, matching, sort, limit, after }, _, { run }) => {
       const page = { sortBy: ORDERS[sort], limit, cursor: toCursor(after) };
       const { items, nextCursor, sampling, unreachableNodes } = await (matching === undefined
         ? run(listSubtopics, { ...page, parent: under })
@@ -123,36 +120,24 @@ export const topicRoutes = [
       };
     },
   }),
-  v1Route({
-    method: 'GET',
-    path: '/topic',
-    role: 'read',
-    summary: 'Returns the last message and the retained message of a topic',
+  v1Route('GET /topic', getTopic, {
     input: v1.TopicQuery,
     output: v1.Topic,
-    handle: async ({ name }, { run }) => toV1Topic(await run(getTopic, { topic: name })),
+    handle: async ({ name }, run) => toV1Topic(await run({ topic: name })),
   }),
-  v1Route({
-    method: 'POST',
-    path: '/publish',
-    role: 'operate',
-    summary: 'Publishes a message and reports its deliveries',
+  v1Route('POST /publish', publish, {
     input: v1.PublishRequest,
     output: v1.Published,
-    handle: async ({ topic, text, base64, qos, retain }, { run }) => {
+    handle: async ({ topic, text, base64, qos, retain }, run) => {
       const payloadEncoding = base64 === undefined ? 'utf8' : 'base64';
-      return toV1Published(await run(publish, { topic, payload: base64 ?? text, payloadEncoding, qos, retain }));
+      return toV1Published(await run({ topic, payload: base64 ?? text, payloadEncoding, qos, retain }));
     },
   }),
-  v1Route({
-    method: 'GET',
-    path: '/history',
-    role: 'read',
-    summary: 'Returns the history of a numeric value in a topic',
+  v1Route('GET /history', getTopicHistory, {
     input: v1.HistoryQuery,
     output: v1.TopicHistory,
-    handle: async ({ topic, field, since }, { run }) => {
-      const history = await run(getTopicHistory, { topic, field, since: toTimestamp(Math.min(since, TIME_MS_MAX)) });
+    handle: async ({ topic, field, since }, run) => {
+      const history = await run({ topic, field, since: toTimestamp(Math.min(since, TIME_MS_MAX)) });
       return {
         points: history.points.map(({ time, mean, min, max }) => ({
           atMs: Date.parse(time),
@@ -167,14 +152,9 @@ export const topicRoutes = [
       };
     },
   }),
-  v1Route({
-    method: 'GET',
-    path: '/flow',
-    role: 'view',
-    summary: 'Returns the message flow between clients',
+  v1Route('GET /flow', getMessageFlow, {
     input: v1.FlowQuery,
     output: v1.Flow,
-    handle: async ({ filter, group }, { run }) =>
-      toV1Flow(await run(getMessageFlow, { topicFilter: filter, groupPublishers: group })),
+    handle: async ({ filter, group }, run) => toV1Flow(await run({ topicFilter: filter, groupPublishers: group })),
   }),
 ];

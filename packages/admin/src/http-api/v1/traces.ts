@@ -1,4 +1,3 @@
-import * as z from 'zod';
 import * as v1 from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
 import { asOperationError } from '../../operations/operation-error.js';
@@ -36,51 +35,34 @@ export const toV1TraceEntry = (entry: v2.TraceEntry): v1.TraceEntry => ({
 });
 
 export const traceRoutes = [
-  v1Route({
-    method: 'GET',
-    path: '/traces',
-    role: 'operate',
-    summary: 'Lists traces',
-    input: z.strictObject({}),
+  v1Route('GET /traces', listTraces, {
     output: v1.Traces,
-    handle: async (_, { run }) => {
-      const { items, unreachableNodes } = await run(listTraces, {});
+    handle: async (_, run) => {
+      const { items, unreachableNodes } = await run({});
       return { items: items.map(toV1Trace), missing: toMissing(unreachableNodes) };
     },
   }),
-  v1Route({
-    method: 'POST',
-    path: '/traces',
-    role: 'operate',
-    summary: 'Starts a trace',
+  v1Route('POST /traces', startTrace, {
     input: v1.BeginTrace,
     output: v1.Trace,
-    handle: async ({ of, value, minutes, payloads }, { run }) =>
-      toV1Trace(await run(startTrace, { type: of, value, durationSeconds: 60 * minutes, includePayloads: payloads })),
+    handle: async ({ of, value, minutes, payloads }, run) =>
+      toV1Trace(await run({ type: of, value, durationSeconds: 60 * minutes, includePayloads: payloads })),
   }),
-  v1Route({
-    method: 'DELETE',
-    path: '/traces',
-    role: 'operate',
-    summary: 'Stops a trace',
+  v1Route('DELETE /traces', stopTrace, {
     input: v1.EndTraceQuery,
     output: v1.Done,
-    handle: async ({ id }, { run }) => {
-      await run(stopTrace, { traceId: id }).catch((error: unknown) => {
+    handle: async ({ id }, run) => {
+      await run({ traceId: id }).catch((error: unknown) => {
         if (asOperationError(error).code !== 'NOT_FOUND') throw error;
       });
       return { say: 'The trace is stopped.' };
     },
   }),
-  v1Route({
-    method: 'GET',
-    path: '/trace',
-    role: 'operate',
-    summary: 'Lists the packets of a trace',
+  v1Route('GET /trace', listTraceEntries, {
     input: v1.TraceQuery,
     output: v1.TraceEntries,
-    handle: async ({ id, after }, { run }) => {
-      const page = await run(listTraceEntries, { traceId: id, cursor: toCursor(after), limit: 1000 });
+    handle: async ({ id, after }, run) => {
+      const page = await run({ traceId: id, cursor: toCursor(after), limit: 1000 });
       return {
         items: page.items.map(toV1TraceEntry),
         next: toNext(page.nextCursor),

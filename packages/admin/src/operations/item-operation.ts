@@ -1,0 +1,39 @@
+import type { z } from 'zod';
+import { ALL_ITEMS, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
+import { defineOperation, type Needs, type Operation } from './operation.js';
+import { requireItem } from './operation-error.js';
+
+type ListOf<Item> = z.ZodType<{ items: Item[]; unreachableNodes?: UnreachableNode[] }>;
+
+/**
+ * Defines the operation that returns one item of a list, at `PATH/{field}`. The item has the values of all fields of
+ * `input`.
+ */
+export function itemOperation<Level extends Needs, Input extends z.ZodObject, Output extends z.ZodType<object>>(
+  list: Operation<Level, z.ZodType, ListOf<z.output<Output>>>,
+  {
+    name,
+    noun,
+    input,
+    output,
+  }: { readonly name: string; readonly noun: string; readonly input: Input; readonly output: Output },
+): Operation<Level, Input, Output> {
+  const segments = Object.keys(input.shape).map((field) => `{${field}}`);
+  return defineOperation<Level, Input, Output>({
+    name,
+    summary: `Returns one ${noun}`,
+    method: 'GET',
+    path: [list.path, ...segments].join('/'),
+    role: list.role,
+    needs: list.needs,
+    input,
+    output,
+    run: async (id, context) => {
+      const { items, unreachableNodes } = await list.run(ALL_ITEMS, context);
+      const found = items.find((item) =>
+        Object.entries(id).every(([field, value]) => Reflect.get(item, field) === value),
+      );
+      return requireItem(found, `${noun} ${Object.values(id).join(' ')}`, unreachableNodes);
+    },
+  });
+}
