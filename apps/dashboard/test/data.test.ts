@@ -72,7 +72,7 @@ test('pinned charts are parsed from arbitrary stored text', () => {
 const row = (path: string, more: Partial<TopicSummary> = {}): TopicSummary => ({
   topic: path,
   subtreeMessagesPerSecond: 1,
-  subtreeTopicCount: 1,
+  estimatedSubtreeTopicCount: 1,
   hasSubtopics: false,
   hasRetainedMessage: false,
   ...more,

@@ -151,6 +151,13 @@ it.each([
   '/traces/a/download',
 ])('%s does not exist', async (path) => expect(await get(path)).toMatchObject({ status: 404, code: 'NOT_FOUND' }));
 
+it('suggests the route for a path of EMQX', async () => {
+  expect(await get('/mqtt/retainer/messages')).toMatchObject({
+    status: 404,
+    hint: 'Did you mean /api/v2/retained-messages?',
+  });
+});
+
 it('the reason of an event is a stable value, and never text', async () => {
   const [connected] = (await get('/events', { type: 'connected' })).items;
   expect(connected).toMatchObject({ occurrences: 1, details: 'its session is new' });

@@ -177,7 +177,13 @@ const CLUSTER: Samples = {
   listBridges: { input: {} },
   getBridge: {
     input: { name: 'cloud' },
-    output: { name: 'cloud', nodeId: 1, status: 'connected', oldestQueuedMessageAgeMs: 0, rejectedMessageCount: 0 },
+    output: {
+      name: 'cloud',
+      nodeId: 1,
+      status: 'connected',
+      oldestQueuedMessageAgeMs: 0,
+      rejectedMessagesSinceStart: 0,
+    },
   },
   retryBridge: ofBridge,
   resendDeadLetters: ofBridge,
@@ -207,7 +213,7 @@ const CLUSTER: Samples = {
     shardsLedCount: 0,
     singleReplicaShardCount: 0,
     fullyReplicatedOnOtherNodes: true,
-    obsoleteFileCount: 0,
+    filesAwaitingDeletion: 0,
     failedDisks: [],
   }),
   getJournalReplication: { input: {} },

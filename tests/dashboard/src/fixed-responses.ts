@@ -126,7 +126,7 @@ const CLUSTER = {
       shardsLedCount: 3,
       singleReplicaShardCount: 0,
       fullyReplicatedOnOtherNodes: true,
-      obsoleteFileCount: 0,
+      filesAwaitingDeletion: 0,
       failedDisks: [],
     })),
   }),
@@ -137,14 +137,20 @@ const CLUSTER = {
   }),
   'GET /bridges': checked(api.BridgeList, {
     items: [
-      { name: 'head-office', nodeId: 1, status: 'connected', oldestQueuedMessageAgeMs: 0, rejectedMessageCount: 0 },
+      {
+        name: 'head-office',
+        nodeId: 1,
+        status: 'connected',
+        oldestQueuedMessageAgeMs: 0,
+        rejectedMessagesSinceStart: 0,
+      },
       {
         name: 'weather',
         nodeId: 2,
         status: 'retrying',
         retryInMs: 12_000,
         oldestQueuedMessageAgeMs: 184_000,
-        rejectedMessageCount: 3,
+        rejectedMessagesSinceStart: 3,
         lastError: 'connect ECONNREFUSED 192.0.2.7:8883',
       },
     ],

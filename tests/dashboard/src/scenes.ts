@@ -136,7 +136,7 @@ const topicsOf = (topics: readonly (readonly [string, string])[], nowMs: number)
   topics.map(([topic, text], index) => ({
     topic,
     subtreeMessagesPerSecond: 0.5 + index / 4,
-    subtreeTopicCount: 1,
+    estimatedSubtreeTopicCount: 1,
     hasSubtopics: false,
     lastPayload: textPayload(text),
     lastPublishedAt: timeOf(nowMs - 700 * (index + 1)),
@@ -155,13 +155,13 @@ export function expandedRows({ topics }: Scene, expanded: readonly string[]): To
       if (depth === levels.length) rows.set(topic, { ...leaf, hasSubtopics: before?.hasSubtopics ?? false });
       else {
         const subtreeMessagesPerSecond = (before?.subtreeMessagesPerSecond ?? 0) + leaf.subtreeMessagesPerSecond;
-        const subtreeTopicCount = (before?.subtreeTopicCount ?? 0) + 1;
+        const estimatedSubtreeTopicCount = (before?.estimatedSubtreeTopicCount ?? 0) + 1;
         rows.set(topic, {
           hasRetainedMessage: false,
           ...before,
           topic,
           subtreeMessagesPerSecond,
-          subtreeTopicCount,
+          estimatedSubtreeTopicCount,
           hasSubtopics: true,
         });
       }
@@ -334,7 +334,7 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
       connectedClients: connected,
       publishedPerSecond: clients.length && 18_214,
       deliveredPerSecond: clients.length && 41_030,
-      slowestNodeAckLatencyMs: clients.length ? 2.9 : null,
+      slowestNodeMeanPubackLatencyMs: clients.length ? 2.9 : null,
     },
     offlineSessions: clients.length - connected,
     silentTopicCount: name === 'silent-node' ? 3 : undefined,
@@ -342,8 +342,8 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
     unreachableNodes: unreachableIn(name),
     respondingNodeId: 1,
     clusterName: 'robustmq',
-    listeners: ['mqtt://127.0.0.1:1883'],
-    authenticationPolicy: 'anonymous from this machine; remote clients need a user',
+    respondingNodeListeners: ['mqtt://127.0.0.1:1883'],
+    clientAuthenticationSummary: 'anonymous from this machine; remote clients need a user',
   };
 }
 

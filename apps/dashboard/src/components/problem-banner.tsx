@@ -48,9 +48,9 @@ export function Problems({ all = false }: { all?: boolean }): JSX.Element | null
 }
 
 function ProblemLine({ problem }: { problem: Alarm }): JSX.Element {
-  const { severity, message, activeSince, occurredAt, details, recommendations, clientId } = problem;
+  const { severity, message, activeSince, oneTimeEventAt, details, recommendations, clientId } = problem;
   const since = activeSince === undefined ? '' : ` since ${clockTime(activeSince, nowMs.value)}`;
-  const at = occurredAt === undefined ? '' : `, at ${clockTime(occurredAt, nowMs.value)}`;
+  const at = oneTimeEventAt === undefined ? '' : `, at ${clockTime(oneTimeEventAt, nowMs.value)}`;
   const [isOpen, setOpen] = useState(false);
   return (
     <div class={`problem${severity === 'critical' ? '' : ' minor'}`}>

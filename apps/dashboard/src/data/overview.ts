@@ -78,5 +78,5 @@ const UNKNOWN: Metrics = {
   connectedClients: null,
   publishedPerSecond: null,
   deliveredPerSecond: null,
-  slowestNodeAckLatencyMs: null,
+  slowestNodeMeanPubackLatencyMs: null,
 };

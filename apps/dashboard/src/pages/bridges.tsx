@@ -12,7 +12,11 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
     cell: ({ oldestQueuedMessageAgeMs }) =>
       oldestQueuedMessageAgeMs < 1000 ? 'none' : duration(oldestQueuedMessageAgeMs),
   },
-  { name: 'Rejected', isNumeric: true, cell: (row) => 'status' in row && formatInteger(row.rejectedMessageCount) },
+  {
+    name: 'Rejected',
+    isNumeric: true,
+    cell: (row) => 'status' in row && formatInteger(row.rejectedMessagesSinceStart),
+  },
   { name: 'Node', cell: ({ nodeId }) => nodeId },
 ];
 

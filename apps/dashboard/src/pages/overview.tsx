@@ -55,14 +55,18 @@ function Welcome({ state }: { state: State }): JSX.Element {
 }
 
 /** Shows the listener address and two ways to produce the first messages. */
-export function FirstSteps({ state: { listeners, authenticationPolicy } }: { state: State }): JSX.Element {
-  const [url] = listeners;
+export function FirstSteps({
+  state: { respondingNodeListeners, clientAuthenticationSummary },
+}: {
+  state: State;
+}): JSX.Element {
+  const [url] = respondingNodeListeners;
   if (url === undefined)
     return <p>This node is not accepting clients. Open the dashboard of an active broker to see its address.</p>;
   return (
     <>
       <p>
-        Clients connect to <code>{url}</code>. Allowed clients: {authenticationPolicy}.
+        Clients connect to <code>{url}</code>. Allowed clients: {clientAuthenticationSummary}.
       </p>
       <div class="two">
         <div>
@@ -118,7 +122,7 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
         ) : (
           <NoFlow state={state} />
         )}
-        {isDemo && state.listeners[0] && <DemoGuide url={state.listeners[0]} />}
+        {isDemo && state.respondingNodeListeners[0] && <DemoGuide url={state.respondingNodeListeners[0]} />}
         {hasFlow && !isDemo && shown.topics.every(({ topic }) => topic === 'demo') && hasRole('operate') && (
           <button type="button" class="plain" onClick={startDemo}>
             Start the demo
@@ -188,7 +192,7 @@ const FIGURES: readonly FigureKind[] = [
   { name: 'connectedClients', label: 'Clients', unit: '', page: 'clients', show: formatInteger },
   { name: 'publishedPerSecond', label: 'Messages in', unit: '/s', page: 'topics', show: rate },
   { name: 'deliveredPerSecond', label: 'Messages out', unit: '/s', page: 'clients', show: rate },
-  { name: 'slowestNodeAckLatencyMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
+  { name: 'slowestNodeMeanPubackLatencyMs', label: 'PUBACK latency', unit: 'ms', page: 'nodes', show: formatCompact },
 ];
 
 type Span = '15min' | 'day';

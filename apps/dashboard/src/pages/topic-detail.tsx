@@ -159,7 +159,7 @@ function NoMessage({ row, isKnown }: { row: TopicSummary | undefined; isKnown: b
       <p>
         messages per second
         <br />
-        in {plural(row.subtreeTopicCount, 'topic')}
+        in {plural(row.estimatedSubtreeTopicCount, 'topic')}
       </p>
     </div>
   );

@@ -51,10 +51,10 @@ function autoExpand(lines: ReturnType<typeof linesOf>): void {
   if (Date.now() - firstMs > FIRST_MS) return;
   const closed = rows.filter(({ topic, hasSubtopics }) => hasSubtopics && !open.value.has(topic));
   let room = FIRST_LINES - lines.length;
-  for (const { topic: path, subtreeTopicCount } of closed.sort(
-    (one, other) => one.subtreeTopicCount - other.subtreeTopicCount,
+  for (const { topic: path, estimatedSubtreeTopicCount } of closed.sort(
+    (one, other) => one.estimatedSubtreeTopicCount - other.estimatedSubtreeTopicCount,
   )) {
-    room -= subtreeTopicCount;
+    room -= estimatedSubtreeTopicCount;
     if (room >= 0) setOpen(path, true);
   }
 }

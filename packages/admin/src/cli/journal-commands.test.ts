@@ -11,15 +11,15 @@ const describeDrained = (fields: Partial<JournalNode>) =>
     shardsLedCount: 0,
     singleReplicaShardCount: 0,
     fullyReplicatedOnOtherNodes: true,
-    obsoleteFileCount: 0,
+    filesAwaitingDeletion: 0,
     failedDisks: [],
     ...fields,
   });
 
 it('does not advise waiting for files on a failed disk', () => {
   expect(describeDrained({})).toBe('node 2 is drained: nothing is left');
-  expect(describeDrained({ obsoleteFileCount: 3 })).toContain('3 files remain to be deleted');
-  expect(describeDrained({ obsoleteFileCount: 3, failedDisks: ['/b'] })).toBe(
+  expect(describeDrained({ filesAwaitingDeletion: 3 })).toContain('3 files remain to be deleted');
+  expect(describeDrained({ filesAwaitingDeletion: 3, failedDisks: ['/b'] })).toBe(
     'node 2 is drained: all its data is replicated elsewhere. Files remain in /b, where the disk has failed',
   );
 });

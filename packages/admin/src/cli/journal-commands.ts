@@ -67,7 +67,7 @@ const withAliases = (node: JournalNode): object => ({
   shards: node.shardsLedCount,
   isSpare: node.fullyReplicatedOnOtherNodes,
   alone: node.singleReplicaShardCount,
-  filesToRemove: node.obsoleteFileCount,
+  filesToRemove: node.filesAwaitingDeletion,
   deadDisks: node.failedDisks,
 });
 
@@ -80,16 +80,16 @@ export function describeNode(node: JournalNode): string {
     segmentReplicaCount,
     shardsLedCount,
     fullyReplicatedOnOtherNodes,
-    obsoleteFileCount,
+    filesAwaitingDeletion,
     failedDisks,
   } = node;
   const has = `${segmentReplicaCount} segments, writer of ${shardsLedCount} shards`;
   if (draining && segmentReplicaCount + shardsLedCount === 0) {
-    if (!online || obsoleteFileCount === 0) return `node ${nodeId} is drained: nothing is left`;
+    if (!online || filesAwaitingDeletion === 0) return `node ${nodeId} is drained: nothing is left`;
     // Files count as pending until they are deleted from all of the node's disks.
     if (failedDisks.length > 0)
       return `node ${nodeId} is drained: all its data is replicated elsewhere. Files remain in ${failedDisks.join(', ')}, where the disk has failed`;
-    return `node ${nodeId} is draining: all its data is replicated elsewhere, and ${obsoleteFileCount} files remain to be deleted`;
+    return `node ${nodeId} is draining: all its data is replicated elsewhere, and ${filesAwaitingDeletion} files remain to be deleted`;
   }
   if (fullyReplicatedOnOtherNodes && !online)
     return `node ${nodeId} is offline, and all its data is replicated elsewhere. It rejoins when it restarts; to remove it, run \`journal forget ${nodeId}\``;

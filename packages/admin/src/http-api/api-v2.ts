@@ -11,6 +11,20 @@ import type { ApiVersion, Route, Segments } from './route.js';
 
 const { API_V2, ID_IN_QUERY, hasBody } = schemas;
 
+/** The routes that have another path in EMQX. */
+const EMQX_PATHS: readonly (readonly [RegExp, string])[] = [
+  [/\/v2\/banned\b/, '/bans'],
+  [/\/v2\/(mqtt\/)?retainer\b/, '/retained-messages'],
+  [/\/v2\/authentication\b/, '/users'],
+  [/\/v2\/(authorization\/sources|acl)\b/, '/authorization/rules'],
+  [/\/v2\/(api[-_]keys?|tokens)\b/, '/api-tokens'],
+  [/\/v2\/trace\b/, '/traces'],
+  [/\/v2\/monitor/, '/metrics'],
+  [/\/v2\/connectors\b/, '/bridges'],
+  [/\/v2\/data\/(export|files)\b/, '/backups'],
+  [/\/(mqueue|inflight)_messages$/, '/sessions/{clientId}/messages'],
+];
+
 /** `httpRoutes` are the routes that make sense only over HTTP, such as the login. */
 export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
   prefix: API_V2,
@@ -18,8 +32,10 @@ export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
   schemas,
   errorSchema: schemas.ProblemDetails,
   formatError: (problem) => problem,
-  notFoundHint: (routes) => {
-    const resources = [...new Set(routes.map(({ path }) => path.split('/')[1]))].sort().join(', ');
+  notFoundHint: (routes, path) => {
+    const [, equivalent] = EMQX_PATHS.find(([pattern]) => pattern.test(path)) ?? [];
+    if (equivalent !== undefined) return `Did you mean ${API_V2}${equivalent}?`;
+    const resources = [...new Set(routes.map((route) => route.path.split('/')[1]))].sort().join(', ');
     return `Write a / in an id as %2F. If a proxy decodes the path, pass the id in the query: /clients/-?clientId=ID. The resources under ${API_V2} are: ${resources}.`;
   },
   readInput,

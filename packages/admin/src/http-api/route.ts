@@ -62,7 +62,7 @@ export interface ApiVersion {
   readonly errorSchema: z.ZodType;
   readonly formatError: (problem: ProblemDetails) => { readonly status: number };
   /** The advice for a path that no route has. */
-  readonly notFoundHint: (routes: readonly Route[]) => string;
+  readonly notFoundHint: (routes: readonly Route[], path: string) => string;
   readonly readInput: (
     route: Route,
     segments: Segments,
@@ -80,7 +80,7 @@ export function findRoute({ prefix, routes, notFoundHint }: ApiVersion, { url = 
   });
   if (found.length === 0)
     throw new OperationError('ROUTE_NOT_FOUND', `The route ${shortText(path)} does not exist.`, {
-      hint: notFoundHint(routes),
+      hint: notFoundHint(routes, path),
     });
   const [best] = found
     .filter(({ route }) => route.method === (method === 'HEAD' ? 'GET' : method)) // Node.js omits the body

@@ -83,6 +83,6 @@ it('reports a failed or overdue backup, but not the absence of backups', () => {
     { id: 'backup-overdue', activeSince: createdAt },
   ]);
   expect(backupAlarms({ lastSuccess, lastFailure: { failedAt, error: 'disk full' }, status: 'failed' })).toMatchObject([
-    { id: 'backup-failed', details: 'Cause: disk full.', occurredAt: failedAt },
+    { id: 'backup-failed', details: 'Cause: disk full.', oneTimeEventAt: failedAt },
   ]);
 });

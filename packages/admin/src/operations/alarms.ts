@@ -51,7 +51,7 @@ export function backupAlarms({ status, lastSuccess, lastFailure: failure }: Part
         severity: 'warning',
         message,
         details: `Cause: ${details}`,
-        occurredAt: failure.failedAt,
+        oneTimeEventAt: failure.failedAt,
         recommendations: recommendations.slice(0, 1),
       },
     ];

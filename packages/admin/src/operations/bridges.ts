@@ -30,7 +30,7 @@ export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number)
   retryInMs: bridge.nextMs,
   lastError: bridge.why,
   oldestQueuedMessageAgeMs: bridge.behindMs,
-  rejectedMessageCount: bridge.refused,
+  rejectedMessagesSinceStart: bridge.refused,
 });
 
 export const toOrphanedQueue = (queue: ReturnType<typeof clusterOrphans>[number]): OrphanedBridgeQueue => ({

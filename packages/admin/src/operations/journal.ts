@@ -31,7 +31,7 @@ const toJournalNode = (holdings: JournalNodeHoldings): JournalNode => ({
   shardsLedCount: holdings.shards,
   singleReplicaShardCount: holdings.alone,
   fullyReplicatedOnOtherNodes: holdings.isSpare,
-  obsoleteFileCount: holdings.filesToRemove,
+  filesAwaitingDeletion: holdings.filesToRemove,
   failedDisks: [...holdings.deadDisks],
 });
 

@@ -70,7 +70,7 @@ export class MassDisconnects {
       {
         id: 'mass-disconnect',
         severity: 'critical',
-        occurredAt: toTimestamp(to.atMs),
+        oneTimeEventAt: toTimestamp(to.atMs),
         message: `${int(count)} clients disconnected within ${Math.max(1, Math.ceil((to.atMs - from.atMs) / 1000))} s`,
         details: `${cause}Connected before: ${int(from.clients)}, now: ${int(counts.at(-1)?.clients ?? 0)}.`,
         recommendations: [

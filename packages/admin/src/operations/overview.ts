@@ -121,7 +121,7 @@ const UNKNOWN: Metrics = {
   connectedClients: null,
   publishedPerSecond: null,
   deliveredPerSecond: null,
-  slowestNodeAckLatencyMs: null,
+  slowestNodeMeanPubackLatencyMs: null,
 };
 
 export const getMetricsHistory = defineOperation({
@@ -188,8 +188,8 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
     clusterName: config.cluster_name,
     respondingNodeId: config.node_id,
     measuredAt: toTimestamp(clock.wallTime()),
-    listeners: mqttListeners(node).map(({ url }) => url),
-    authenticationPolicy: describeClients(config),
+    respondingNodeListeners: mqttListeners(node).map(({ url }) => url),
+    clientAuthenticationSummary: describeClients(config),
     alarms: alarms.map((alarm) => ({
       ...alarm,
       recommendations: alarm.recommendations.map((one) => withProgramName(program, one)),
@@ -198,7 +198,7 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
       connectedClients: sum(({ clients }) => clients),
       publishedPerSecond: sum(({ now }) => now.in),
       deliveredPerSecond: sum(({ now }) => now.out),
-      slowestNodeAckLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
+      slowestNodeMeanPubackLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
     },
     offlineSessions: sum(({ away }) => away),
     silentTopicCount: silence?.silent,
@@ -306,8 +306,10 @@ function sumSamples(responses: readonly QueryResult<'history'>[]): Sample[] {
         connectedClients: (sum?.connectedClients ?? 0) + point.clients,
         publishedPerSecond: (sum?.publishedPerSecond ?? 0) + point.in,
         deliveredPerSecond: (sum?.deliveredPerSecond ?? 0) + point.out,
-        slowestNodeAckLatencyMs:
-          sum?.slowestNodeAckLatencyMs == null ? point.ackMs : Math.max(sum.slowestNodeAckLatencyMs, point.ackMs ?? 0),
+        slowestNodeMeanPubackLatencyMs:
+          sum?.slowestNodeMeanPubackLatencyMs == null
+            ? point.ackMs
+            : Math.max(sum.slowestNodeMeanPubackLatencyMs, point.ackMs ?? 0),
       });
     }
   return [...sums.values()].sort((one, other) => one.atMs - other.atMs);

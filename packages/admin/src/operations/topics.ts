@@ -28,7 +28,8 @@ const TopicPage = z.strictObject({
 
 export const listTopics = defineOperation({
   name: 'listTopics',
-  summary: 'Lists topics. The first request starts counting, and lists only those with a retained message',
+  summary:
+    'Lists topics. Counting lasts from the first request, which lists only retained topics, until a minute after the last',
   method: 'GET',
   path: '/topics',
   role: 'view',
@@ -187,7 +188,7 @@ export function samplingOf(responses: readonly QueryResult<'topics'>[]): TopicSa
 export const toTopicSummary = (row: Row, role: Role): TopicSummary => ({
   topic: row.path,
   subtreeMessagesPerSecond: row.rate,
-  subtreeTopicCount: row.topics,
+  estimatedSubtreeTopicCount: row.topics,
   hasSubtopics: row.isBranch,
   hasRetainedMessage: row.isRetained,
   lastPayload: role === 'view' ? undefined : row.value && fromPeerPayload(row.value),

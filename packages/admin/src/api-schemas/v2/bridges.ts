@@ -14,7 +14,7 @@ export const Bridge = z.object({
   retryInMs: z.number().optional(),
   lastError: z.string().optional(),
   oldestQueuedMessageAgeMs,
-  rejectedMessageCount: z.number().describe('The messages that the target has rejected since the node started.'),
+  rejectedMessagesSinceStart: z.number().describe('The messages that the target has rejected since the node started.'),
 });
 export type Bridge = z.infer<typeof Bridge>;
 

@@ -11,7 +11,7 @@ export const JournalNode = z.object({
   fullyReplicatedOnOtherNodes: z
     .boolean()
     .describe('The other nodes have enough replicas of all its segments to do without it.'),
-  obsoleteFileCount: z.number().describe('Obsolete files that the node has not deleted yet.'),
+  filesAwaitingDeletion: z.number().describe('Obsolete files that the node has not deleted yet.'),
   failedDisks: z.array(z.string()).describe('The directories of its failed disks.'),
 });
 export type JournalNode = z.infer<typeof JournalNode>;

@@ -20,7 +20,7 @@ export const Alarm = z.object({
   message: z.string().describe('A summary without a full stop: "Node 3 is unreachable".'),
   details: z.string().optional().describe('The cause or the consequences.'),
   activeSince: timestamp.optional(),
-  occurredAt: timestamp.optional().describe('Replaces `activeSince` for an event rather than a state.'),
+  oneTimeEventAt: timestamp.optional().describe('Replaces `activeSince` for an event rather than a state.'),
   recommendations: z.array(Recommendation),
   clientId: z.string().optional(),
 });
@@ -33,7 +33,7 @@ export const Metrics = z
     connectedClients: z.number().nullable(),
     publishedPerSecond: z.number().nullable(),
     deliveredPerSecond: z.number().nullable(),
-    slowestNodeAckLatencyMs: z
+    slowestNodeMeanPubackLatencyMs: z
       .number()
       .nullable()
       .describe('The mean acknowledgement latency of QoS 1 and 2 messages, on the node where it is highest.'),
@@ -73,7 +73,9 @@ export const NodeSummary = z.object({
     ),
   message: z.string().optional().describe('Why the node is not ready.'),
   unreachableSince: timestamp.optional(),
-  roles: z.array(z.string()),
+  roles: z
+    .array(z.string())
+    .describe('Any of `broker` (serves MQTT), `journal` (stores messages) and `meta` (stores metadata).'),
   version: z.string().optional(),
   connectedClients: z.number().optional(),
   fullestDiskUsageRatio: z
@@ -108,8 +110,10 @@ export const Overview = z.object({
   clusterName: z.string(),
   respondingNodeId,
   measuredAt: timestamp,
-  listeners: z.array(z.string()).describe('The URLs of the responding node, such as `mqtt://127.0.0.1:1883`.'),
-  authenticationPolicy: z.string(),
+  respondingNodeListeners: z
+    .array(z.string())
+    .describe('The URLs of the responding node, such as `mqtt://127.0.0.1:1883`.'),
+  clientAuthenticationSummary: z.string().describe('Who may connect over MQTT, as text.'),
   alarms: z.array(Alarm).describe('Most severe first. Empty if the cluster is healthy.'),
   metrics: Metrics,
   offlineSessions: z.number(),

@@ -17,7 +17,7 @@ const toV1Bridge = (bridge: Bridge): v1.BridgeRow => ({
   nextMs: bridge.retryInMs,
   why: bridge.lastError,
   behindMs: bridge.oldestQueuedMessageAgeMs,
-  refused: bridge.rejectedMessageCount,
+  refused: bridge.rejectedMessagesSinceStart,
   node: bridge.nodeId,
 });
 

@@ -8,7 +8,7 @@ const toV1Figures = (metrics: v2.Metrics): v1.Figures => ({
   clients: metrics.connectedClients,
   in: metrics.publishedPerSecond,
   out: metrics.deliveredPerSecond,
-  ackMs: metrics.slowestNodeAckLatencyMs,
+  ackMs: metrics.slowestNodeMeanPubackLatencyMs,
 });
 
 const toV1Problem = (alarm: v2.Alarm): v1.Problem => ({
@@ -17,7 +17,7 @@ const toV1Problem = (alarm: v2.Alarm): v1.Problem => ({
   say: alarm.message,
   more: alarm.details,
   sinceMs: toMs(alarm.activeSince),
-  atMs: toMs(alarm.occurredAt),
+  atMs: toMs(alarm.oneTimeEventAt),
   todo: alarm.recommendations.map(toV1ToDo),
   client: alarm.clientId,
 });
@@ -69,8 +69,8 @@ export const overviewRoute = v1Route('GET /overview', getOverview, {
       ...toV1OverviewNow(overview),
       answeredBy: overview.respondingNodeId,
       cluster: overview.clusterName,
-      mqtt: overview.listeners,
-      anonymous: overview.authenticationPolicy,
+      mqtt: overview.respondingNodeListeners,
+      anonymous: overview.clientAuthenticationSummary,
       history: {
         everyMs: history.intervalSeconds * 1000,
         endMs: Date.parse(history.points.at(-1)?.time ?? overview.measuredAt),

@@ -17,7 +17,7 @@ const TIME_MS_MAX = Date.parse('9999-12-31T23:59:59Z');
 export const toV1TopicRow = (topic: v2.TopicSummary): v1.TopicRow => ({
   path: topic.topic,
   rate: topic.subtreeMessagesPerSecond,
-  topics: topic.subtreeTopicCount,
+  topics: topic.estimatedSubtreeTopicCount,
   isBranch: topic.hasSubtopics,
   value: topic.lastPayload && toV1Payload(topic.lastPayload),
   atMs: toMs(topic.lastPublishedAt),
