@@ -1,25 +1,93 @@
 // The schemas of /api/v2. An exported schema has its name in the OpenAPI document. This directory imports no Node.js
 // modules, so that apps/dashboard can use it.
 
-export * from './access-control.js';
-export * from './administration.js';
-export * from './backups.js';
-export * from './bridges.js';
-export * from './clients.js';
+export {
+  Ban,
+  BanList,
+  CreatedBan,
+  DeletedUser,
+  PermissionChange,
+  RuleSet,
+  RuleSetList,
+  RuleSetPreview,
+  User,
+  UserList,
+} from './access-control.js';
+export {
+  AuditEntry,
+  AuditEntryList,
+  ConfirmedLosses,
+  DataLoss,
+  DataLossList,
+  ReloadResult,
+  ShutdownResult,
+} from './administration.js';
+export { Backup, BackupList, BackupProgress, BackupRun, CreatedBackup } from './backups.js';
+export { Bridge, BridgeList, OrphanedBridgeQueue } from './bridges.js';
+export {
+  Client,
+  ClientList,
+  ClientState,
+  ClientSummary,
+  Rewind,
+  RewindPreview,
+  Session,
+  SessionList,
+  Subscription,
+  SubscriptionList,
+} from './clients.js';
 export { type ErrorCode, Payload, Preview, ProblemDetails, Result, Role, UnreachableNode } from './common-fields.js';
-export * from './diagnosis.js';
-export * from './event-stream.js';
-export * from './events.js';
-export * from './http-request.js';
-export * from './journal.js';
-export * from './kafka-groups.js';
-export * from './login.js';
-export * from './members.js';
-export * from './nodes.js';
-export * from './overview.js';
-export * from './retained-messages.js';
-export * from './stored-messages.js';
-export * from './tokens.js';
-export * from './topics.js';
-export * from './traces.js';
-export * from './watched-topics.js';
+export { Diagnosis, DiagnosisCheck } from './diagnosis.js';
+export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-stream.js';
+export { BrokerEvent, EventList, EventType } from './events.js';
+export { API_V2, hasBody, httpRequest, ID_IN_QUERY, type Method } from './http-request.js';
+export { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from './journal.js';
+export { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from './kafka-groups.js';
+export { CurrentUser, LoginRequest } from './login.js';
+export { LeadershipTransfer, Member, MemberList, Quorum } from './members.js';
+export { NodeList, NodeRemoval, Rebalancing, Setting, SettingList } from './nodes.js';
+export {
+  Alarm,
+  AlarmList,
+  BackupStatus,
+  CurrentMetrics,
+  ListenerList,
+  Metrics,
+  MetricsHistory,
+  NodeSummary,
+  Overview,
+  Recommendation,
+  Stats,
+} from './overview.js';
+export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
+export {
+  PendingStreamChange,
+  QueuedMessage,
+  QueuedMessageList,
+  type StoredMessage,
+  Stream,
+  StreamList,
+  StreamMessage,
+  StreamMessageList,
+} from './stored-messages.js';
+export { ApiToken, ApiTokenList, CreatedApiToken } from './tokens.js';
+export {
+  LiveMessages,
+  Message,
+  MessageFlow,
+  PublishResult,
+  Topic,
+  TopicHistory,
+  TopicList,
+  TopicSampling,
+  TopicSummary,
+} from './topics.js';
+export { Trace, TraceEntry, TraceEntryList, TraceList } from './traces.js';
+export {
+  SilenceAlarm,
+  SilentTopic,
+  SilentTopicList,
+  WatchedTopic,
+  WatchedTopicList,
+  WatchRule,
+} from './watched-topics.js';
