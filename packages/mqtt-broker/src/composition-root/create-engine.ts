@@ -94,7 +94,7 @@ import { RetainedOnSubscribe } from '../subscribe/retained-on-subscribe.js';
 import { SubscribeHandler } from '../subscribe/subscribe-handler.js';
 import { SubscriptionRecheck } from '../subscribe/subscription-recheck.js';
 import { WillPublisher } from '../will/will-publisher.js';
-import { closeEngine, type EngineComponents } from './shutdown-order.js';
+import { closeEngine, closeStores, type EngineComponents } from './shutdown-order.js';
 
 /** startBroker() passes all of these. The defaults are for tests that run an engine without a broker. */
 interface CreateEngineDeps {
@@ -182,21 +182,22 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       newBacklog,
       onProgress,
     });
-  const loadStores = async () => {
-    // Whatever reads a shard calls messagesLost() for each range of offsets that storage has lost.
-    const losses = await DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
-    const [retained, delayedStore] = await Promise.all([openRetained(losses), openDelayed(losses)]);
-    return { losses, retained, delayedStore };
+  // Whatever reads a shard calls messagesLost() for each range of offsets that storage has lost.
+  const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
+  const stores = [openingLosses, openingLosses.then(openRetained), openingLosses.then(openDelayed)] as const;
+  const abortStartup = (error: unknown): never => {
+    void closeStores(stores);
+    throw error;
   };
   // Opens the message shards, and calls cluster.join(). `shards` and `layout` describe the shards.
   const join = () =>
     openShardsAndJoin(options, { storage, otherStorages, meta, sessionMeta, cluster, clock, logger, onProgress });
-  const loading = loadStores();
-  const [{ shards, layout, plan }, { losses, retained, delayedStore }] = await Promise.all([
+  const loading = Promise.all(stores);
+  const [{ shards, layout, plan }, [losses, retained, delayedStore]] = await Promise.all([
     // Load the slow data before joining. Once this broker has joined, peers wait for it on every new filter.
     cluster.admitsPeers ? loading.then(join) : join(),
     loading,
-  ]);
+  ]).catch(abortStartup);
   const { ids, streams, retired } = shards;
   // cursors asks it how far the log may be trimmed. Its other users call lowerTo() before they need older messages.
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
@@ -218,7 +219,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onProgress,
   });
   // No callback may refer to this: it would keep every recovered session record in memory.
-  const recoveredState = await sessionLogManager.open(cluster.epoch, sessionStore);
+  const recoveredState = await sessionLogManager.open(cluster.epoch, sessionStore).catch(abortStartup);
   // The sessions by client id. Only lifecycle adds and removes them; other users call get(), values() and withLock().
   const registry = new SessionRegistry();
 
@@ -230,8 +231,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
   const onLost: DataLossReporter['messagesLost'] = (range) => losses.messagesLost(range);
-  // Persistent sessions, shares, replays, consumers and backlogScan call it with a shard and an offset to read stored
-  // messages.
+  // The cache of stored messages. Persistent sessions, shares, replays, consumers and backlogScan call it with a shard
+  // and an offset.
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, ids);
   // Persistent sessions, shares and replays call moved() when a cursor advances. Its timers commit the cursors and trim
   // the log. Its other users load, commit or release the cursors of one session or group.
@@ -261,8 +262,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // dispatcher and shares record the offsets of messages for offline subscribers, and backlogScan and checkpoints add
   // older ones. Persistent sessions and share groups look up their offsets.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
-  // dispatcher calls dispatch() with each message for a share group. routing and groups call onCapacity() when a member
-  // can take more.
+  // Picks the member of a share group that gets a message; `groups` below decides who the members are. dispatcher calls
+  // dispatch() with each message. routing and groups call onCapacity() when a member can take more.
   const shares = new ShareDispatcher({
     options,
     clock,
@@ -327,8 +328,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // The retained messages that a persistent session is still due. routing, recovery and receiver set them, and the
   // session's delivery and retainedReader clear them.
   const pendingRetained = new UndeliveredRetainedTracker(logger);
-  // subscriptions and retainedOnSubscribe call begin() for a new subscription, and routing calls resume() when the
-  // client can take the next page.
+  // Sends retained messages page by page. subscriptions and retainedOnSubscribe call begin() for a new subscription,
+  // and routing calls resume() when the client can take the next page.
   const retainedReader = new PagedRetainedDelivery({
     retained,
     stats,
@@ -480,8 +481,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Only groups calls it, to store the names of the groups that have a cursor.
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
-  // subscriptions calls joined() and left() with a member, and routing calls connected(). peerHandlers passes it the
-  // peers' frames, and the timer of cursors calls review().
+  // The members of the share groups, across the cluster. subscriptions calls joined() and left() with a member, and
+  // routing calls connected(). peerHandlers passes it the peers' frames, and the timer of cursors calls review().
   const groups: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
@@ -594,9 +595,12 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Only lifecycle calls it, with the old connection of a client id that connects again.
   const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
-  // The state machine of a session (session-lifecycle.ts). connectCoordinator calls takeOver(), connect() and admit(),
-  // and the packet handlers call detach(). recovery, receiver, sender and fetcher move sessions in and out. endClient()
-  // and rewindClient() act for an operator. It creates the timers for expiry and for deferred record writes.
+  // The state machine of a session (session-lifecycle.ts). Each call passes a Session or its packet handler:
+  //   connectCoordinator   takeOver(), connect(), admit()      packet handlers   detach()
+  //   recovery             restored(), startTimers()           receiver          receive(), adopt(), release()
+  //   sender               takeOver(), handOver()              fetcher           resolveOwner()
+  //   endClient()          detach(), expireNow()               rewindClient()    detach(), saveOffline()
+  //   record writers       fenced(), through factory's onFenced
   const lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -748,11 +752,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     snapshot: () => sessionLog.snapshot(logEnds(), qos2Tracker.states()),
     onProgress,
   });
-  // If this fails, closeEngine() must not run: it would persist a partial state. closeBroker() leaves the cluster.
-  await recovery.run(recoveredState).catch((error: unknown) => {
-    losses.close();
-    throw error;
-  });
+  await recovery.run(recoveredState).catch(abortStartup);
   const snapshotIfDue = async (entriesMax?: number) => {
     if (hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
     await sessionLog.snapshotIfDue(logEnds(), () => qos2Tracker.states(), entriesMax);

@@ -32,3 +32,23 @@ it('A closed broker leaves no repeating or long timer [alone: it counts the time
   await broker.advance(60_000); // one-shot timers may expire
   expect(broker.clock.pendingTimers).toBe(0);
 });
+
+it('A failed start leaves no timer [alone: it counts the timers of the clock]', async () => {
+  const first = await TestBroker.start();
+  const { clock, storage, meta } = first;
+  await first.broker.publish({
+    topicName: 'a',
+    payload: '1',
+    qos: 1,
+    retain: true,
+    messageExpiryInterval: DAY_SECONDS,
+  });
+  await first.close();
+  const createShard = storage.createShard.bind(storage);
+  storage.createShard = (name, options) =>
+    name.includes('session') ? Promise.reject(new RangeError('disk full')) : createShard(name, options);
+
+  await expect(TestBroker.start({ clock, storage, meta })).rejects.toThrow('disk full');
+  await first.advance(60_000);
+  expect(clock.pendingTimers).toBe(0);
+});

@@ -1,6 +1,9 @@
 // The shutdown order of a broker, in steps 1 to 8. start-broker.ts and create-engine.ts create the components, under
 // the same names.
 //
+// A failed start runs closeBroker(), but not `onClosed`. Before that, an engine that has recovered its sessions runs
+// closeEngine(), and one that has not runs closeStores().
+//
 // A component that is not in this file needs no closing: it holds no socket, file, watch or repeating timer. It may set
 // a one-shot timer, for example to limit a wait, which is left to expire and does not keep the process alive.
 
@@ -39,24 +42,38 @@ export interface BrokerComponents {
 
 /** Called by Broker.close(), and by startBroker() if startup fails. */
 export async function closeBroker(components: BrokerComponents): Promise<void> {
-  // 1. Before this call, the Broker has closed what it creates: the `$SYS` topics, the client readers, the listeners,
-  //    the connections and the aedes API.
+  // 1. The Broker has already closed what it creates, also if one of its listeners could not be opened. In order: the
+  //    `$SYS` topics, the client readers, the listeners, the connections (DISCONNECT 0x8B), the sockets that are still
+  //    in a handshake, and the aedes API. An authentication that is still running finds its connection closed.
 
   // 2. Close what the connections used.
   components.timerWheel?.close();
   components.outboundMemory?.close();
   components.inboundMemory?.close();
   components.pubSub?.close();
-  components.access?.close();
+  components.access?.close(); // stops the watches; the last rules still apply to the wills of step 4
   components.bans?.close();
   try {
-    // Steps 3 to 7: engine.close() is closeEngine() below. If no engine has started, only the cluster is left.
+    // Steps 3 to 7: engine.close() is closeEngine() below. If no engine has started, only the cluster is left,
+    // which may be closed twice.
     await (components.engine ?? components.cluster)?.close();
   } finally {
     // 8. Release the storage. The caller of startBroker() then closes storage and metadata, usually in `onClosed`.
     components.storageLock.release();
     await components.clockSteps?.close();
   }
+}
+
+/**
+ * Called if an engine fails before its sessions are recovered, when closeEngine() would persist a partial state. Only
+ * the stores have a watch or a timer by then. A store that is still loading is closed when it has loaded.
+ */
+export async function closeStores(
+  stores: readonly [losses: Promise<Closable>, retained: Promise<RetainedStore>, delayedStore: Promise<DelayedStore>],
+): Promise<void> {
+  const [losses, retained] = await Promise.allSettled(stores);
+  if (losses.status === 'fulfilled') losses.value.close();
+  if (retained.status === 'fulfilled') await retained.value.whenIdle();
 }
 
 export interface EngineComponents {
@@ -94,7 +111,10 @@ export interface EngineComponents {
   readonly traces: Closable;
 }
 
-/** Called by engine.close(), and by createEngine() if the engine cannot start serving. */
+/**
+ * Called by engine.close(), and by createEngine() if the engine cannot start serving. A step logs a failure of storage
+ * or metadata and resolves, so the later steps still run.
+ */
 export async function closeEngine(engine: EngineComponents): Promise<void> {
   const { clock, logger, publishPath, retained, delayedStore, groups } = engine;
   /** Stops the retries of appends and the expiry of retained messages. Resolves when the appends have finished. */

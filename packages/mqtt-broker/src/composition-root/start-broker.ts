@@ -128,7 +128,7 @@ export interface StartBrokerDeps {
   readonly openListener?: OpenListener | undefined;
   /** Awaited before the listeners open, so that bridges subscribe before any client can publish. */
   readonly beforeListening?: ((broker: Broker) => Promise<void>) | undefined;
-  /** Releases resources that were opened for this broker. close() calls it last and awaits it. */
+  /** Releases resources that were opened for this broker. close() awaits it last. A failed start does not call it. */
   readonly onClosed?: () => Promise<void>;
   /** @deprecated Internal. Records which limits were reached. */
   readonly reached?: LimitViolationReporter;
@@ -342,7 +342,8 @@ async function openBroker(
   };
 
   // The application calls the Broker, and closes it. The Broker creates and closes what comes and goes while it runs:
-  //   - a listener for each of `options.listeners`, with openListener(), which calls it with each accepted transport;
+  //   - a listener for each of `options.listeners`, in order. openListener() receives these options, `clock`, `logger`,
+  //     `refusals`, `limitReporter`, the socket and packet limits, and the callback for each accepted transport;
   //   - a Connection for each client or bridge, and a ClientReader for each broker.readers.open();
   //   - the aedes API, with `hookDeps`, on first use.
   // It also owns the `$SYS` topics and their timer. They and `metrics` read the counters of `engine` and

@@ -4,7 +4,7 @@
 //   new          Created by the factory, and not in the registry yet.
 //   connecting   A CONNECT has the session and waits until its ownership is confirmed, which must precede CONNACK.
 //   connected    The session has a connection. `Session.link` is set in this phase only.
-//   offline      This broker owns the session. The will delay and the expiry interval are timed in this phase only.
+//   offline      This broker owns the session. The will delay and the expiry interval are timed in this phase.
 //   migrating    The session is being handed over to a peer.
 //   unconfirmed  This broker has the session in memory, but a peer may own it. The owner is whichever broker can write
 //                the record.
@@ -482,7 +482,10 @@ export class SessionLifecycle {
     if (durable?.cursorState === 'lent') this.#deps.cursors.resume(durable);
   }
 
-  /** Called when a record write was rejected, because a peer or a newer session has the record. Takes the lock. */
+  /**
+   * Called when a record write was rejected, because a peer or a newer session has the record. Takes the lock. The
+   * record writer has already closed any connection, so a session that is still connected is left to its detach().
+   */
   fenced(writing: SessionToWrite): void {
     const session = this.#registry.get(writing.clientId);
     if (session !== writing) return; // already removed
@@ -501,7 +504,10 @@ export class SessionLifecycle {
 
   // Ending.
 
-  /** Ends the session of an offline client on an operator's request. Takes the client lock. */
+  /**
+   * Ends the session of an offline client on an operator's request. An `unconfirmed` session ends only once
+   * resolveOwner() has found that this broker owns it. Takes the client lock.
+   */
   expireNow(session: Session): Promise<void> {
     return this.#registry.withLock(session.clientId, async () => {
       if (session.phase === 'connected' || session.phase === 'ended') return;
@@ -594,7 +600,7 @@ export class SessionLifecycle {
   /** Schedules the will and the expiry, or expires the session. `offlineMs` have already elapsed. */
   async #setTimers(session: Session, offlineMs: number): Promise<void> {
     if (session.phase === 'unconfirmed') return; // resolveOwner() sets them
-    assert(canExpire(session), 'only an offline session can have timers');
+    assert(canExpire(session), 'only an offline session can have timers'); // `ending`: it expires again below
     const leftMs = remainingMs(session, offlineMs);
     if (session.lifetime === 'transient' || leftMs <= 0) {
       await this.#expire(session, undefined);
