@@ -106,11 +106,12 @@ async function findAgain(deployment: Deployment, clients: readonly ClientProgram
     const eve = await client.listen(broker, { filters: ['plant/#', 'state/#'], login: EVE });
     expect(eve.granted[0]).toBeGreaterThanOrEqual(0x80);
     await eve.leave();
-    for (const login of [BANNED, { ...ANN, password: EVE.password }])
-      await expect(client.listen(broker, { filters: ['none'], login })).rejects.toBeInstanceOf(Refused);
   }
   expect(await deployment.command(['users', 'list'])).toMatch(/ann[\s\S]*eve[\s\S]*mallory/);
   for (const client of clients.slice(0, 1)) {
+    // One client program is enough, and each refusal costs a password hash.
+    for (const login of [BANNED, { ...ANN, password: EVE.password }])
+      await expect(client.listen(broker, { filters: ['none'], login })).rejects.toBeInstanceOf(Refused);
     const worker = await client.listen(broker, WORKER);
     await client.publish(broker, { topic: 'jobs/1', payloads: ['the end'], login: ANN });
     expect(await worker.inbox.before('the end')).toEqual(JOBS.slice(5));
