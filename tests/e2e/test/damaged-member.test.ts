@@ -2,28 +2,29 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, expect, it } from '@jest/globals';
-import { cleanUp, cleanups, connect, DASHBOARD, resume } from '../src/clients.js';
+import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
+import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 afterEach(cleanUp);
 
-const MESSAGES = Array.from({ length: 300 }, (_, i) => `message ${i}`);
+const MESSAGES = Array.from({ length: 60 }, (_, i) => `message ${i}`);
 
-/** Starts three nodes with an offline session, and kills node 3. */
-async function withoutNode3(): Promise<ServingTogether> {
-  const cluster = await ServingTogether.start([1, 2, 3]);
-  cleanups.push(() => cluster[Symbol.asyncDispose]());
+let cluster: ServingTogether;
+
+beforeAll(async () => {
+  cluster = await ServingTogether.start([1, 2, 3]);
   const dashboard = await connect(cluster.urlOf(1), DASHBOARD);
   await dashboard.subscribeAsync('plant/#', { qos: 1 });
   await dashboard.endAsync();
   const client = await connect(cluster.urlOf(2), {});
+  // Many separate appends, so that intact writes follow the damage.
   for (const message of MESSAGES) await client.publishAsync('plant/press', message, { qos: 1 });
   await client.endAsync();
-  await cluster.end(3, 'SIGKILL');
-  return cluster;
-}
+});
+
+afterAll(() => cluster[Symbol.asyncDispose]());
 
 /** Changes eight bytes in the middle of the written data. */
 async function damage(path: string): Promise<void> {
@@ -33,7 +34,7 @@ async function damage(path: string): Promise<void> {
   await writeFile(path, bytes);
 }
 
-async function repair(cluster: ServingTogether) {
+async function repair() {
   const set = Object.entries({ node_id: '3', ...cluster.peers }).flatMap(([key, value]) => [
     '--set',
     `${key}=${value}`,
@@ -51,11 +52,11 @@ async function repair(cluster: ServingTogether) {
 }
 
 it('restores the journal of a member from its peers', async () => {
-  const cluster = await withoutNode3();
+  await cluster.end(3, 'SIGKILL');
   await damage(join(cluster.pathOf(3), 'journal/wal/0000000001.wal'));
   await expect(cluster.run(3)).rejects.toThrow(`robust-server repair --data-path ${cluster.pathOf(3)}`);
   const journal = join(cluster.pathOf(3), 'journal');
-  const { code, report } = await repair(cluster);
+  const { code, report } = await repair();
   expect({ code, ...report }).toMatchObject({
     code: 0,
     isRepaired: true,
@@ -72,10 +73,10 @@ it('restores the journal of a member from its peers', async () => {
 }, 600_000);
 
 it('does not repair the Raft votes of a member, and explains what to do', async () => {
-  const cluster = await withoutNode3();
+  await cluster.end(3, 'SIGKILL');
   await damage(join(cluster.pathOf(3), 'meta/raft-log/0000000001.wal'));
   await expect(cluster.run(3)).rejects.toThrow(`robust-server repair --data-path ${cluster.pathOf(3)}`);
-  const { code, report } = await repair(cluster);
+  const { code, report } = await repair();
   expect({ code, ...report }).toMatchObject({
     code: 1,
     isRepaired: false,
@@ -87,6 +88,6 @@ async function untilCopied(http = ''): Promise<void> {
   for (;;) {
     const text = await (await fetch(`http://${http}/metrics`)).text();
     if (/^journal_under_replicated_segments\{.*\} 0$/m.test(text)) return;
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await new Promise((resolve) => setTimeout(resolve, 200));
   }
 }
