@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { create, extract } from 'tar';
@@ -47,24 +47,23 @@ export async function packLibraries(root, folder) {
   mkdirSync(folder, { recursive: true });
   // Archives of another version would conflict in `npm install *.tgz`.
   for (const file of readdirSync(folder)) if (/^robustmq-.*\.tgz$/.test(file)) rmSync(join(folder, file));
-  await Promise.all(PACKAGES.map((name) => packLibrary(root, name, folder)));
-}
-
-async function packLibrary(root, name, folder) {
-  const stage = mkdtempSync(join(tmpdir(), 'robustmq-library-'));
+  const stage = mkdtempSync(join(tmpdir(), 'robustmq-libraries-'));
   try {
     // pnpm replaces the workspace: and catalog: ranges, as it does when publishing.
-    const pack = ['pack', '--json', '--pack-destination', stage];
-    const cwd = join(root, 'packages', name);
-    const { stdout } = await promisify(execFile)(join(root, 'node_modules/.bin/pnpm'), pack, { cwd });
-    const { filename } = JSON.parse(stdout);
-    extract({ file: filename, cwd: stage, sync: true });
-    const manifest = join(stage, 'package/package.json');
-    writeFileSync(manifest, `${JSON.stringify(withPeers(JSON.parse(readFileSync(manifest, 'utf8'))), undefined, 2)}\n`);
-    await create({ file: join(folder, basename(filename)), cwd: stage, gzip: true, portable: true }, ['package']);
+    const pack = [...PACKAGES.map((name) => `--filter=@robustmq/${name}`), 'pack', '--pack-destination', stage];
+    await promisify(execFile)(join(root, 'node_modules/.bin/pnpm'), pack, { cwd: root });
+    for (const file of readdirSync(stage)) await repack(join(stage, file), join(folder, file));
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
+}
+
+async function repack(from, to) {
+  const cwd = mkdtempSync(`${from}-`);
+  extract({ file: from, cwd, sync: true });
+  const manifest = join(cwd, 'package/package.json');
+  writeFileSync(manifest, `${JSON.stringify(withPeers(JSON.parse(readFileSync(manifest, 'utf8'))), undefined, 2)}\n`);
+  await create({ file: to, cwd, gzip: true, portable: true }, ['package']);
 }
 
 /**
