@@ -14,8 +14,7 @@ tidy() { node "$here/normalise.mjs" --base "$base"; }
 
 # run COMMAND…: prints and runs the command, and forwards stdin unless it is a terminal.
 run() {
-  echo "$ etcdctl $*" | tidy
-  { ctl "$@" 2>&1; echo "=> $?"; } </dev/null | tidy
+  { echo "$ etcdctl $*"; ctl "$@" 2>&1; echo "=> $?"; } </dev/null | tidy
 }
 feed() {
   local text="$1"; shift

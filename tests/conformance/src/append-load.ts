@@ -6,8 +6,10 @@ import { type Offset, type Producer, type ShardId, type ShardStorage, StorageErr
 import { pause } from './workload.js';
 
 const WRITERS_PER_SHARD = 4;
-const POLL_EVERY_MS = 20;
-const REPLACED_EVERY_MS = 100;
+const POLL_EVERY_MS = 250;
+const REPLACED_EVERY_MS = 250;
+/** A writer pauses between appends unless the test waits for its shard. This leaves the CPU to the nodes. */
+const WRITE_EVERY_MS = 200;
 const PAGE = { maxRecords: 10_000, maxBytes: 4 * 1024 * 1024 };
 
 export interface Acknowledged {
@@ -57,6 +59,7 @@ export class AppendLoad {
       if (typeof outcome === 'number') this.acknowledged.get(shard)?.push({ value: `${client}/${n}`, offset: outcome });
       else this.refused.push(outcome.code);
       this.#look();
+      if (!this.#isBehind(shard)) await pause(WRITE_EVERY_MS);
     }
   }
 
@@ -135,9 +138,13 @@ export class AppendLoad {
     return this.acknowledged.get(shard)?.length ?? 0;
   }
 
+  #isBehind(shard: ShardId): boolean {
+    return this.#count(shard) < (this.#watching?.behind.get(shard) ?? 0);
+  }
+
   #look(): void {
     const watching = this.#watching;
-    if (!watching || this.#shards.some((shard) => this.#count(shard) < (watching.behind.get(shard) ?? 0))) return;
+    if (!watching || this.#shards.some((shard) => this.#isBehind(shard))) return;
     this.#watching = undefined;
     watching.resolve();
   }

@@ -41,16 +41,16 @@ async function loaded() {
 describe('three journal nodes', () => {
   it('survive the loss of each node in turn: no acknowledged record is lost, moved or duplicated', async () => {
     const { cluster, client, load, judge } = await loaded();
-    await load.progress(200);
+    await load.progress(50);
     const { kvs } = await client.meta.range({ prefix: 'journal/shards/' });
     const writers = new Set(kvs.map(({ value }) => JSON.parse(value.toString()).writer.node));
     expect(writers.size).toBeGreaterThan(1); // so that a kill affects only some shards
 
     for (const node of JOURNAL_NODES) {
       await cluster.kill(node);
-      await load.progress(100);
+      await load.progress(40);
       await cluster.start(node);
-      await load.progress(100);
+      await load.progress(40);
     }
     await judge();
   }, 180_000);

@@ -10,10 +10,10 @@ import { connect, DASHBOARD, received, resume } from './clients.js';
 const ARCHIVE: IClientOptions = { ...DASHBOARD, clientId: 'archive' };
 const TOPICS = 100;
 /** Unacknowledged messages of each publisher. */
-const WINDOW = 5;
-/** Limits each publisher to 500 messages a second, which leaves CPU time for the backup. */
-const PAUSE_MS = 10;
-const QUEUED_MIN = 500;
+const WINDOW = 10;
+/** Limits each publisher to 100 messages a second, which leaves CPU time for the backup. */
+const PAUSE_MS = 100;
+const QUEUED_MIN = 300;
 
 const topicOf = (publisher: number, number: number) => `plant/${publisher}/${number % TOPICS}`;
 

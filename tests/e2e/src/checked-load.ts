@@ -29,12 +29,15 @@ export interface LoadOptions {
    * interval are sent together, because a replicated append costs about as much for one message as for a window.
    */
   readonly pauseMs?: number;
+  /** Messages in flight per publisher. Default: 24. */
+  readonly window?: number;
   /** In seconds. A client fails over after 1.5 times this interval without traffic. */
   readonly keepalive?: number;
 }
 
-/** Messages in flight per publisher. */
-const WINDOW = 24;
+/** Leaves the CPU to the servers while they start, elect leaders and replicate. Wait for it with `allGoOn()`. */
+export const LIGHT: LoadOptions = { pauseMs: 500, window: 6 };
+
 const TOPICS_PER_PUBLISHER = 3;
 
 interface PublisherPlan {
@@ -43,6 +46,7 @@ interface PublisherPlan {
   /** Without the last level. */
   readonly topic: string;
   readonly pauseMs: number;
+  readonly window: number;
 }
 
 class Publisher {
@@ -58,7 +62,7 @@ class Publisher {
   constructor(client: MqttClient, plan: PublisherPlan) {
     this.#client = client;
     this.#plan = plan;
-    this.#workers = Array.from({ length: WINDOW }, () => this.#work());
+    this.#workers = Array.from({ length: plan.window }, () => this.#work());
     Promise.all(this.#workers).catch(() => {}); // stop() rejects with it, but a failed test never calls stop()
   }
 
@@ -144,13 +148,13 @@ export class CheckedLoad implements AsyncDisposable {
   /** `addresses` has the host:port of each server. Every server gets some of the initial connections. */
   static async start(addresses: readonly string[], seed: number, options: LoadOptions = {}): Promise<CheckedLoad> {
     const load = new CheckedLoad(addresses, seed, options);
-    const { pauseMs = 0 } = options;
+    const { pauseMs = 0, window = 24 } = options;
     try {
       for (const qos of [1, 2] as const)
         load.#subscribers.push(await subscribe(await load.#connect(`sub-${qos}`), `load/${seed}/#`, qos));
       for (const [i, qos] of ([1, 2, 1, 2] as const).entries()) {
         const id = `p${i}q${qos}`;
-        const plan = { id, qos, topic: `load/${seed}/${id}`, pauseMs };
+        const plan = { id, qos, topic: `load/${seed}/${id}`, pauseMs, window };
         load.#publishers.push(new Publisher(await load.#connect(`pub${i}-q${qos}`), plan));
       }
     } catch (error) {

@@ -27,6 +27,6 @@ async function until(url: string, wanted: RegExp): Promise<void> {
   for (;;) {
     const response = await fetch(url).catch(() => undefined); // it may not listen yet
     if (response?.ok && wanted.test(await response.text())) return;
-    await new Promise((resolve) => setTimeout(resolve, 200));
+    await new Promise((resolve) => setTimeout(resolve, 1_000)); // each request for the metrics takes CPU time from the node
   }
 }

@@ -2,7 +2,7 @@
 // active-active and back, as the manual describes. Stock clients run throughout.
 
 import { afterEach, expect, it } from '@jest/globals';
-import { CheckedLoad } from '../src/checked-load.js';
+import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect } from '../src/clients.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -27,23 +27,23 @@ it('switching from active-standby to active-active and back loses no message and
       run(node, brokers);
       if (node !== nodes.at(-1))
         await cluster.serverOf(node).waitFor(({ msg }) => msg.endsWith('this node is on standby'));
-      await load.goesOn();
+      await load.allGoOn();
     }
   };
 
   for (const node of NODES) run(node, 'one');
   const first = await Promise.any(NODES.map(serves));
   expect(cluster.serverOf(first).transcript()).toContain('survive the loss of 1');
-  await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
-  await load.goesOn();
+  await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
+  await load.allGoOn();
   const others = NODES.filter((node) => node !== first);
   await cluster.end(first, 'SIGKILL');
   const second = await Promise.any(others.map(serves));
-  await load.goesOn();
+  await load.allGoOn();
 
   await change([first, ...others.filter((node) => node !== second), second], 'many');
   await Promise.all(NODES.map(serves));
-  await load.goesOn();
+  await load.allGoOn();
 
   await change(NODES, 'one');
   const last = await Promise.any(NODES.map(serves));

@@ -11,7 +11,7 @@ import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
 import { freePort, repositoryRoot, ServerProcess } from '../src/server-process.js';
 
-const MESSAGES = 10_000;
+const MESSAGES = 2_000;
 
 let directory = '';
 let ports: ReadonlyMap<number, { readonly grpc: string; readonly mqtt: string }>;

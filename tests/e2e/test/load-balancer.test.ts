@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterEach, expect, it } from '@jest/globals';
 import { MqttClient } from 'mqtt';
-import { CheckedLoad } from '../src/checked-load.js';
+import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, cleanups, connect } from '../src/clients.js';
 import { blocksIn, Typed } from '../src/manual.js';
 import { freePort, repositoryRoot, runCommand } from '../src/server-process.js';
@@ -89,15 +89,15 @@ async function connectFrom(localAddress: string, front: string): Promise<MqttCli
     const brokers = async () => (await runCommand(['brokers', 'list', '--data-path', cluster.pathOf(3)])).stdout;
     while ((await brokers()).includes(' 0 clients')) silent.push(await connectFrom('127.0.0.9', front));
     expect((await runCommand(['clients', 'list', '--data-path', cluster.pathOf(3)])).stdout).toContain('127.0.0.9');
-    await using load = await CheckedLoad.start([front], 1, { pauseMs: 200 }); // the nodes share one machine
-    await load.goesOn();
+    await using load = await CheckedLoad.start([front], 1, LIGHT);
+    await load.allGoOn();
 
     const left = firstEnd(silent);
     const stopped = cluster.end(1, 'SIGTERM');
     expect(await left).toBe(0x8b);
     expect(balancer.output).toContain('node1 is stopping'); // seconds before
     expect(await stopped).toBe(0);
-    await load.goesOn();
+    await load.allGoOn();
     expect(Math.max(...load.reconnects.values())).toBe(1);
     await cluster.run(1, settings(1));
     await balancer.until(/node1 is UP/);

@@ -276,6 +276,8 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
 (process.platform === 'linux' ? describe : describe.skip)('Cluster', () => {
   const PAGE = 'docs/cluster.md';
+  /** The poll interval. Each poll takes CPU time from the nodes. */
+  const LOOK_MS = 2_000;
   const addressOf = (node: number) => `${LOOPBACK}${node + 10}`;
 
   /** Runs the three `start --local` commands of a page, each on a loopback address of its own. */
@@ -307,10 +309,11 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await killAsInTutorial('bin/robust-server status --data-path node1');
     await first?.ended;
     expect(await reader.type(page, 'mosquitto_sub -p 1893', { own })).toBe('third order\n');
-    for (let status = ''; !/node 1\b/.test(status); ) {
+    for (;;) {
       const command = begin(page, 'bin/robust-server status --data-path node2');
       await command.ended;
-      status = command.output;
+      if (/node 1\b/.test(command.output)) break;
+      await pause(systemClock, LOOK_MS);
     }
   }, 120_000);
 
@@ -342,8 +345,8 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
 
   async function untilDrained(node: number): Promise<void> {
     const drained = `node ${node} is drained: nothing is left`;
-    // Poll slowly, because each poll takes CPU time from the nodes.
-    while (!(await reader.type(PAGE, 'robust-server journal nodes')).includes(drained)) await pause(systemClock, 500);
+    while (!(await reader.type(PAGE, 'robust-server journal nodes')).includes(drained))
+      await pause(systemClock, LOOK_MS);
   }
 
   it('three machines; one node is removed, and one is replaced', async () => {

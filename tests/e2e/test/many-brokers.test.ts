@@ -2,6 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import type { MqttClient } from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
@@ -80,9 +81,11 @@ it('three nodes form one service, which survives the loss of one', async () => {
   expect(JSON.parse(stdout).brokers).toEqual({ here: 1, nodes: [1, 2], silent: [], drained: [] });
 
   // All remaining nodes report the dead node until it is declared lost.
-  const silentNodes = async (node: number) =>
-    JSON.parse((await runCommand(['status', '--data-path', cluster.pathOf(node)])).stdout).silentNodes;
-  while ((await silentNodes(2)).length === 0); // until its registration expires and a peer notices
+  const silentNodes = async (node: number) => {
+    const response = await fetch(`http://${cluster.http.get(node)}/status`);
+    return ((await response.json()) as { silentNodes: unknown[] }).silentNodes;
+  };
+  while ((await silentNodes(2)).length === 0) await setTimeout(200); // until its registration expires and a peer notices
   expect(await silentNodes(2)).toMatchObject([{ node: 3, since: expect.any(String) }]);
   const run = async (...words: readonly string[]) =>
     (await runCommand([...words, '--data-path', cluster.pathOf(1)])).stdout;

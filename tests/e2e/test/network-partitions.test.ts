@@ -7,7 +7,7 @@ import { connectMeta } from '@robustmq/meta-raft/client';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { MqttClient } from 'mqtt';
-import { CheckedLoad } from '../src/checked-load.js';
+import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, cleanups, connect, connectToAny, DASHBOARD } from '../src/clients.js';
 import { environmentOf, type Link, Links, outsideHostOf, type Ports } from '../src/links.js';
 import { freePort, type LogLine } from '../src/server-process.js';
@@ -82,7 +82,7 @@ async function nodesByAge(): Promise<readonly [number, number, number]> {
 
 /** Starts a light load on all nodes, because they share one machine. */
 async function startLoad(keepalive = 60): Promise<CheckedLoad> {
-  const load = await CheckedLoad.start(cluster.addresses, ++loads, { pauseMs: 500, keepalive });
+  const load = await CheckedLoad.start(cluster.addresses, ++loads, { ...LIGHT, keepalive });
   cleanups.push(async () => load[Symbol.asyncDispose]());
   await load.allGoOn();
   return load;

@@ -4,6 +4,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
 import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import mqtt, { type IClientOptions } from 'mqtt';
@@ -75,7 +76,7 @@ describe('a broker with remote metadata', () => {
 
     await meta.end('SIGKILL');
     const ready = async () => (await fetch(`http://${httpAddress}/health/ready`)).status;
-    while ((await ready()) !== 503); // it must report the metadata state within a few heartbeats
+    while ((await ready()) !== 503) await setTimeout(100); // it must report the metadata state within a few heartbeats
     expect(await broker.end()).toBe(0);
   }, 60_000);
 
@@ -111,7 +112,7 @@ describe('a broker with remote metadata', () => {
     /** Every response must report the node as ready. The last one must show the expected metadata state. */
     const untilMetadata = async (are: 'missing' | 'there') => {
       for (const { http } of addresses)
-        for (let seen = ''; seen !== are; await new Promise((resolve) => setTimeout(resolve, 50))) {
+        for (let seen = ''; seen !== are; await setTimeout(100)) {
           const response = await fetch(`http://${http}/health/ready`);
           const { checks } = (await response.json()) as { checks: { registration: { detail?: string } } };
           expect({ code: response.status, checks }).toMatchObject({ code: 200 });

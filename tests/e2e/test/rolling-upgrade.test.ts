@@ -2,7 +2,7 @@
 // stock clients publish and consume. upgrade-from-active-standby.test.ts upgrades a release in which one node serves.
 
 import { afterEach, expect, it } from '@jest/globals';
-import { CheckedLoad } from '../src/checked-load.js';
+import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { runCommand } from '../src/server-process.js';
@@ -57,7 +57,7 @@ afterEach(cleanUp);
       expect((await run(2, 'reload')).stderr).toContain('runs an older version: restart it');
     };
 
-    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
+    await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
     await untilReplicated(cluster.http.values());
     await publishAtEachNode();
     for (const node of NODES) {

@@ -16,7 +16,7 @@ const META = [1, 2, 3];
 const BROKERS = [4, 5];
 const NODES = [...META, ...BROKERS];
 /** The poll interval. Each poll takes CPU time from the nodes. */
-const LOOK_MS = 500;
+const LOOK_MS = 2_000;
 
 let directory = '';
 beforeEach(async () => {

@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
-import { CheckedLoad } from '../src/checked-load.js';
+import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -64,7 +64,7 @@ afterEach(cleanUp);
     const offline = await connect(cluster.urlOf(3), DASHBOARD);
     await offline.subscribeAsync('plant/#', { qos: 2 });
     await offline.endAsync();
-    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
+    await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
     await untilReplicated(cluster.http.values());
 
     await configure('load load/#', 'plant plant/#');

@@ -4,7 +4,7 @@
 // a notice.
 
 import { afterEach, expect, it } from '@jest/globals';
-import { CheckedLoad, outcomeOf } from '../src/checked-load.js';
+import { CheckedLoad, LIGHT, outcomeOf } from '../src/checked-load.js';
 import { cleanUp, cleanups, connect, connectToAny, DASHBOARD, resume } from '../src/clients.js';
 import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { freePort, ServerProcess } from '../src/server-process.js';
@@ -85,14 +85,14 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
       await client.endAsync();
     };
     await leaveMessage('before');
-    await using load = await CheckedLoad.start(cluster.addresses, 1, { pauseMs: 200 }); // the nodes share one machine
-    await load.goesOn();
+    await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);
+    await load.allGoOn();
 
     const update = async ({ node, server }: EarlierNode) => {
       await server.end('SIGTERM');
       // The upgraded node is a standby, and can be rolled back.
       cluster.run(node, { ...AT_ONCE, 'http.bind': http.get(node) ?? '' }).catch(() => {});
-      await load.goesOn();
+      await load.allGoOn();
       await leaveMessage(`${waiting.length} after the update of node ${node}`);
       await untilUpdated(http.get(node) ?? '', http.values());
     };
@@ -100,7 +100,7 @@ async function firstToRefuse(start: () => readonly EarlierNode[]): Promise<Serve
     await cluster.end(first.node, 'SIGTERM');
     const putBack = startEarlier(first.node);
     await putBack.server.waitFor(({ msg }) => msg.includes('stands by'));
-    await load.goesOn();
+    await load.allGoOn();
     await untilReplicated(http.values());
     const next = firstToServe([putBack, second]);
     await update(serving); // a node of the earlier version takes over
