@@ -120,7 +120,8 @@ export const PLANTED_FAULTS = [
   {
     name: 'silent-to-passed-terms',
     what: 'leaders and candidates with a stale term are not notified of the new term',
-    from: 362,
+    from: 51_000,
+    seconds: 10,
     file: `${CORE}/handle-message.ts`,
     changes: [['respondToStaleTerm(state, message);\n    return;', 'return;']],
   },

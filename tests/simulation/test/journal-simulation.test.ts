@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { JournalSimulationReport } from '@robustmq/journal-engine/testing';
 import { reportsOf, simulate } from './run-simulation.js';
 
-const SEEDS = 60;
+const SEEDS = 100;
 
 describe('the replicated journal under chaos', () => {
   it(`keeps its guarantees for ${SEEDS} seeds of 5 simulated seconds, deterministically`, async () => {

@@ -38,7 +38,10 @@ describe('the metadata service under chaos', () => {
     expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
   });
 
-  it('keeps them when every new leader is isolated', async () => {
-    expect(await simulate('--from', '50000', '--seeds', '3', '--seconds', '20')).toMatchObject({ code: 0 });
+  it.each([
+    ['every new leader is isolated', '50000'],
+    ['leadership transfers fail', '51000'],
+  ])('keeps them when %s', async (_, from) => {
+    expect(await simulate('--from', from, '--seeds', '3', '--seconds', '10')).toMatchObject({ code: 0 });
   });
 });

@@ -33,8 +33,9 @@ const HEALING_MS = 40_000;
 const CALL_SETTLES_MS = 20_000;
 /** The time for the final read, after healing. */
 const READ_MS = 3_000;
-/** In these seeds, the only fault is the isolation of every new leader. */
-const ISOLATED_LEADER_SEEDS = { from: 50_000, to: 51_000 };
+/** The thousand seeds from each of these run one scenario instead of random faults. */
+const ISOLATED_LEADERS_SEED = 50_000;
+const FAILED_TRANSFERS_SEED = 51_000;
 
 /** Always resolves with a report. Run only one simulation at a time per process. */
 export function simulateMeta(options: MetaSimulationOptions): Promise<MetaSimulationReport> {
@@ -115,8 +116,9 @@ class MetaSimulation {
 
   async run(): Promise<MetaSimulationReport> {
     for (const node of this.#nodes) this.#world.schedule(0, { source: 'script', fire: () => node.start() });
-    if (ISOLATED_LEADER_SEEDS.from <= this.#options.seed && this.#options.seed < ISOLATED_LEADER_SEEDS.to)
-      this.#nemesis.isolateLeaders(this.#settings.judged);
+    const firstSeed = this.#options.seed - (this.#options.seed % 1000);
+    if (firstSeed === ISOLATED_LEADERS_SEED) this.#nemesis.isolateLeaders(this.#settings.judged);
+    else if (firstSeed === FAILED_TRANSFERS_SEED) this.#nemesis.failTransfers();
     else this.#nemesis.start();
     this.#clients.start();
     this.#background.start();

@@ -41,6 +41,7 @@ export type Fault = (typeof FAULTS)[number];
 /** The timeout for a membership change. */
 const MEMBERSHIP_MS = 3_000;
 const LEADER_POLL_MS = 40;
+const FAILED_TRANSFER_MS = 2_500;
 
 export interface NemesisDeps {
   readonly world: SimWorld;
@@ -114,6 +115,25 @@ export class Nemesis {
       world.schedule(prng.next() * LEADER_POLL_MS, { source: 'script', fire: next });
     };
     next();
+  }
+
+  /**
+   * Replaces `start`. Transfers the leadership to a node whose messages are lost for a while. That node returns with a
+   * higher term than the leader, which still has its quorum.
+   */
+  failTransfers(): void {
+    const { world, prng, nodes, network } = this.#deps;
+    const { id } = prng.pick(nodes);
+    const next = () => {
+      if (this.#state === 'stopped') return;
+      const target = this.#leader()?.id === id ? (id % nodes.length) + 1 : id;
+      this.counts.set('leadership transfer', (this.counts.get('leadership transfer') ?? 0) + 1);
+      network.cut((from) => from === target);
+      this.#transfer(target);
+      world.schedule(FAILED_TRANSFER_MS, { source: 'script', fire: () => network.cut(() => false) });
+      world.schedule(2 * FAILED_TRANSFER_MS, { source: 'script', fire: next });
+    };
+    world.schedule(FAILED_TRANSFER_MS, { source: 'script', fire: next });
   }
 
   /** Stops injecting faults and repairs the network and disks. Pauses still run to their end. */
