@@ -9,9 +9,24 @@ import preset from '../../jest.preset.mjs';
 
 const USES_FIXTURE = /\b(TestBroker\.start|useEngine|new EngineFixture)\(/;
 const OPTS_OUT = /^\/\/ \[alone: .+\]$/m;
+/** These test transports, authentication and logging, where a peer changes no code path. */
+const BEFORE_ROUTING = [
+  'access',
+  'acl-change-preview',
+  'application-transports',
+  'attacks',
+  'authentication-failures',
+  'client-log',
+  'enhanced-auth',
+  'http-authorizer',
+  'listeners',
+  'liveness',
+  'protocol-checks',
+].map((name) => `test/${name}.test.ts`);
 
 const paths = ['src', 'test']
   .flatMap((part) => readdirSync(new URL(part, import.meta.url), { recursive: true }).map((name) => `${part}/${name}`))
+  .filter((path) => !BEFORE_ROUTING.includes(path))
   .filter((path) => {
     const source = path.endsWith('.test.ts') ? readFileSync(new URL(path, import.meta.url), 'utf8') : '';
     // The files in printed/ are examples of the manual, which cannot carry an opt-out.
@@ -22,6 +37,7 @@ process.env.BESIDE_PEERS = 'yes';
 
 export default {
   ...preset,
+  maxWorkers: 3,
   displayName: 'beside peers',
   testMatch: paths.map((path) => `<rootDir>/${path}`),
   testNamePattern: '^(?!.*\\[alone: )',

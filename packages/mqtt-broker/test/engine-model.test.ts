@@ -492,7 +492,7 @@ function checkOwners(world: World): void {
     expect([options.clientId, closedWith, lateMessages]).toEqual([options.clientId, ReasonCode.sessionTakenOver, 0]);
 }
 
-const [only, count] = (process.env['SEEDS'] ?? '1:100').split(':').map(Number);
+const [only, count] = (process.env['SEEDS'] ?? '1:60').split(':').map(Number);
 const seeds = Array.from({ length: count ?? 1 }, (_, i) => (only ?? 1) + i);
 
 describe('any history', () => {

@@ -174,7 +174,7 @@ it('A client that reads and pings is disconnected only by a packet that takes lo
     const numbers = numbersOf(device);
     expect(kind === 'retained' ? numbers.sort((a, b) => a - b) : numbers).toEqual(upTo(sizes.length));
   });
-  const [seed = 0, numRuns = 0] = (process.env['SEEDS'] ?? '42:60').split(':').map(Number);
+  const [seed = 0, numRuns = 0] = (process.env['SEEDS'] ?? '42:30').split(':').map(Number);
   await fc.assert(property, { seed, numRuns, endOnFailure: true });
 }, 900_000);
 

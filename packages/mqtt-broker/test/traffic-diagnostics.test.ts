@@ -238,7 +238,7 @@ describe('events', () => {
   });
 
   it('name the client that does not read a wide fan-out [alone: a large load]', async () => {
-    await using server = await TestBroker.start();
+    await using server = await TestBroker.start({ limits: { burstBytesMax: 512 * 1024 } });
     const crowd = await Promise.all(Array.from({ length: 80 }, (_, i) => server.connect({ clientId: `reader-${i}` })));
     for (const reader of crowd) await reader.subscribe('news');
     const sensor = await server.connect({ clientId: 'sensor' });

@@ -32,6 +32,7 @@ withRedis('redis', () => {
     persistent: true,
     clock: 'given',
     openers: 'many',
+    raceRounds: 50,
   });
 
   it('reports the durability class bounded-loss', async () => {

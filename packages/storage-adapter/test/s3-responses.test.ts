@@ -105,7 +105,8 @@ describe('a lost response', () => {
 describe('a store that stops responding', () => {
   it('is not retried after the timeout', async () => {
     await using store = await SmallS3.start();
-    const limits = { silenceMs: 200, giveUpMs: 200 };
+    // The SDK uses real timers, and the limits also apply to the requests that must succeed.
+    const limits = { silenceMs: 2_000, giveUpMs: 2_000 };
     await using storage = await openS3Storage({ ...store.options, ...limits }, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await storage.append(shard, [record('a')]);

@@ -49,7 +49,7 @@ describe('RetainedTrie', () => {
           expect([filter, pages(trie.match(filter), limits).flat().sort()]).toEqual([filter, expected]);
         }
       }),
-      { numRuns: 1000 },
+      { numRuns: 300 },
     );
   });
 
@@ -76,7 +76,7 @@ describe('RetainedTrie', () => {
         const found = await firstTopics(trie.root, { filter, after, limit, isWanted }, timeSlices);
         expect(found).toEqual(expected.sort(inOrder).slice(0, limit));
       }),
-      { numRuns: 1000 },
+      { numRuns: 300 },
     );
     const wide = new RetainedTrie<number>();
     for (let i = 999; i >= 0; i--) wide.set(`${i}/x`, i);

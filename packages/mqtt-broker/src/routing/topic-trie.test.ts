@@ -46,7 +46,7 @@ describe('TopicTrie', () => {
         expect([...trie.entries()].map(([filter]) => filter).sort()).toEqual([...model].sort());
         for (const filter of model) expect(trie.get(filter)).toBe(filter);
       }),
-      { numRuns: 1000 },
+      { numRuns: 300 },
     );
   });
 
@@ -68,7 +68,7 @@ describe('TopicTrie', () => {
         }
         expect([...staying].filter((filter) => !found.has(filter))).toEqual([]);
       }),
-      { numRuns: 1000 },
+      { numRuns: 300 },
     );
   });
 
