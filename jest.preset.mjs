@@ -6,7 +6,7 @@ import { createRequire } from 'node:module';
 const require = createRequire(import.meta.url);
 
 export default {
-  testEnvironment: 'node',
+  testEnvironment: require.resolve('./scripts/test-environment.mjs'),
   testMatch: ['<rootDir>/{src,test}/**/*.test.ts'],
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
@@ -21,7 +21,10 @@ export default {
     ],
   },
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
-  testEnvironmentOptions: { customExportConditions: ['@robustmq/source', 'node', 'node-addons'] },
+  testEnvironmentOptions: {
+    customExportConditions: ['@robustmq/source', 'node', 'node-addons'],
+    globalsCleanup: 'off',
+  },
   coverageProvider: 'v8',
   collectCoverageFrom: ['src/**/*.ts', '!src/gen/**', '!src/**/*.test.ts'],
   maxWorkers: 2,

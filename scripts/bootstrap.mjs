@@ -3,7 +3,7 @@
 // installs the pinned pnpm and the locked dependencies, builds, and runs the task. It imports only Node's own modules.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,6 +15,8 @@ const [task, ...rest] = process.argv.slice(2);
 const START_LOCK = 'node_modules/.start-lock.yaml';
 
 const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
+/** Selects the test packages that are not in the pool of scripts/jest.mjs. */
+const OF_SERVERS = ['--filter=./tests/*', '--filter=!./tests/dashboard'];
 
 requireNode();
 if (task === 'start') {
@@ -29,11 +31,16 @@ if (task === 'start') {
   runExample(rest[0]);
 } else {
   installAll();
-  if (task === 'test') finish('short', [await test('short', rest)]);
-  else if (task === 'test-all') finish('all', await testAll(rest));
+  if (task === 'test') finish('short', await testShort(rest));
+  else if (task === 'test-long') finish('all', await testLong(rest));
+  else if (task === 'test-all') finish('all', [...(await testShort(rest)), ...(await testLong(rest))]);
   else if (task === 'package' || task === 'release')
     run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
-  else fail(64, `usage: bootstrap.mjs start|build|install|example|test|test-all|package|release, not "${task ?? ''}"`);
+  else
+    fail(
+      64,
+      `usage: bootstrap.mjs start|build|install|example|test|test-long|test-all|package|release, not "${task ?? ''}"`,
+    );
 }
 
 function requireNode() {
@@ -123,25 +130,41 @@ function isOlderThanSources(built) {
   return [...sources, 'pnpm-lock.yaml', 'patches', 'scripts'].some((path) => isNewer(join(root, path)));
 }
 
-/** One package's tests at a time: Jest already uses all cores, and tests that share them starve each other. */
-function test(part, args, priority) {
-  return turbo(['test', '--concurrency=1', '--continue', ...args], { env: { TESTED_PART: part }, priority });
+/** Arguments go to Turborepo, which then runs each selected package separately. */
+async function testShort(args) {
+  await removeResults('short');
+  if (args.length > 0) return [await testEach('short', args)];
+  return [await testPool('short'), await testEach('short', OF_SERVERS)];
 }
 
 /**
  * Most long tests wait for servers and disks. The simulations and the type check need only CPU time and have no
  * deadlines, so they run beside those tests at the lowest priority.
  */
-async function testAll(args) {
-  const before = [await turbo(['build', '--concurrency=2']), await test('short', args)];
+async function testLong(args) {
+  await removeResults('long');
+  const build = await turbo(['build', '--concurrency=2']);
   const priority = constants.priority.PRIORITY_LOW;
-  const typecheck = runTool('pnpm', ['typecheck'], { priority });
-  // A filter among the arguments would select its packages in both runs.
-  const tests =
-    args.length > 0
-      ? [test('long', args)]
-      : [test('long', ['--filter=!@robustmq/simulation']), test('long', ['--filter=@robustmq/simulation'], priority)];
-  return [...before, ...(await Promise.all([typecheck, ...tests]))];
+  const background = [runTool('pnpm', ['typecheck'], { priority })];
+  if (args.length > 0) return [build, await testEach('long', args), ...(await Promise.all(background))];
+  background.push(testEach('long', ['--filter=@robustmq/simulation'], priority));
+  const servers = await testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']);
+  return [build, servers, await testPool('long'), ...(await Promise.all(background))];
+}
+
+/** Results of an earlier run would be counted twice. */
+async function removeResults(part) {
+  const { resultFiles } = await import('./long-tests.mjs');
+  for (const path of resultFiles(part)) rmSync(path);
+}
+
+function testPool(part) {
+  return runProgram(process.execPath, [join(root, 'scripts/jest.mjs')], { env: { TESTED_PART: part } });
+}
+
+/** One package's tests at a time: Jest already uses all cores, and tests that share them starve each other. */
+function testEach(part, args, priority) {
+  return turbo(['test', '--concurrency=1', '--continue', ...args], { env: { TESTED_PART: part }, priority });
 }
 
 function finish(part, statuses) {
@@ -154,9 +177,13 @@ function turbo(args, options) {
 }
 
 /** Runs a development dependency, and resolves with its exit code. */
-async function runTool(name, args, { env, priority } = {}) {
+function runTool(name, args, options) {
+  return runProgram(join(root, 'node_modules/.bin', name), args, options);
+}
+
+async function runProgram(program, args, { env, priority } = {}) {
   const bin = join(root, 'node_modules/.bin');
-  const child = spawn(join(bin, name), args, {
+  const child = spawn(program, args, {
     cwd: root,
     stdio: ['ignore', 'inherit', 'inherit'],
     env: {

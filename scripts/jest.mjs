@@ -1,44 +1,71 @@
 #!/usr/bin/env node
-// Runs Jest in the current package with ESM support, and writes JSON results for scripts/summary.mjs. TESTED_PART=short
-// or TESTED_PART=long selects a subset. Otherwise it runs the named tests, or all tests.
+// Runs Jest with ESM support, and writes JSON results for scripts/summary.mjs. In a package, it runs the named tests,
+// or all tests. In the repository root, it runs the packages of POOLED together, so that Jest and its workers start
+// only once and no core is idle between two packages. TESTED_PART=short or TESTED_PART=long selects a subset.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { longTestsIn } from './long-tests.mjs';
+import preset from '../jest.preset.mjs';
+import { longTestsIn, POOLED } from './long-tests.mjs';
 import { testedSources } from './tested-sources.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const folder = relative(root, process.cwd()).replaceAll(sep, '/');
+const current = relative(root, process.cwd()).replaceAll(sep, '/');
 const part = process.env.TESTED_PART;
-const long = longTestsIn(folder);
-if (part === 'long' && long.length === 0) process.exit(0);
+const folders = (current === '' ? POOLED : [current]).filter((one) => part !== 'long' || longTestsIn(one).length > 0);
+if (folders.length === 0) process.exit(0);
 
 const jest = createRequire(import.meta.url).resolve('jest/bin/jest');
 const flags = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
-const results = part === 'long' ? '.test-results.long.json' : '.test-results.json';
-const reportingTo = (file) => ['--json', `--outputFile=${file}`, '--passWithNoTests'];
-/** The long subset includes a second run with this configuration, if the package has one. */
+/** The long subset includes a second run with this configuration, if a package has one. */
 const PEERS = 'jest.peers.config.mjs';
-// Most long package tests wait for disks and sockets, so a third worker can use the idle CPU.
-const workers = folder.startsWith('packages/') ? ['--maxWorkers=3'] : [];
-const chosen = {
-  long: [...workers, '--runTestsByPath', ...long],
-  short: long.map((path) => `--testPathIgnorePatterns=/${path}$`),
-};
 /** The sources are bundled if many tests import them. Otherwise Jest loads each file separately. */
-const isBundled = part !== undefined && folder.startsWith('packages/') && folder !== 'packages/stdx';
-const bundle = isBundled ? await testedSources() : '';
-const statuses = [run([...reportingTo(results), ...(chosen[part] ?? [])], bundle)];
-if (part === 'long' && existsSync(PEERS))
-  statuses.push(run([...reportingTo('.test-results.peers.json'), '--config', PEERS], bundle));
+const isBundled = (folder) => part !== undefined && folder.startsWith('packages/');
+const bundle = folders.some(isBundled) ? await testedSources() : '';
+
+const results = part === 'long' ? '.test-results.long.json' : '.test-results.json';
+const statuses = [run(current, results, current === '' ? ['--config', JSON.stringify(pool())] : selection())];
+for (const folder of part === 'long' ? folders : [])
+  if (existsSync(join(root, folder, PEERS)))
+    statuses.push(run(folder, '.test-results.peers.json', ['--config', PEERS]));
 process.exit(statuses.find((status) => status !== 0) ?? 0);
 
-function run(args, sources) {
-  const { status } = spawnSync(process.execPath, [...flags, jest, ...args, ...process.argv.slice(2)], {
+function selection() {
+  const long = longTestsIn(current);
+  if (part === 'long') return ['--runTestsByPath', ...long];
+  return part === 'short' ? long.map((path) => `--testPathIgnorePatterns=/${path}$`) : [];
+}
+
+function pool() {
+  const { testSequencer, testTimeout } = preset;
+  const projects = folders.map((folder) => {
+    const long = longTestsIn(folder);
+    return {
+      displayName: folder,
+      rootDir: join(root, folder),
+      testMatch: part === 'long' ? long.map((path) => `<rootDir>/${path}`) : preset.testMatch,
+      testPathIgnorePatterns: part === 'short' ? long.map((path) => `/${path}$`) : [],
+      runtime: isBundled(folder) ? join(root, 'scripts/test-runtime.mjs') : undefined,
+      testEnvironment: preset.testEnvironment,
+      testEnvironmentOptions: preset.testEnvironmentOptions,
+      extensionsToTreatAsEsm: preset.extensionsToTreatAsEsm,
+      moduleNameMapper: preset.moduleNameMapper,
+      transform: preset.transform,
+    };
+  });
+  // Many tests wait for disks and sockets, so a third worker can use the idle CPU. Jest does not free all the memory of
+  // a test file.
+  return { projects, testSequencer, testTimeout, maxWorkers: 3, workerIdleMemoryLimit: '1500MB' };
+}
+
+function run(folder, resultsFile, args) {
+  const reporting = ['--json', `--outputFile=${resultsFile}`, '--passWithNoTests'];
+  const { status } = spawnSync(process.execPath, [...flags, jest, ...reporting, ...args, ...process.argv.slice(2)], {
+    cwd: join(root, folder),
     stdio: ['ignore', 'ignore', 'inherit'],
-    env: { ...process.env, TESTED_SOURCES: sources, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
+    env: { ...process.env, TESTED_SOURCES: bundle, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
   });
   return status ?? 1;
 }

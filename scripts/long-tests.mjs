@@ -1,7 +1,7 @@
 // The tests that run only in `npm run test:all`, so that `npm test` finishes within five minutes on two cores,
 // including the installation. Each list starts with the longest test, because Jest starts them in this order.
 
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -17,13 +17,18 @@ const LONG_TESTS = {
     'src/level/level-shard-storage',
   ],
   'packages/journal-engine': [
-    'test/crash',
     'test/remote-storage',
+    'test/crash',
     'test/three-nodes',
+    'test/kill',
+    'test/replicated-bit-flips',
+    'src/repair/repair-disk',
+    'test/restored-journal',
+    'src/journal-shard-storage',
+    'test/tiering-replicated',
     'test/tiering-s3',
     'test/enable-replication',
     'test/restored-gap',
-    'test/replicated-bit-flips',
     'test/hanging-disk',
     'test/replica-transport',
     'test/remote-faults',
@@ -32,12 +37,7 @@ const LONG_TESTS = {
     'test/faults',
     'test/real-disks',
     'test/labels',
-    'test/restored-journal',
-    'test/tiering-replicated',
-    'test/kill',
-    'src/journal-shard-storage',
     'test/replicated-drain',
-    'src/repair/repair-disk',
     'test/replicated-handover',
     'test/bit-flips',
     'test/lost-nodes',
@@ -63,27 +63,29 @@ const LONG_TESTS = {
     'src/storage/persistent-state-machine',
   ],
   'packages/mqtt-broker': [
-    'test/plugin-loops',
+    'test/slow-links',
+    'test/engine-model',
     'test/traffic-diagnostics',
-    'test/restart-writes',
+    'test/quic',
+    'test/enhanced-auth',
     'test/access',
+    'test/http-authorizer',
+    'test/cluster-mass-failover',
+    'test/stream-change-duplicates',
+    'src/parsers',
+    'test/cluster-silent-topics',
+    'test/plugin-loops',
+    'test/restart-writes',
     'test/stream-changes',
     'test/removed-users',
     'test/index-checkpoints',
     'test/rewind-failures',
-    'test/stream-change-duplicates',
     'test/clock-steps',
     'src/session/stale-record-cleanup',
     'test/mass-connect',
     'test/import',
-    'test/quic',
-    'test/slow-links',
     'test/many-subscriptions',
-    'test/cluster-silent-topics',
-    'test/cluster-mass-failover',
-    'test/engine-model',
     'test/delayed-order',
-    'test/enhanced-auth',
     'test/fake-timers',
     'test/cluster-races',
     'test/attacks',
@@ -98,11 +100,9 @@ const LONG_TESTS = {
     'test/cluster-qos-upgrade',
     'test/type-compatibility',
     'src/delivery/outbound-memory-pool',
-    'test/http-authorizer',
     'src/access/password-hash',
     'test/sockets',
     'src/protocol/codec-fuzz',
-    'src/parsers',
     'test/offline-index-consistency',
     'test/attacks-authenticated',
     'test/application-transports',
@@ -173,6 +173,12 @@ export const FOLDERS = [...Object.keys(LONG_TESTS), ...Object.keys(OF_SERVERS)];
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
+/** The packages that share one run of Jest. They need no build, and their configuration is the preset. */
+export const POOLED = ['packages', 'apps', 'tools']
+  .flatMap((parent) => readdirSync(join(root, parent)).map((name) => `${parent}/${name}`))
+  .filter((folder) => existsSync(join(root, folder, 'jest.config.mjs')))
+  .concat('tests/dashboard');
+
 /** Returns the long tests of a package, as paths relative to its directory. */
 export function longTestsIn(folder) {
   const { short, longest } = OF_SERVERS[folder] ?? {};
@@ -180,4 +186,12 @@ export function longTestsIn(folder) {
   const files = readdirSync(join(root, folder, 'test')).filter((name) => name.endsWith('.test.ts'));
   const others = files.map((name) => name.replace('.test.ts', '')).filter((name) => !longest.includes(name));
   return [...longest, ...others.filter((name) => !short.includes(name))].map((name) => `test/${name}.test.ts`);
+}
+
+/** Returns the paths of the existing Jest results of the `short` or `long` tests. */
+export function resultFiles(part) {
+  const names = part === 'short' ? ['.test-results.json'] : ['.test-results.long.json', '.test-results.peers.json'];
+  return [...new Set(['', ...POOLED, ...FOLDERS])]
+    .flatMap((folder) => names.map((name) => join(root, folder, name)))
+    .filter((path) => existsSync(path));
 }

@@ -1,21 +1,15 @@
 #!/usr/bin/env node
 // Aggregates the Jest results of all packages, prints the failures, and ends with a one-line summary.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { resultFiles } from './long-tests.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-/** `summary.mjs all` includes the long tests. */
-const PEERS = '.test-results.peers.json';
-const FILES = ['.test-results.json', ...(process.argv[2] === 'all' ? ['.test-results.long.json', PEERS] : [])];
+const parts = process.argv[2] === 'all' ? ['short', 'long'] : ['short']; // `all` includes the long tests
 const total = { passed: 0, failed: 0, skipped: 0 };
 
-for (const folder of ['packages', 'apps', 'tools', 'tests']) {
-  if (!existsSync(join(root, folder))) continue;
-  for (const name of readdirSync(join(root, folder)).sort()) {
-    for (const file of FILES.map((part) => join(root, folder, name, part)).filter(existsSync)) add(file);
-  }
-}
+for (const file of parts.flatMap(resultFiles)) add(file);
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
 process.exit(total.failed > 0 || total.passed === 0 ? 1 : 0);
 
@@ -24,7 +18,7 @@ function add(file) {
   total.passed += results.numPassedTests;
   total.failed += results.numFailedTests + results.numRuntimeErrorTestSuites;
   // A test that is skipped in the run with peers has already run in the first run.
-  if (!file.endsWith(PEERS)) total.skipped += results.numPendingTests;
+  if (!file.endsWith('.peers.json')) total.skipped += results.numPendingTests;
   for (const suite of results.testResults) {
     if (suite.status === 'failed') report(suite);
   }

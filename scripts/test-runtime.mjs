@@ -13,53 +13,31 @@ const { default: JestRuntime } = runner('jest-runtime');
 const root = fileURLToPath(new URL('..', import.meta.url));
 const bundle = process.env.TESTED_SOURCES;
 
-/**
- * Every access to a global in a test context goes through Jest's interceptor. Globals that no test replaces are passed
- * to the bundle as arguments, which avoids that cost.
- */
-const GLOBALS = [
-  'Array',
-  'ArrayBuffer',
-  'BigInt',
-  'Boolean',
-  'Buffer',
-  'DataView',
-  'Error',
-  'Infinity',
-  'JSON',
-  'Map',
-  'Math',
-  'NaN',
-  'Number',
-  'Object',
-  'Promise',
-  'Proxy',
-  'RangeError',
-  'Reflect',
-  'RegExp',
-  'Set',
-  'String',
-  'Symbol',
-  'SyntaxError',
-  'TypeError',
-  'URL',
-  'Uint8Array',
-  'WeakMap',
-  'WeakRef',
-  'WeakSet',
-];
-
 /** The export names of the bundled modules, known after the bundle's first evaluation. */
 let names;
 /** A worker runs one test file at a time. */
 let running;
 const compiled = new Map();
 
+/**
+ * Jest tracks the running test with an AsyncLocalStorage, which on Node 20 slows down every promise. No test is
+ * concurrent, so a variable is enough.
+ */
+const JEST_STORAGE = 'testExecutionContext = new _nodeAsync_hooks.AsyncLocalStorage()';
+const PLAIN_STORAGE = `testExecutionContext = {
+  getStore() { return this.store; },
+  async run(store, task) {
+    const outer = this.store;
+    this.store = store;
+    try { return await task(); } finally { this.store = outer; }
+  },
+}`.replaceAll('\n', '');
+
 /** Compiles code into a script that evaluates to a function with these parameters. */
 function scriptOf(filename, parameters, code) {
   const known = compiled.get(filename);
   if (known?.code === code) return known.script;
-  const script = new Script(`(function (${parameters}) { ${code}\n})`, {
+  const script = new Script(`(function (${parameters}) { ${code.replace(JEST_STORAGE, PLAIN_STORAGE)}\n})`, {
     filename,
     importModuleDynamically: (name, _script, attributes) => running.importFrom(filename, name, attributes),
   });
@@ -69,7 +47,7 @@ function scriptOf(filename, parameters, code) {
 
 const sources = scriptOf(
   bundle,
-  ['module', 'exports', 'require', '__filename', '__dirname', ...GLOBALS],
+  ['module', 'exports', 'require', '__filename', '__dirname'],
   readFileSync(bundle, 'utf8'),
 );
 
@@ -116,11 +94,10 @@ export default class Runtime extends JestRuntime {
   }
 
   #run() {
-    const { global } = this._environment;
     const module = { exports: {} };
     const load = (name) => this.requireModuleOrMock(bundle, name);
     const run = sources.runInContext(this._environment.getVmContext());
-    run(module, module.exports, load, bundle, dirname(bundle), ...GLOBALS.map((name) => global[name]));
+    run(module, module.exports, load, bundle, dirname(bundle));
     return module.exports;
   }
 }

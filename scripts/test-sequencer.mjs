@@ -7,7 +7,10 @@ const require = createRequire(import.meta.url);
 const core = createRequire(require.resolve('jest')).resolve('@jest/core'); // pnpm hides transitive dependencies
 const { default: Sequencer } = createRequire(core)('@jest/test-sequencer');
 
-const LONGEST = FOLDERS.flatMap((folder) => longTestsIn(folder).map((path) => `/${folder}/${path}`));
+/** The longest test of each package, then the second longest of each, and so on. */
+const LONGEST = FOLDERS.flatMap((folder) => longTestsIn(folder).map((path, rank) => ({ folder, path, rank })))
+  .sort((one, other) => one.rank - other.rank)
+  .map(({ folder, path }) => `/${folder}/${path}`);
 
 export default class LongestFirst extends Sequencer {
   sort(tests) {
