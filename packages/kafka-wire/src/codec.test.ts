@@ -10,7 +10,7 @@ import { RecordSetWriter } from './record-batch.js';
 import { int64 } from './schema.js';
 
 const { ApiVersions, Metadata } = apis;
-const APIS: AnyApi[] = Object.values(apis);
+const APIS: AnyApi[] = Object.values(apis).filter((api) => api.key >= 0); // the test bundle adds two exports
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 /** Mostly small numbers, so that many random messages are valid. */
 const randomBytes = (prng: Prng, length: number) =>

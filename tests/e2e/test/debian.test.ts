@@ -178,7 +178,7 @@ async function rootWithSystemd(): Promise<ThrowawayRoot> {
     'passes lintian',
     async () => {
       const uncompressed = 'uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball';
-      // These checks search all strings in Node. The tag of the first is overridden, and those of the second are hidden.
+      // These checks search all strings in Node, and their tags are overridden or hidden.
       const skipped = '--dont-check-part=libraries/embedded,binaries/spelling';
       const args = ['--fail-on=none', `--suppress-tags=${uncompressed}`, skipped, join(packages, deb)];
       expect((await run('lintian', args)).stdout).toBe('');

@@ -3,9 +3,8 @@
 import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { offsetsIn } from './committed-offsets.js';
+import { offsetsIn, type PartitionReport } from './committed-offsets.js';
 import { Group, type GroupDeps } from './group.js';
-import type { GroupReport } from './group-admin.js';
 import { type GroupRequest, GroupRequests, type GroupResult } from './group-requests.js';
 import { claimGroup, countGroups, type StoredGroup } from './group-store.js';
 
@@ -68,10 +67,10 @@ export class Coordinator {
   }
 
   /**
-   * Moves commits past the offsets in which `report` found no record of their partition. Otherwise retention would
+   * Moves commits past the offsets in which the lag scan found no record of their partition. Otherwise retention would
    * delete the committed offset of a quiet partition, and its consumer would reset its position.
    */
-  async advanceCommits({ id, offsets }: StoredGroup, { partitions }: GroupReport): Promise<void> {
+  async advanceCommits({ id, offsets }: StoredGroup, partitions: readonly PartitionReport[]): Promise<void> {
     const { topics, streams, nodes } = this.#deps;
     for (const { stream, partition, committedOffset: from, endOffset = 0, offsetLag = endOffset } of partitions) {
       const topic = topics.by('name').get(stream);

@@ -4,23 +4,13 @@
 import { assignedPartitions, type ErrorName } from '@robustmq/kafka-wire';
 import { ageOf } from '@robustmq/stdx/clock';
 import type { Topic } from '../topics/topic-directory.js';
-import { currentOffsets, offsetsIn, type TopicOffsets } from './committed-offsets.js';
+import { currentOffsets, offsetsIn, type PartitionReport, type TopicOffsets } from './committed-offsets.js';
 import type { GroupDeps } from './group.js';
 import type { GroupInput, GroupResult, RequestKind } from './group-requests.js';
 import type { GroupRouter } from './group-router.js';
 import { listGroups, type StoredGroup } from './group-store.js';
 import { LagScanner } from './lag-scanner.js';
 import { type GroupState, topicsOf } from './membership.js';
-
-interface PartitionReport {
-  readonly stream: string;
-  readonly partition: number;
-  readonly memberId?: string | undefined;
-  readonly committedOffset?: number | undefined;
-  readonly endOffset?: number | undefined;
-  readonly offsetLag?: number | undefined;
-  readonly lagSeconds?: number | undefined;
-}
 
 export interface GroupReport {
   readonly groupId: string;

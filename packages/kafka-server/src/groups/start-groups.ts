@@ -38,7 +38,7 @@ export function startGroups(deps: GroupDeps): RunningGroups {
       await coordinator.check(stored);
       const report = await admin.report(stored);
       samples.push(samplesOf(report));
-      if (advances) await coordinator.advanceCommits(stored, report);
+      if (advances) await coordinator.advanceCommits(stored, report.partitions);
     }
     stats.groups = samples;
   };

@@ -49,7 +49,7 @@ export function boundHandler<Name extends keyof Handlers>(
     const client = values[0];
     const done = values[values.length - 1];
     record(client, called);
-    if (typeof done === 'function') values[values.length - 1] = recording(client, done as Callable);
+    if (typeof done === 'function') values[values.length - 1] = recording(client, done as Callable); // checked
     try {
       const result: unknown = runAsPlugin(plugin, () => Reflect.apply(handler, owner, values));
       if (result === undefined && name === 'authorizeForward') owner.warn(plugin, RETURNED_NOTHING);
