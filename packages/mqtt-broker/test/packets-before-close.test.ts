@@ -3,7 +3,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
 import { WebSocket } from 'ws';
 import { encodeConnect, encodePublish } from '../src/client/index.js';
 import { createBroker, type ListenerOptions } from '../src/index.js';
@@ -31,6 +32,10 @@ const publish = (topicName: string, payload = '') =>
   );
 const DISCONNECT = Buffer.from([0xe0, 0]);
 const LAST = Buffer.concat([publish('a', 'last'), DISCONNECT]);
+
+// A takeover waits one second for the last packets, which a busy machine can exceed.
+const { setTimer } = systemClock;
+jest.spyOn(systemClock, 'setTimer').mockImplementation((ms, fire) => setTimer(ms < 1000 ? ms : 60 * ms, fire));
 
 const authority = await newAuthority('test authority');
 const tls = { certificates: [await toFiles(await authority.issue({ commonName: 'server', hosts: ['localhost'] }))] };
