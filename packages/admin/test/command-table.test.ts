@@ -109,7 +109,15 @@ const LINES = [
   ...['status', 'reload', 'users add ann', 'users list', 'users remove ann', 'bans add client x', 'bans list'],
   ...['bans remove client x', 'acl try open', 'acl set open RULE', 'acl list', 'acl remove open', 'audit'],
   ...['losses list', 'losses confirm', 'publish orders/1 new --retain', 'retained list', 'topics orders/#'],
-  ...['retained remove # --yes', 'why ID get orders/1', 'events', 'clients list', 'clients show ID', 'silent list'],
+  ...[
+    'retained remove # --yes',
+    'why ID get orders/1',
+    'why ID receive orders/1',
+    'events',
+    'clients list',
+    'clients show ID',
+    'silent list',
+  ],
   ...['silent forget orders/#', 'silent resume orders/#', 'clients rewind ID --from earliest --dry-run'],
   ...['clients kick ID', 'clients forget ID', 'tokens create other --role view', 'tokens list', 'tokens revoke other'],
   ...['members list', 'journal nodes', 'brokers list', 'bridges list', 'brokers balance'],
@@ -139,6 +147,12 @@ describe.each([
     async (line) => {
       const argv = line.split(' ').map((word) => ({ ID: target, RULE: 'allow all #' })[word] ?? word);
       const before = await latestEntry();
+      const { flags = {} } = commands.find((command) => `${line} `.startsWith(`${nameOf(command)} `)) ?? {};
+      if ('dry-run' in flags && !argv.includes('--dry-run')) {
+        const dryRun = await runCommand([...argv, '--dry-run', '--json', ...targets[target]], options);
+        expect(JSON.parse(dryRun.lines.join('\n'))).toMatchObject({ dryRun: true, wouldDelete: {} });
+        expect(await latestEntry()).toEqual(before);
+      }
       const calls = jest.spyOn(AdminClient.prototype, 'callConfirmed');
       const { lines } = await runCommand([...argv, '--json', ...targets[target]], options);
       const printed = JSON.parse(lines.join('\n'));
@@ -151,8 +165,8 @@ describe.each([
         expect.arrayContaining(line === 'acl list' ? ['name', 'rule'] : fields),
       );
 
-      const { flags = {} } = commands.find((command) => `${line} `.startsWith(`${nameOf(command)} `)) ?? {};
-      if (operation?.preview !== undefined && operation.method === 'DELETE') expect(flags).toHaveProperty('yes');
+      if (operation?.preview !== undefined && operation.method === 'DELETE')
+        expect(Object.keys(flags)).toEqual(expect.arrayContaining(['yes', 'dry-run']));
       const isChange = operation?.audit !== undefined && !/^(losses confirm|brokers balance)/.test(line); // no-ops here
       const latest = await latestEntry();
       if (isChange) expect([latest?.id === before?.id, latest?.who]).toEqual([false, user]);

@@ -7,7 +7,7 @@ import { parseDuration } from '@robustmq/stdx/duration';
 import type { Ban } from '../api-schemas/v2/index.js';
 import { hasCode } from '../client/admin-client.js';
 import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { readPassword } from './password-input.js';
 
@@ -73,7 +73,7 @@ function userCommands(open: Open): AdminCommand[] {
       about: 'remove a user and close its connections on all nodes',
       args,
       flags: {
-        ...YES_FLAG,
+        ...PREVIEW_FLAGS,
         'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
       },
       examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
@@ -151,7 +151,7 @@ function ruleCommands(open: Open): AdminCommand[] {
       typed: 'acl remove <name>',
       about: 'remove a rule set',
       args: { name },
-      flags: YES_FLAG,
+      flags: PREVIEW_FLAGS,
       examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
       run: async (given, context) => {
         const { deleteRuleSet } = await import('../operations/access-rules.js');

@@ -2,7 +2,7 @@
 
 import { command } from '../cli-parser/command-table-parser.js';
 import { type AdminCommand, type Open, serverCommand } from './command-context.js';
-import { CONFIG_FLAGS, JSON_FLAG, YES_FLAG } from './config-flags.js';
+import { CONFIG_FLAGS, JSON_FLAG, PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';
 
 export const BRIDGE_GROUP = { bridges: 'manage bridges, which forward messages to other systems' };
@@ -67,7 +67,7 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
     typed: 'bridges discard <name>',
     about: 'delete the queue of a renamed or removed bridge',
     args: { name: FORMER_NAME },
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'bridges discard cloud', does: 'delete the queued messages without sending them' }],
     run: async ({ name }, { client, report }) =>
       report(await client.call((await operations()).deleteBridgeQueue, { name }), asLine),

@@ -7,7 +7,7 @@ import { systemClock as clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { hasCode } from '../client/admin-client.js';
 import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 import { balanceClients } from './rebalance-clients.js';
 
@@ -54,7 +54,7 @@ export const brokerCommands = (open: Open): AdminCommand[] => [
     typed: 'brokers remove <node>',
     about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
     args: NODE_ARG,
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
     run: ({ node }, context) => remove(node, context),
   }),

@@ -8,7 +8,7 @@ import { hasCode } from '../client/admin-client.js';
 import type { Reports } from '../http-api/node-reports.js';
 import { KICK_MS } from '../operations/temporary-kick-ban.js';
 import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { eventLine } from './text-output.js';
 
@@ -30,7 +30,7 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
     typed: 'clients kick <client>',
     about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
     args,
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [
       { typed: 'clients kick press-4', does: 'disconnect once; `bans add client press-4` blocks it permanently' },
     ],
@@ -54,7 +54,7 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
     typed: 'clients forget <client>',
     about: 'delete the session of a client, with its subscriptions and queued messages',
     args,
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'clients forget press-4', does: 'delete the session of a decommissioned device' }],
     run: async ({ client: clientId }, { client, report }) =>
       report(await client.call((await import('../operations/clients.js')).deleteSession, { clientId })),

@@ -17,7 +17,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Result } from '../api-schemas/v2/index.js';
 import type { Args, Command, Flags, Given } from '../cli-parser/command-table-parser.js';
-import { AdminClient } from '../client/admin-client.js';
+import { AdminClient, DryRunEnded } from '../client/admin-client.js';
 import { type ConfigFlags, type RemoteFlags, SERVER_FLAGS } from './config-flags.js';
 
 export interface CommandContext extends Terminal {
@@ -59,7 +59,15 @@ export function serverCommand<A extends Args = Record<never, never>, F extends F
     args: args ?? {},
     flags: { ...SERVER_FLAGS, ...flags },
     examples,
-    run: async (given) => run(given as Parameters<typeof run>[0], open(given)), // yargs parses what is declared
+    run: async (given) => {
+      const context = open(given);
+      try {
+        return await run(given as Parameters<typeof run>[0], context); // yargs parses what is declared
+      } catch (error) {
+        if (!(error instanceof DryRunEnded)) throw error;
+        return context.report(error.preview);
+      }
+    },
   };
 }
 
@@ -81,7 +89,10 @@ interface ContextParts {
 }
 
 /** Errors: USAGE if the flags name both a local and a remote server. */
-export function commandContext(flags: ConfigFlags & RemoteFlags, parts: ContextParts): CommandContext {
+export function commandContext(
+  flags: ConfigFlags & RemoteFlags & { readonly dryRun?: boolean },
+  parts: ContextParts,
+): CommandContext {
   const { program, environment, terminal, load } = parts;
   const { url, token = environment.token, tokenFile, caFile } = flags;
   checkTarget(flags);
@@ -100,7 +111,7 @@ export function commandContext(flags: ConfigFlags & RemoteFlags, parts: ContextP
   };
   return {
     ...terminal,
-    client: new AdminClient(connect, terminal),
+    client: new AdminClient(connect, terminal, flags.dryRun === true),
     userName: user.who,
     warn,
     report: (output, format) => terminal.result(output, format?.(output.message) ?? output.message) ?? warn(output),

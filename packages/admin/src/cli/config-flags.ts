@@ -35,6 +35,12 @@ export const JSON_FLAG = { json: { type: 'boolean', describe: 'print JSON' } } a
 /** The flag of commands that destroy data. */
 export const YES_FLAG = { yes: { type: 'boolean', alias: 'y', describe: 'do not ask for confirmation' } } as const;
 
+/** The flags of commands whose operation has a preview. */
+export const PREVIEW_FLAGS = {
+  ...YES_FLAG,
+  'dry-run': { type: 'boolean', describe: 'show what would be lost, and change nothing' },
+} as const;
+
 export interface RemoteFlags {
   readonly url?: string | undefined;
   readonly token?: string | undefined;

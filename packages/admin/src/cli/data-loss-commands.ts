@@ -2,7 +2,7 @@
 
 import type { DataLoss } from '../api-schemas/v2/index.js';
 import { type AdminCommand, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 
 export const LOSS_GROUP = { losses: 'list and confirm data losses that the broker has detected' };
 
@@ -23,7 +23,7 @@ export const lossCommands = (open: Open): AdminCommand[] => [
   serverCommand(open, {
     typed: 'losses confirm',
     about: 'confirm all losses, which clears the health warning and the metric',
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'losses confirm', does: 'confirm after reviewing the list' }],
     run: async (_, { client, result }) => {
       const output = await client.call((await import('../operations/data-losses.js')).confirmLosses, {});

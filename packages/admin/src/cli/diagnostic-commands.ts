@@ -16,9 +16,9 @@ export function diagnosticCommands(open: Open): AdminCommand[] {
       args: {
         client: { type: 'string', demandOption: true, describe: 'the client id' },
         does: {
-          choices: ['get', 'publish', 'subscribe', 'connect'] as const,
+          choices: ['receive', 'get', 'publish', 'subscribe', 'connect'] as const,
           demandOption: true,
-          describe: 'the action that fails (get: receiving a message)',
+          describe: 'the action that fails; get is the same as receive',
         },
         topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
       },

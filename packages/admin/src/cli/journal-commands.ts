@@ -3,7 +3,7 @@
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { JournalNode } from '../api-schemas/v2/index.js';
 import { type AdminCommand, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 
 export const JOURNAL_GROUP = { journal: 'manage the journal nodes of a running cluster' };
@@ -47,7 +47,7 @@ export const journalCommands = (open: Open): AdminCommand[] => [
     typed: 'journal forget <node>',
     about: 'remove a stopped, fully drained node from the list',
     args: NODE_ARG,
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'journal forget 2', does: 'forget node 2 after draining and stopping it' }],
     run: async ({ node: nodeId }, { client, result, print }) => {
       const { removeJournalNode } = await operations();

@@ -69,7 +69,7 @@ function parseTarget(text: string | undefined, zoneProblem: string | undefined):
   if (text === undefined) throw usage('give the new position: --to earliest, latest, offset-4711 or a time');
   if (text === 'latest') return text;
   const target = parseTime(text, { nowMs: systemClock.wallTime(), zoneProblem });
-  if (target.kind === 'invalid') throw usage(`--to ${target.why}`);
+  if (target.kind === 'invalid') throw usage(`--to ${target.why.replace('earliest or', 'earliest, latest or')}`);
   if (target.kind === 'time') return new Date(target.timestampMs).toISOString();
   return target.kind === 'offset' ? target.offset : target.kind;
 }

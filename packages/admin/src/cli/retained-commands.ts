@@ -1,7 +1,7 @@
 // The `retained` commands.
 
 import { type AdminCommand, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { payloadText } from './text-output.js';
 
@@ -27,14 +27,14 @@ export const retainedCommands = (open: Open): AdminCommand[] => [
     typed: 'retained remove <filter>',
     about: 'remove the matching retained messages; without a terminal, --yes or --confirm, only count them',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic filter, such as 'garden/#'" } },
-    flags: { ...YES_FLAG, confirm: { type: 'number', describe: 'the expected number of messages' } },
+    flags: { ...PREVIEW_FLAGS, confirm: { type: 'number', describe: 'the expected number of messages' } },
     examples: [
       { typed: "retained remove 'old/#' --confirm 412", does: 'remove the messages only if exactly 412 match' },
     ],
     run: async ({ filter: topicFilter, confirm: expected, ...flags }, { client, result, asks, confirm }) => {
       const { deleteRetainedMessages } = await import('../operations/retained-messages.js');
       let expectedCount = expected;
-      if (expectedCount === undefined && !flags.yes) {
+      if (expectedCount === undefined && !flags.yes && !flags.dryRun) {
         const preview = await client.preview(deleteRetainedMessages, { topicFilter });
         expectedCount = preview.wouldDelete['retainedMessages'];
         if (expectedCount === undefined) return result(preview, `no retained messages match ${topicFilter}`);

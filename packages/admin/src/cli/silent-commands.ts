@@ -4,7 +4,7 @@ import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { SilentTopics } from '../api-schemas/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { type AdminCommand, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 
 export const SILENT_GROUP = { silent: 'list, forget or resume topics that are no longer published' };
@@ -27,7 +27,7 @@ export const silentCommands = (open: Open): AdminCommand[] => [
     typed: 'silent forget <filter>',
     about: 'clear the alarms of topics, and stop watching those without a configured limit',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: "silent forget 'cellar/freezer/#'", does: 'stop reporting a device that was removed' }],
     run: async ({ filter }, { client, report }) => {
       const { forgetWatchedTopics } = await import('../operations/watched-topics.js');

@@ -5,7 +5,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import type { ApiToken } from '../api-schemas/v2/index.js';
 import { type AdminCommand, type Open, serverCommand } from './command-context.js';
-import { YES_FLAG } from './config-flags.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';
 import { columns } from './text-output.js';
 
@@ -56,7 +56,7 @@ export const tokenCommands = (open: Open): AdminCommand[] => [
     typed: 'tokens revoke <name>',
     about: 'revoke an API token on all nodes',
     args: NAME_ARG,
-    flags: YES_FLAG,
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'tokens revoke deploy', does: 'also closes its event streams' }],
     run: async ({ name }, { client, report }) =>
       report(await client.call((await operations()).revokeToken, { id: name }), asLine),

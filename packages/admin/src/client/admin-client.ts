@@ -21,20 +21,32 @@ export const timeoutOf = ({ method }: Pick<Operation, 'method'>): number => (met
 type Input<Of extends Operation> = z.input<Of['input']>;
 type Output<Of extends Operation> = z.output<Of['output']>;
 
+/** Ends a command with `--dry-run` at its first change. */
+export class DryRunEnded extends Error {
+  readonly preview: z.output<Operation['previewOutput']>;
+
+  constructor(preview: DryRunEnded['preview']) {
+    super('a dry run changes nothing');
+    this.preview = preview;
+  }
+}
+
 /** The responses are not validated. Errors of all methods: those of Transport. */
 export class AdminClient {
   readonly #connect: () => Promise<Transport>;
   readonly #terminal: Pick<Terminal, 'confirm'>;
+  readonly #isDryRun: boolean;
   #connected: Promise<Transport> | undefined;
 
-  constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm'>) {
+  constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm'>, isDryRun: boolean) {
+    this.#isDryRun = isDryRun;
     this.#connect = connect;
     this.#terminal = terminal;
   }
 
   /** If the operation would destroy data, a terminal shows the loss and asks first. Errors: DECLINED. */
   async call<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
-    if (operation.preview !== undefined)
+    if (operation.preview !== undefined && !this.#isDryRun)
       await this.#terminal.confirm(async () => {
         const { message, wouldDelete, warnings = [] } = await this.preview(operation, input);
         return Object.keys(wouldDelete).length === 0 ? undefined : [message, ...warnings].join('\n');
@@ -42,8 +54,9 @@ export class AdminClient {
     return this.callConfirmed(operation, input);
   }
 
-  /** Like call(), for a command that has obtained the confirmation itself. */
+  /** Like call(), for a command that has obtained the confirmation itself. Errors: DryRunEnded. */
   async callConfirmed<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
+    if (this.#isDryRun && operation.method !== 'GET') throw new DryRunEnded(await this.preview(operation, input));
     return (await (await this.#transport()).run(operation, input, false)) as Output<Of>; // the API only grows
   }
 
