@@ -1,6 +1,5 @@
-// The engine's part of the composition root (start-broker.ts has the rules). From top to bottom: the stores, the
-// message path, the sessions, their recovery, administration, and the callbacks that serve peers. shutdown-order.ts
-// closes the components.
+// The engine's part of the composition root. start-broker.ts has the rules and terms for the comments, and
+// shutdown-order.ts closes the components.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -157,8 +156,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Stored state, and joining the cluster.
 
-  // publishPath and duplicatePublish store messages in `retained`. retainedOnSubscribe and retainedReader match it
-  // against a new filter. Its other users only look up topics.
+  // publishPath and duplicatePublish store messages in `retained`. subscriptions, retainedOnSubscribe, retainedReader,
+  // silence and queries match filters; retainedReader also removes expired messages, and queries reads and deletes.
+  // delayed and wills ask when a topic changed. writesSettled(), peerHandlers and readStats() read its state.
   const openRetained = (losses: DataLossReporter) =>
     RetainedStore.open({
       options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax },
@@ -170,7 +170,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       newBacklog,
       onProgress,
     });
-  // `delayed` stores each delayed message in `delayedStore`, and takes it out when it is due.
+  // `delayed` stores messages in `delayedStore` until they are due. unreleased, logEnds(), hasAbandonedAppend() and
+  // readStats() read its state.
   const openDelayed = (losses: DataLossReporter) =>
     DelayedStore.open({
       options: { tenant, delayedMessagesMax, delayedBytesMax },
@@ -182,14 +183,14 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       newBacklog,
       onProgress,
     });
-  // Whatever reads a shard calls messagesLost() for each range of offsets that storage has lost.
+  // retained, delayedStore, sessionLogManager, reader and streamReader report lost offsets. readStats() counts them.
   const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
   const stores = [openingLosses, openingLosses.then(openRetained), openingLosses.then(openDelayed)] as const;
   const abortStartup = (error: unknown): never => {
-    void closeStores(stores);
+    void closeStores(stores); // not awaited: a store may still be loading
     throw error;
   };
-  // Opens the message shards, and calls cluster.join(). `shards` and `layout` describe the shards.
+  // Opens the message shards, and calls cluster.join(). Only streamChanges changes `shards` and `layout` afterwards.
   const join = () =>
     openShardsAndJoin(options, { storage, otherStorages, meta, sessionMeta, cluster, clock, logger, onProgress });
   const loading = Promise.all(stores);
@@ -199,16 +200,18 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     loading,
   ]).catch(abortStartup);
   const { ids, streams, retired } = shards;
-  // cursors asks it how far the log may be trimmed. Its other users call lowerTo() before they need older messages.
+  // startServing() and cursors publish how far the log may be trimmed. receiver, rewinder, groups and forwarded call
+  // lowerTo() with cursors that need older messages. adoption reads and deletes the watermarks of stopped brokers.
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
-  // The record writer of each Session calls write() and remove(). sessionLogManager, adoption, fetcher and exclusive
-  // read the records.
+  // Record writers read, write and remove their record. sessionLogManager and adoption load records, and cap offsets
+  // beyond the log end. fetcher and exclusive read one. writeTimeout ends the calls that stall.
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
     logger,
     lingers: deps.gathersWrites === true,
   });
-  // Opens this broker's session log below. adoption reads and removes the logs of stopped brokers through it.
+  // Opens this broker's session log below. adoption reads and removes the logs of stopped brokers. adoption and catchUp
+  // call endsNow() for the ends of the message shards.
   const sessionLogManager = new SessionLogManager({
     storage,
     logger,
@@ -220,22 +223,30 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // No callback may refer to this: it would keep every recovered session record in memory.
   const recoveredState = await sessionLogManager.open(cluster.epoch, sessionStore).catch(abortStartup);
-  // The sessions by client id. Only lifecycle adds and removes them; other users call get(), values() and withLock().
+  // The sessions by client id, which only lifecycle adds and removes. lifecycle, connectCoordinator, sender, adoption
+  // and rewindClient() lock an id and look it up; packet handlers only lock. endClient(), silence, forwarded, queries,
+  // peerHandlers and persistPacketId() look up. recovery, checkpoints, recheck, cursors, resumeAfterScan, queries and
+  // readStats() iterate or count.
   const registry = new SessionRegistry();
 
   // Reading the message shards.
 
-  // The offset up to which each shard is dispatched. publishPath advances it, and follower and fetcher record the ends
-  // that peers have reached. The others read it.
+  // The offset up to which each shard is dispatched. publishPath advances it; it, follower and fetcher record the ends
+  // that peers have reached; streamChanges adds shards. Read by cursors, shares, groups, changedSubscriptions, replays,
+  // consumers, streamReader, subscriptions, factory, deliveries, checkpoints, catchUp, rewinder, receiver, sender,
+  // queries, peerHandlers, logSize() and startServing().
   const dispatched = new DispatchedOffsets(shards.ends);
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
   const onLost: DataLossReporter['messagesLost'] = (range) => losses.messagesLost(range);
-  // The cache of stored messages. Persistent sessions, shares, replays, consumers and backlogScan call it with a shard
-  // and an offset.
+  // The cache of stored messages. Deliveries, shares, replays, consumers, backlogScan, publishPath and rewindClient()
+  // read with a shard and an offset. Deliveries, queries, readStats() and logSize() use its counters.
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, ids);
-  // Persistent sessions, shares and replays call moved() when a cursor advances. Its timers commit the cursors and trim
-  // the log. Its other users load, commit or release the cursors of one session or group.
+  // Commits the cursors of persistent sessions, share groups and replays, and trims the log, on timers. Callers:
+  //   report progress   deliveries, shares, replays            restore           recovery, receiver, groups, replays
+  //   commit            routing, groups, replays, rewinder     delete, release   routing, groups, replays
+  //   handover          sender suspends, lifecycle resumes     only read         adoption, subscriptions
+  //   count messages    checkpoints, readStats()               add a shard       streamChanges
   const cursors = new CursorCommitter({
     storage,
     clock,
@@ -250,20 +261,23 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Matching a message to its subscribers, and delivery.
 
   const prng = createPrng(deps.seed ?? 'share');
-  // subscriptions and groups add and remove subscribers. dispatcher calls match() with the topic of each message.
+  // subscriptions and groups add and remove subscribers, and routing marks them online or offline. dispatcher matches
+  // topics. Deliveries, shares, checkpoints and rewindClient() look up a subscriber's filters or groups. streamChanges
+  // and peerHandlers invalidate cached matches. readStats() counts.
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
-  // Whatever sends or drops a message counts it here, and readStats() reads the counts.
+  // publishPath, dispatcher, shares, forwarded, replays, retainedReader, deliveries, packet handlers, delayed and wills
+  // count the messages that they send or drop. readStats() reads the counts.
   const stats = new DeliveryStats({ limitReporter, events, traces });
-  // The queues of clean sessions and share groups call reserve() and release() with their bytes. publishPath calls
-  // pauseIfTight() with the publisher.
+  // Clean sessions' deliveries and shares reserve and release queued bytes, which readStats() reads. They and
+  // largeMessages report full backlogs, and publishPath calls pauseIfTight() with the publisher.
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
-  // dispatcher and shares record the offsets of messages for offline subscribers, and backlogScan and checkpoints add
-  // older ones. Persistent sessions and share groups look up their offsets.
+  // dispatcher and shares record offsets for offline subscribers; deliveries and shares look them up. backlogScan and
+  // checkpoints add older ones, cursors prunes it, streamChanges adds shards, and adoption reads `needsScan`.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
-  // Picks the member of a share group that gets a message; `groups` below decides who the members are. dispatcher calls
-  // dispatch() with each message. routing and groups call onCapacity() when a member can take more.
+  // Picks the member of a share group for each message from dispatcher. routing, groups and peerHandlers report free
+  // capacity. groups starts, pauses and drops the groups' backlogs; dispatcher and backlogScan look them up.
   const shares = new ShareDispatcher({
     options,
     clock,
@@ -278,13 +292,12 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // dispatcher adds the listeners of broker.subscribe(), and calls notify() with each message.
   const inProcessSubscribers = new InProcessSubscribers(new LimitedLog(clock, logger, { level: 'warn' }));
-  // subscriptions and routing report the changes of a persistent session. dispatcher calls pathOf() with a stored
-  // message.
+  // subscriptions and routing report a persistent session's changes. dispatcher calls pathOf() with a stored message.
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
   // dispatcher calls fill() for large QoS 0 messages, which pauses their publisher.
   const largeMessages = new LargeMessageBackpressure(queueBudget);
-  // publishPath calls dispatch() with each message, and it calls the delivery of each matching Session. backlogScan and
-  // queries only match topics, and Engine calls listen().
+  // publishPath passes each message, which it gives to the delivery of each matching Session. backlogScan and queries
+  // only match topics, recheck calls receiversChanged(), and Engine calls listen().
   const dispatcher = new Dispatcher({
     index,
     shares,
@@ -296,8 +309,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     changedSubscriptions,
   });
-  // subscriptions begins and ends the replays of a session, routing resumes them, and publishPath reports new stream
-  // messages (onDispatched).
+  // subscriptions begins and ends a session's replays, routing resumes them, and routing and sender commit them.
+  // recovery and receiver call pinned() with stored subscriptions. publishPath reports stream messages, and
+  // streamChanges changed streams. queries and readStats() read them.
   const replays = new ReplaySubscriptions({
     storage,
     reader,
@@ -311,8 +325,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     knownEndOf,
     cursors,
   });
-  // Engine calls consume() for broker.consume(). publishPath (onDispatched) and streamChanges wake the waiting
-  // consumers.
+  // Engine calls consume(), and streamReader waitForGrowth(). publishPath and streamChanges wake those that wait.
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
   // The application calls it as broker.readers.streams, to read by offset. queries lists the streams with it.
   const streamReader = new StreamReader({
@@ -328,8 +341,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // The retained messages that a persistent session is still due. routing, recovery and receiver set them, and the
   // session's delivery and retainedReader clear them.
   const pendingRetained = new UndeliveredRetainedTracker(logger);
-  // Sends retained messages page by page. subscriptions and retainedOnSubscribe call begin() for a new subscription,
-  // and routing calls resume() when the client can take the next page.
+  // Sends retained messages page by page. subscriptions and retainedOnSubscribe begin a subscription's pages, and
+  // subscriptions stops them. routing resumes a session that has capacity, and forgets one that has ended or moved.
   const retainedReader = new PagedRetainedDelivery({
     retained,
     stats,
@@ -337,15 +350,17 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     options: { retainedPageMessages },
     onComplete: pendingRetained.onComplete,
   });
-  // subscriptions and routing call send() with a session, to send the retained messages of a SUBSCRIBE.
+  // subscriptions and routing call send() with a session's new filters. sender calls recordForHandover().
   const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, logger });
 
   // Publishing.
 
   // publishPath counts each message in it. queries views the counts, and silence watches the messages.
   const liveTopics = new LiveTopicCounters(clock);
-  // The packet handlers call receive() with each PUBLISH. Engine, wills, delayed and silence publish the broker's own
-  // messages. follower and catchUp call onGrown() when a peer has appended.
+  // Packet handlers pass each PUBLISH, duplicatePublish a repeated one, and peerHandlers a peer's message. Engine,
+  // wills, delayed and silence publish the broker's own. follower, catchUp and streamChanges report log ends; follower
+  // also passes pages, and streamChanges new shards. cursors, unreleased, Engine, readStats(), logEnds(), logSize(),
+  // writesSettled() and hasAbandonedAppend() read its state.
   const publishPath = new PublishPath({
     clock,
     logger,
@@ -366,7 +381,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       consumers.onGrown(at.shard);
     },
   });
-  // The packet handlers and Engine give it the messages for `$delayed/`. Its timer publishes them after start() below.
+  // Packet handlers and Engine pass the messages for `$delayed/`. startServing() starts its timer, which publishes
+  // them, and onBrokersChanged() reschedules it. readStats() counts.
   const delayed = new DelayedPublisher({
     store: delayedStore,
     publishPath,
@@ -379,8 +395,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
   });
-  // liveTopics calls it with each published message, peerHandlers with the peers' polls, and queries for its report.
-  // While this broker is the oldest, it runs a SilenceMonitor with the timers that raise the alarms.
+  // liveTopics passes each message, and peerHandlers the peers' polls. queries exposes it, and readStats() counts.
+  // startServing() and onBrokersChanged() make it check whether this broker is the oldest, which raises the alarms.
   const silence = new SilenceWatch(
     {
       storage,
@@ -403,11 +419,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const duplicatePublish = new DuplicateQos2Publish({ clock, publishPath, retained, storage });
   // followPeers() and streamChanges call follow() with each shard. It then waits for the appends of peers.
   const follower = new PeerAppendFollower({ storage, clock, publishPath, dispatched });
-  /** Resolves when all current publishes and retained writes have been stored or have failed. */
+  // For routing and streamChanges: resolves when all current publishes and retained writes are stored or have failed.
   const writesSettled = () => Promise.all([publishPath.log.settled(), retained.settled()]);
-  /** Whether the outcome of an append is unknown, so that its state must be preserved for the next startup. */
+  // For rewinder, sender, cursors and snapshotIfDue(): whether an append's outcome is left to the next startup.
   const hasAbandonedAppend = () => publishPath.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend;
-  /** Cumulative counts that show the growth of the log. `bytes` includes the messages read from peers. */
+  // For sessionLog and checkpoints: the cumulative growth of the log. `bytes` includes the messages read from peers.
   const logSize = () => ({
     records: dispatched.ends().reduce((sum, end) => sum + end, 0),
     bytes: publishPath.storedBytes + reader.bytesRead,
@@ -415,35 +431,36 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Sessions and their subscriptions.
 
-  // Persistent sessions and unreleased append their QoS 2 steps; lifecycle, rewinder and receiver append a session's
-  // whole state. snapshotIfDue() compacts it.
+  // Deliveries and unreleased append QoS 2 steps; lifecycle, rewinder and receiver append a session's whole state.
+  // recovery, rewinder and snapshotIfDue() write snapshots, each with logEnds() and the states of qos2Tracker.
   const sessionLog = new Qos2SessionLog(
     { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
     recoveredState,
   );
-  const sessions = () => registry.values();
-  // Sessions and packet handlers call begin() when a QoS 2 exchange starts. Snapshots read the states of these
-  // sessions.
+  const sessions = () => registry.values(); // for checkpoints and recheck
+  // Deliveries, packet handlers and factory call begin() with a session that has QoS 2 state. unreleased, recovery,
+  // rewinder and snapshotIfDue() read those sessions.
   const qos2Tracker = new Qos2SessionTracker();
-  // The packet handlers call release() on PUBREL. It persists the packet ids before cursors trims the log (beforeTrim)
-  // or delayed deletes a message (persistPacketId).
+  // Packet handlers report a PUBREL or a reused packet id. It persists the packet ids before cursors trims the log
+  // (beforeTrim) or delayed deletes a message (persistPacketId).
   const unreleased = new UnreleasedPackets(sessionLog, {
     clock,
     sessions: () => qos2Tracker.sessions(),
     starts: shards.starts,
     endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
   });
+  // For the snapshots of sessionLog, which recovery, rewinder and snapshotIfDue() write.
   const logEnds = () => ({ ends: publishPath.settledEnds(), delayedEnd: delayedStore.end });
   // closeEngine() writes it, and groups reads it on the next group coordinator.
   const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
-  // receiver, adoption and groups wait with it until this broker has dispatched up to given log ends.
+  // receiver and adoption wait until this broker has dispatched up to given log ends; groups, up to the current ones.
   const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
-  // Tells each persistent session, a few per event-loop iteration, that a scan has finished.
+  // backlogScan begins it when a scan has finished. It tells each persistent session, a few per event-loop iteration.
   const resumeAfterScan = new PortionedLoop<PersistentSessionDelivery>(clock, {
     items: () => registry.deliveries(),
     visit: (delivery) => delivery.onSearched(),
   });
-  // Only scanBacklog() runs it: at startup, and after this broker has taken over sessions or groups.
+  // Only scanBacklog() runs it: at startup, for adoption with adopted sessions, and for groups with groups taken over.
   const backlogScan = new BacklogScan({
     clock,
     logger,
@@ -455,7 +472,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onFinished: () => resumeAfterScan.begin(),
   });
   const scanBacklog = () => void backlogScan.run(); // logs its own failures
-  // The timer of cursors calls writeIfDue(). recovery, receiver, adoption and groups restore offlineIndex from them.
+  // The timer of cursors writes them and cleans up. recovery, adoption and groups load them, and recovery, receiver and
+  // groups restore offlineIndex from them. receiver and rewinder report a session that the last one does not cover.
   const checkpoints = new IndexCheckpoints({
     clock,
     logger,
@@ -481,8 +499,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Only groups calls it, to store the names of the groups that have a cursor.
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
-  // The members of the share groups, across the cluster. subscriptions calls joined() and left() with a member, and
-  // routing calls connected(). peerHandlers passes it the peers' frames, and the timer of cursors calls review().
+  // The members of the share groups, across the cluster. subscriptions adds and removes them, routing and recheck call
+  // connected(), and recovery restore(). peerHandlers passes the peers' frames, onBrokersChanged() notifies it, and the
+  // timer of cursors calls review(). cursors and checkpoints list its backlogs, and readStats() counts remote members.
   const groups: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
@@ -513,8 +532,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       return stored?.subscriptions.some(({ topicFilter }) => topicFilter === `$exclusive/${filter}`) === true;
     },
   });
-  // The packet handlers call subscribe() and unsubscribe() with the packet. recovery and receiver restore stored
-  // subscriptions, and routing and recheck withdraw them.
+  // Packet handlers pass each SUBSCRIBE and UNSUBSCRIBE. recovery and receiver restore stored subscriptions, receiver
+  // and fetcher reacquire the `$exclusive/` ones, and routing and recheck withdraw them.
   const subscriptions: SubscribeHandler = new SubscribeHandler({
     options,
     clock,
@@ -537,7 +556,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // routing and wills add a client's unfinished writes. lifecycle and sender await them before a handover.
   const pendingWrites = new PendingWrites(clock, logger);
   // lifecycle calls it with a session that is detached, ended or released; its packet handler when the connection
-  // starts or leaves; and its delivery when it has capacity.
+  // starts or leaves; and its delivery and recheck when it can take more messages.
   const routing = new SessionRouting({
     index,
     subscriptions,
@@ -554,7 +573,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     pendingWrites,
     writesSettled,
   });
-  // Engine calls begin() when permissions change, and connectCoordinator calls recheck() with a resumed session.
+  // Engine calls begin() when permissions change. connectCoordinator calls precheck() and recheck() with the session of
+  // a CONNECT, and subscriptions calls granting() with a client that subscribes.
   const recheck = new SubscriptionRecheck({
     events,
     clock,
@@ -595,12 +615,13 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // Only lifecycle calls it, with the old connection of a client id that connects again.
   const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
-  // The state machine of a session (session-lifecycle.ts). Each call passes a Session or its packet handler:
-  //   connectCoordinator   takeOver(), connect(), admit()      packet handlers   detach()
-  //   recovery             restored(), startTimers()           receiver          receive(), adopt(), release()
-  //   sender               takeOver(), handOver()              fetcher           resolveOwner()
-  //   endClient()          detach(), expireNow()               rewindClient()    detach(), saveOffline()
-  //   record writers       fenced(), through factory's onFenced
+  // The state machine of a session. Most calls pass a Session or its packet handler:
+  //   connectCoordinator   isStoredAsConnected(), discard(), takeOver(), connect(), admit(), release(), disconnect()
+  //   recovery             restored(), claimAsStandalone(), startTimers()       packet handlers   detach()
+  //   receiver             receive(), adopt(), release()                        fetcher           resolveOwner()
+  //   sender               takeOver(), handOver()                               record writers    fenced()
+  //   rewindClient()       detach(), saveOffline()                              endClient()       detach(), expireNow()
+  // connectCoordinator, sender and rewindClient() also read `isClosed`, and readStats() its counters.
   const lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -615,8 +636,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     recordCleanup,
     pendingWrites,
   });
-  // connectCoordinator calls create(), and recovery and receiver call restore() with a stored record. Each Session gets
-  // a record writer and a delivery, which call these arguments.
+  // connectCoordinator calls create(); recovery and receiver call restore() with a stored record. Those two and
+  // adoption call consumerOf() with a client id. Each Session's record writer and delivery call these arguments.
   const factory = new SessionFactory({
     options,
     clock,
@@ -639,8 +660,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Migration of sessions between brokers, and CONNECT.
 
-  // connectCoordinator, receiver and rewindClient() limit their waits for the metadata with it. peerHandlers.onCheck
-  // calls check().
+  // connectCoordinator, receiver and rewindClient() limit their metadata waits with it. peerHandlers calls check().
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
   // fetcher calls receive() with a session that a peer has sent, and adoption calls adopt() with a stored one.
   const receiver = new SessionReceiver({
@@ -671,8 +691,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retainedOnSubscribe,
     hasAbandonedAppend,
   });
-  // startServing() calls run(), and onBrokersChanged() calls check(). fetcher calls adopt() for a client that cannot
-  // wait.
+  // startServing() calls run(), and onBrokersChanged() check(). fetcher asks about a stopped broker's session, and
+  // adopts it for a client that cannot wait. Engine reads the count.
   const adoption = new OrphanSessionAdoption({
     clock,
     logger,
@@ -738,7 +758,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Recovery of the sessions, and their periodic persistence.
 
-  // Runs once, below.
+  // Runs once, below, with `recoveredState`.
   const recovery = new SessionRecovery({
     registry,
     lifecycle,
@@ -753,6 +773,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onProgress,
   });
   await recovery.run(recoveredState).catch(abortStartup);
+  // The timer of cursors and closeEngine() call it.
   const snapshotIfDue = async (entriesMax?: number) => {
     if (hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
     await sessionLog.snapshotIfDue(logEnds(), () => qos2Tracker.states(), entriesMax);
@@ -780,7 +801,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Administration.
 
-  // The application calls it as broker.streams. After start() below it watches the stream plan in the metadata.
+  // The application calls it as broker.streams, and onBrokersChanged() calls check(). start() below watches the plan.
   const streamChanges = new StreamChanges({
     options,
     storage,
@@ -816,7 +837,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     rewinder,
     writeTimeout,
   };
-  // The application and the admin API call it as broker.insight.
+  // The application, the admin API and bridges call it as broker.insight, and the Broker for compareRules().
   const queries = new EngineQueries({
     clock,
     events,
@@ -834,7 +855,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });
-  // Engine.stats, which the metrics and the `$SYS` topics read.
+  // Engine.stats, which broker.stats, the metrics and the `$SYS` topics read.
   const readStats = () =>
     engineStats({
       registry,
@@ -899,7 +920,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     delayed.reschedule();
     streamChanges.check();
   };
-  // cluster calls these after cluster.start() below.
+  // cluster calls these after cluster.start() below. Only its onChange calls onBrokersChanged().
   const peerHandlers: PeerHandlers = {
     onMessage: (message, from) => publishPath.onPeerMessage(message, from),
     onFilterChanged: (filter) => index.forgetMatches(filter),
@@ -917,6 +938,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       writeTimeout.check();
     },
   };
+  // startServing() calls it in a cluster: follower and retained follow the peers' appends. `delayed` gets the result.
   const followPeers = (): DelayedDuty => {
     for (const [shard, id] of ids.entries()) follower.follow(shard, id);
     retained.follow(() => cluster.awaitRetainedWrites());
@@ -926,7 +948,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       isRemembered: (epoch) => cluster.isRemembered(epoch),
     };
   };
-  /** Called before a delayed QoS 2 message is deleted, so that a resent PUBLISH is still recognized as a duplicate. */
+  /** `delayed` calls it before it deletes a QoS 2 message, so that a resent PUBLISH is recognized as a duplicate. */
   const persistPacketId: StoreIncoming = async (clientId, packetId, at) => {
     const session = registry.get(clientId);
     if (session !== undefined) await unreleased.persist(session, packetId, at);

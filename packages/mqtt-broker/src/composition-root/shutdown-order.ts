@@ -1,8 +1,9 @@
 // The shutdown order of a broker, in steps 1 to 8. start-broker.ts and create-engine.ts create the components, under
 // the same names.
 //
-// A failed start runs closeBroker(), but not `onClosed`. Before that, an engine that has recovered its sessions runs
-// closeEngine(), and one that has not runs closeStores().
+// A failed start runs closeBroker(), but not `onClosed`. An engine that has recovered its sessions first awaits
+// closeEngine(). One that has not only starts closeStores(), which may finish after closeBroker(): a store that is
+// loading cannot be interrupted, and waiting for it would delay the error.
 //
 // A component that is not in this file needs no closing: it holds no socket, file, watch or repeating timer. It may set
 // a one-shot timer, for example to limit a wait, which is left to expire and does not keep the process alive.
@@ -43,8 +44,9 @@ export interface BrokerComponents {
 /** Called by Broker.close(), and by startBroker() if startup fails. */
 export async function closeBroker(components: BrokerComponents): Promise<void> {
   // 1. The Broker has already closed what it creates, also if one of its listeners could not be opened. In order: the
-  //    `$SYS` topics, the client readers, the listeners, the connections (DISCONNECT 0x8B), the sockets that are still
-  //    in a handshake, and the aedes API. An authentication that is still running finds its connection closed.
+  //    attachments to web servers, the `$SYS` topics, the client readers, the listeners, the connections (DISCONNECT
+  //    0x8B), the sockets that are still in a handshake, and the aedes API. An authentication that is still running
+  //    finds its connection closed.
 
   // 2. Close what the connections used.
   components.timerWheel?.close();
@@ -65,15 +67,16 @@ export async function closeBroker(components: BrokerComponents): Promise<void> {
 }
 
 /**
- * Called if an engine fails before its sessions are recovered, when closeEngine() would persist a partial state. Only
- * the stores have a watch or a timer by then. A store that is still loading is closed when it has loaded.
+ * Started by createEngine() if it fails before the sessions are recovered, when closeEngine() would persist a partial
+ * state. Waits until all three stores have loaded or failed, then closes losses (its watch and timer) and retained (its
+ * expiry). delayedStore needs no closing, because it neither writes nor follows the peers before delayed.start().
  */
 export async function closeStores(
   stores: readonly [losses: Promise<Closable>, retained: Promise<RetainedStore>, delayedStore: Promise<DelayedStore>],
 ): Promise<void> {
   const [losses, retained] = await Promise.allSettled(stores);
   if (losses.status === 'fulfilled') losses.value.close();
-  if (retained.status === 'fulfilled') await retained.value.whenIdle();
+  if (retained.status === 'fulfilled') await retained.value.whenIdle(); // closes the store for good
 }
 
 export interface EngineComponents {
@@ -117,7 +120,10 @@ export interface EngineComponents {
  */
 export async function closeEngine(engine: EngineComponents): Promise<void> {
   const { clock, logger, publishPath, retained, delayedStore, groups } = engine;
-  /** Stops the retries of appends and the expiry of retained messages. Resolves when the appends have finished. */
+  /**
+   * Resolves when the appends have finished. Each whenIdle() also stops their retries for good, and that of `retained`
+   * closes the store, which ends the expiry of its messages.
+   */
   const finishAppends = () => Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]);
 
   // 3. Stop the background work, and shorten the waits for storage and metadata.
@@ -162,5 +168,5 @@ export async function closeEngine(engine: EngineComponents): Promise<void> {
   await engine.cluster.close(); // closes the connections to the peers, and leaves the broker list
   engine.losses.close();
   engine.liveTopics.close(); // again, because a peer's poll or an admin query may have restarted it
-  engine.traces.close();
+  engine.traces.close(); // broker.insight.close() may have closed it and liveTopics already
 }

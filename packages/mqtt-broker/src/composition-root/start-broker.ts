@@ -8,6 +8,9 @@
 // its arguments, and the objects below. If it must call a later component, it receives a callback, which no constructor
 // calls. A component creates and closes its private helpers.
 //
+// The comments name callers by their variables in these files. A call from a private helper, or through a callback that
+// a component receives here, counts as that component's. Calls that close a component are in shutdown-order.ts.
+//
 // These objects exist once per client, so components create them:
 //
 //   Connection       The Broker creates it with an accepted transport and `connectionDeps`. The transport calls it with
@@ -17,6 +20,11 @@
 //                    closes or is taken over.
 //   Session          `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it expires,
 //                    is replaced or moves to a peer. At shutdown it is only taken offline.
+//   delivery,        `factory` creates one of each for a Session, and they end with it. The delivery queues and sends
+//   record writer    its messages. The record writer stores it in `sessionStore`.
+//   client reader    The Broker creates a ClientReader with `connectionDeps`, for a client that reads streams without
+//                    MQTT. The caller of broker.readers.open() calls and closes it. Broker.close() closes it too.
+//                    The listeners of such clients come from broker.readers.listen(), whose caller closes them.
 
 import { randomBytes } from 'node:crypto';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
@@ -159,6 +167,7 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
   const resolved = resolveBrokerOptions(options);
   for (const warning of resolved.warnings) deps.logger?.warn(warning);
+  // Keeps a second broker of this process off the same storages. Only closeBroker() calls it, to release them.
   const storageLock = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant: resolved.engine.tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
@@ -187,39 +196,58 @@ async function openBroker(
   // The clock calls it with each step of the system time, which it logs and stores.
   if (!deps.keepsClockSteps)
     opened.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
-  // These clocks are corrected if the system time is implausible.
+  // These clocks are corrected if the system time is implausible. The engine gets `stored`; this file uses `access`.
   const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, datedBy });
   const clock = clocks.access;
 
   // Diagnostics.
 
-  // The admin API begins and ends traces through broker.insight. While one runs, connections (through flushScheduler),
-  // the engine's publish and delivery code (through its `stats`) and events record packets in it.
+  // The admin API begins and ends traces through queries (broker.insight). While one runs, packets are recorded by
+  // connections (through flushScheduler), by events, and by publishPath and each sender of a PUBLISH (through stats).
   const traces = deps.reached?.events.traces ?? new PacketTraces(clock);
-  // limitReporter, connectionLog, connections and the engine add client events. broker.insight reads them.
+  // limitReporter, connectionLog, stats, clientIdTakeover, recheck, silence and rewindClient() add client events. So do
+  // connections, client readers, listeners and the aedes API, for refusals (through limitReporter). queries reads them.
   const events = deps.reached?.events ?? new EventLog(clock, traces);
-  // Listeners, connections, the cluster and the engine call report() with a limit and the client that reached it.
+  // report() takes a limit and who reached it. The Broker, listeners, connections and cluster call it, and in the
+  // engine retained, delayedStore, reader, stats, subscriptions, connectCoordinator and packet handlers. `metrics` and
+  // broker.limits read the counts.
   const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
 
   // The cluster, access control and the engine.
 
   const claimed = [storage, ...Object.values(storages ?? {})];
-  // Only the engine calls it: join() and start() at startup, and then to reach the peers. It creates the membership
-  // with its lease in join(), and the connections to the peers in start().
+  // cluster creates the membership with its lease in join(), and the connections to the peers in start(). Apart from
+  // `ownership` below, its callers are in create-engine.ts:
+  //   join and start        join(), startServing(), followPeers()
+  //   read the broker list  lowWatermarks, checkpoints, groups, exclusive, silence, delayed, lifecycle, adoption,
+  //                         fetcher, streamChanges, Engine
+  //   use its metadata      join(), sessionStore, lowWatermarks, handoverRecord, groupNames, exclusive, writeTimeout
+  //   reach the peers       dispatcher (for publishPath), groups, silence, retained (to await their writes)
+  //   announce filters      subscriptions, changedSubscriptions, Engine
+  //   take over client ids  connectCoordinator, fetcher, lifecycle
+  //   change the list       adoption forgets a stopped broker, streamChanges reports streams, Engine drains
+  //   share backpressure    queueBudget, and the backlogs of retained, delayedStore and publishPath (newBacklog)
   // A single-node cluster uses the caller's uncorrected clock, because `soleUntilWallMs` is measured on that clock.
   const cluster = place
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
     : singleNodeCluster({ clock: deps.clock, logger, limitReporter, soleUntilMs, soleUntilWallMs });
   opened.cluster = cluster;
-  // Connections and the engine call refresh() before they process packets, to learn whether this broker was replaced.
+  // Connections, packet handlers and publishPath call refresh() before they process packets, to learn whether this
+  // broker was replaced. publishPath also stores more messages while that is uncertain.
   const ownership = cluster.ownershipCheck();
-  // The write buffer of each connection counts its unsent bytes here, and the engine's queueBudget its queued bytes.
+  // Connections count their unsent bytes here (through flushScheduler), and queueBudget its queued bytes. Connections
+  // and largeMessages read a connection's share, and `metrics` the totals.
   const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   opened.outboundMemory = outboundMemory;
 
-  // access has the authentication methods and the ACL, and watches their files and metadata. Connections call them
-  // through `authenticate` and `authorizer` below, and the Broker calls reload(). Connections call bans.find() with
-  // each client, and bans tells the Broker when connected clients must be checked again.
+  // access has the authentication methods and the ACL, and watches their files and metadata. `authenticate`,
+  // `enhanced`, authorizer, permissions and denialCause call those. The Broker reloads it, previews rules, lists its
+  // files, and asks the ACL whether a client reader may share a stream. reportWarnings() reads its warnings.
+  // Connections and client readers check `removedUsers`, which tells the Broker when connected clients must be checked
+  // again.
+  // Connections and client readers call bans.find() with a client, and count() with a ban that they enforce.
+  // Connections call ended() with the client id, which detects flapping and stores a ban. The Broker calls find() for
+  // banOf() and, when bans reports a new ban, has the connected clients checked again.
   const [access, bans] = await bothOpen(
     openAccess(auth, {
       meta,
@@ -236,11 +264,16 @@ async function openBroker(
   );
   opened.access = access;
   opened.bans = bans;
-  // The engine and connections ask it whether an earlier permission still holds. A rule change calls changed().
+  // Says whether an earlier permission still holds. wills and delayed ask about a due message; recheck and packet
+  // handlers about subscriptions; deliveries, client readers, rewindClient() and queries about a topic to read.
+  // Connections ask about subscriptions, and watch `changes`. A rule change and broker.recheckPermissions() call
+  // changed(). The Broker adds the aedes API's authorizer, and has queries compare it with previewed rules.
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer);
 
-  // Connections call attach() with their CONNECT. pubSub and the `$SYS` topics call publish(), and the Broker exposes
-  // the rest.
+  // Connections call drawTicket() and attach() with their CONNECT. pubSub calls publish() and subscribe(). The `$SYS`
+  // topics call publish(), and they and `metrics` read statistics. A rule change and the Broker call
+  // recheckSubscriptions(). The Broker calls acceptClients() to drain or serve, and exposes consume(), `streams`,
+  // `streamReader`, `insight`, `stats` and `cluster`.
   const engine = await createEngine(options.engine, {
     storage,
     storages,
@@ -275,36 +308,41 @@ async function openBroker(
 
   // What connections share. Only connections call these, unless a comment names another caller.
 
-  // Called with the credentials of a CONNECT or AUTH packet. They try the methods of `access`, then of `hooks`.
+  // Connections and client readers call them with a client's credentials, and the aedes API calls `authenticate`. They
+  // try the methods of `access`, then of `hooks`.
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
   const configured = both(reservedTopicsAuthorizer, access.authorizer);
-  // Called with the client and the topic of each PUBLISH and SUBSCRIBE, and by broker.judge().
+  // Called with a client and a topic: by connections for a PUBLISH, will or SUBSCRIBE, by client readers and the aedes
+  // API for a subscription, and by broker.judge(). The connection of a bridge gets its own authorizer.
   const authorizer = new FailClosedAuthorizer({
     authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
     clock,
     logger,
     timeoutMs: permissionTimeoutMs,
   });
-  // Called with a denied request, to explain it in the log or to broker.judge().
+  // Connections, client readers and broker.judge() ask why a request was denied. The aedes API supplies its own
+  // reasons.
   const denialCause = new DenialCause(access.acl);
   const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
-  // Called at each step of a client that the application has a hook for.
+  // Connections and client readers call it at each step that the application has a hook for. A bridge gets its own.
   const hookRunner = new HookRunner(hookDeps);
   // Called with the next deadline of a connection, such as its keep-alive.
   const timerWheel = new TimerWheel(clock);
   opened.timerWheel = timerWheel;
-  // Called with a write buffer that has output, which it flushes at the end of the event-loop iteration.
+  // Called with a write buffer that has output, which it flushes at the end of the event-loop iteration. dispatcher
+  // flushes it early during a fan-out. `metrics` and the `$SYS` topics read its counters.
   const flushScheduler = new FlushScheduler(clock, outboundMemory, traces);
-  // Called before input is processed, for a share of the event-loop iteration.
+  // Called before input is processed, for a share of the event-loop iteration. The Broker and `metrics` read its
+  // counts.
   const readScheduler = new ReadScheduler(clock);
   // Called with the cleanup of a closed socket, which it runs when there is time.
   const closeQueue = new TimeSlicedQueue(clock);
-  // Called with the size of a large packet before it is buffered, and again to release it.
+  // Called with the size of a large packet before it is buffered, and again to release it. `metrics` reads the total.
   const inboundMemory = new InboundMemoryBudget(clock, limits.largePacketsBytesMax);
   opened.inboundMemory = inboundMemory;
   // Called with a client that connects, is refused or disconnects.
   const connectionLog = new ConnectDisconnectLog(clock, logger, events);
-  // Called with a violation of a protocol rule that may be configured as a warning.
+  // Called with a violation of a protocol rule that may be only a warning. broker.checks and `metrics` read the counts.
   const checks = new ProtocolChecks(options.checks, { clock, logger });
   const level = deps.refusalsAt ?? 'info';
   // One object, so that each connection holds one reference instead of thirty.
@@ -327,8 +365,8 @@ async function openBroker(
     clock,
     logger,
     connectionLog,
-    refusals: new LimitedLog(clock, logger, { level }), // the listeners also write to it
-    denials: new LimitedLog(clock, logger, { level }),
+    refusals: new LimitedLog(clock, logger, { level }), // the Broker, listeners and client readers also write to it
+    denials: new LimitedLog(clock, logger, { level }), // client readers and the aedes API also write to it
     denialCause,
     bans,
     removedUsers: access.removedUsers,
@@ -336,8 +374,9 @@ async function openBroker(
     limitReporter,
     checks,
     limits,
-    counters: newConnectionCounters(),
-    clusterId: clusterIdIn(meta),
+    counters: newConnectionCounters(), // `metrics` and the `$SYS` topics read them
+    clusterId: clusterIdIn(meta), // broker.clusterId() also calls it
+    // Client readers also call it, and also read `clientIds` and `extension`.
     newClientId: deps.newClientId ?? (() => `auto-${randomBytes(16).toString('base64url')}`),
   };
 
@@ -363,7 +402,7 @@ async function openBroker(
   });
 }
 
-/** Awaits two opened. If either fails to open, closes the other. */
+/** Awaits two components that are opening. If either fails to open, closes the other. */
 async function bothOpen<A extends Closable, B extends Closable>(a: Promise<A>, b: B | Promise<B>): Promise<[A, B]> {
   try {
     return await Promise.all([a, b]);
