@@ -301,7 +301,8 @@ export class SimNode {
       prng: prng.fork('access'),
       logger: nullLogger,
       requestTimeoutMs,
-      heartbeatMs: settings.tickMs * (settings.core.idleHeartbeatTicks ?? Number.POSITIVE_INFINITY),
+      heartbeatMs:
+        settings.tickMs * (settings.core.idleHeartbeatTicks ? settings.core.heartbeatTicks : Number.POSITIVE_INFINITY),
     });
     new HistoryCompactor(settings.history, {
       replication: group,
