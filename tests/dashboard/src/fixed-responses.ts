@@ -131,8 +131,8 @@ const CLUSTER = {
     })),
   }),
   'GET /journal/replication': checked(api.JournalReplication, {
-    replicationFactor: 3,
-    minAvailableReplicas: 2,
+    highestReplicationFactor: 3,
+    worstShardAvailableReplicas: 2,
     underReplicatedSegments: 4,
   }),
   'GET /bridges': checked(api.BridgeList, {

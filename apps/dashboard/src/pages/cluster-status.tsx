@@ -103,8 +103,8 @@ export function Replication(): JSX.Element | null {
 
 function ReplicationSummary({ replication }: { replication: JournalReplication }): JSX.Element {
   const {
-    replicationFactor: factor,
-    minAvailableReplicas: available = factor,
+    highestReplicationFactor: factor,
+    worstShardAvailableReplicas: available = factor,
     underReplicatedSegments: segments,
   } = replication;
   if (factor <= 1) return <p class="summary st off">Messages are not replicated: each is stored on one node.</p>;

@@ -67,8 +67,8 @@ const getJournalReplication = defineOperation({
   run: async (_, { meta, node }) => {
     const count = await countReplicas(await meta(), AbortSignal.timeout(REPLICA_COUNT_MS_MAX), mostMissingFirst);
     return {
-      replicationFactor: await mostCopiesOfShards(await meta()),
-      minAvailableReplicas: count?.least,
+      highestReplicationFactor: await mostCopiesOfShards(await meta()),
+      worstShardAvailableReplicas: count?.least,
       underReplicatedSegments: node.facts.clusterHealth?.underReplicatedSegments ?? 0,
     };
   },

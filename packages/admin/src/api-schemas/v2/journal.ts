@@ -20,8 +20,8 @@ export const JournalNodeList = listOf(JournalNode).describe('Sorted by id. Empty
 export type JournalNodeList = z.infer<typeof JournalNodeList>;
 
 export const JournalReplication = z.object({
-  replicationFactor: z.number().describe('The highest replication factor of any shard.'),
-  minAvailableReplicas: z
+  highestReplicationFactor: z.number().describe('The highest replication factor of any shard.'),
+  worstShardAvailableReplicas: z
     .number()
     .optional()
     .describe('The usable replicas of the message shard that lacks the most. Absent for a single node.'),
