@@ -105,11 +105,7 @@ interface CreateEngineDeps {
   readonly sessionMeta?: MetaClient;
   readonly clock: Clock;
   readonly logger?: Logger;
-  /**
-   * Rechecks permissions that were granted earlier. Subscriptions are rechecked on reconnect and in
-   * recheckSubscriptions(); wills and delayed messages are rechecked when due. Default: a granted permission is never
-   * revoked.
-   */
+  /** Rechecks subscriptions, wills and delayed messages that were allowed earlier. Default: none is ever revoked. */
   readonly permissions?: CurrentPermissions;
   /** The engine closes them. */
   readonly traces?: PacketTraces;
@@ -137,10 +133,7 @@ const NEVER_REVOKED: CurrentPermissions = {
   readsPart: () => false,
 };
 
-/**
- * Opens the stored state and resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError
- * INVALID_OPTION.
- */
+/** Resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError INVALID_OPTION. */
 export async function createEngine(options: ResolvedEngineOptions, deps: CreateEngineDeps): Promise<Engine> {
   const { storages = {}, meta, sessionMeta = meta, clock, logger = nullLogger, outboundMemory, onProgress } = deps;
   const { traces = new PacketTraces(clock), events = new EventLog(clock, traces) } = deps;
@@ -156,9 +149,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Stored state, and joining the cluster.
 
-  // publishPath and duplicatePublish store messages in `retained`. subscriptions, retainedOnSubscribe, retainedReader,
-  // silence and queries match filters; retainedReader also removes expired messages, and queries reads and deletes.
-  // delayed and wills ask when a topic changed. writesSettled(), peerHandlers and readStats() read its state.
+  // publishPath and duplicatePublish call store(message); subscriptions and retainedOnSubscribe mayMatch(filter);
+  // retainedReader, silence and queries match(filter); retainedReader expire(message); queries get(topic) and
+  // removeOlder(message). delayed, wills, writesSettled(), peerHandlers and readStats() read its state.
   const openRetained = (losses: DataLossReporter) =>
     RetainedStore.open({
       options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax },
@@ -170,8 +163,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       newBacklog,
       onProgress,
     });
-  // `delayed` stores messages in `delayedStore` until they are due. unreleased, logEnds(), hasAbandonedAppend() and
-  // readStats() read its state.
+  // delayed calls store(message, delaySeconds, origin), takeDue(nowMs, most), read(entry) and remove(entry).
+  // unreleased, logEnds(), hasAbandonedAppend() and readStats() read its state.
   const openDelayed = (losses: DataLossReporter) =>
     DelayedStore.open({
       options: { tenant, delayedMessagesMax, delayedBytesMax },
@@ -183,7 +176,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       newBacklog,
       onProgress,
     });
-  // retained, delayedStore, sessionLogManager, reader and streamReader report lost offsets. readStats() counts them.
+  // retained, delayedStore, sessionLogManager, reader and streamReader call messagesLost(range). readStats() counts.
   const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
   const stores = [openingLosses, openingLosses.then(openRetained), openingLosses.then(openDelayed)] as const;
   const abortStartup = (error: unknown): never => {
@@ -200,18 +193,18 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     loading,
   ]).catch(abortStartup);
   const { ids, streams, retired } = shards;
-  // startServing() and cursors publish how far the log may be trimmed. receiver, rewinder, groups and forwarded call
-  // lowerTo() with cursors that need older messages. adoption reads and deletes the watermarks of stopped brokers.
+  // startServing() calls publish(ends), and cursors agree(needed, knowsAll) before a trim. receiver, rewinder, groups
+  // and forwarded call lowerTo(positions). adoption calls of(epoch) and forget(epoch) for a stopped broker.
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
-  // Record writers read, write and remove their record. sessionLogManager and adoption load records, and cap offsets
-  // beyond the log end. fetcher and exclusive read one. writeTimeout ends the calls that stall.
+  // Record writers call write(clientId, changes, revision) and remove(clientId, …). They, fetcher and exclusive read by
+  // client id. sessionLogManager and adoption load records and cap their offsets. writeTimeout calls endCalls(error).
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
     logger,
     lingers: deps.gathersWrites === true,
   });
-  // Opens this broker's session log below. adoption reads and removes the logs of stopped brokers. adoption and catchUp
-  // call endsNow() for the ends of the message shards.
+  // open() below opens this broker's session log. adoption calls recover(epoch, …) and remove(epoch) for a stopped
+  // broker's. adoption and catchUp call endsNow() for the ends of the message shards.
   const sessionLogManager = new SessionLogManager({
     storage,
     logger,
@@ -223,30 +216,30 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   });
   // No callback may refer to this: it would keep every recovered session record in memory.
   const recoveredState = await sessionLogManager.open(cluster.epoch, sessionStore).catch(abortStartup);
-  // The sessions by client id, which only lifecycle adds and removes. lifecycle, connectCoordinator, sender, adoption
-  // and rewindClient() lock an id and look it up; packet handlers only lock. endClient(), silence, forwarded, queries,
-  // peerHandlers and persistPacketId() look up. recovery, checkpoints, recheck, cursors, resumeAfterScan, queries and
-  // readStats() iterate or count.
+  // Only lifecycle calls add(session) and remove(session). lifecycle, connectCoordinator, sender, adoption and
+  // rewindClient() call withLock(clientId, step) and get(clientId); packet handlers only lock. endClient(), silence,
+  // forwarded, queries, peerHandlers and persistPacketId() look up a client id. recovery, checkpoints, recheck,
+  // cursors, resumeAfterScan, queries and readStats() iterate or count.
   const registry = new SessionRegistry();
 
   // Reading the message shards.
 
-  // The offset up to which each shard is dispatched. publishPath advances it; it, follower and fetcher record the ends
-  // that peers have reached; streamChanges adds shards. Read by cursors, shares, groups, changedSubscriptions, replays,
-  // consumers, streamReader, subscriptions, factory, deliveries, checkpoints, catchUp, rewinder, receiver, sender,
-  // queries, peerHandlers, logSize() and startServing().
+  // How far each shard is dispatched. publishPath calls moveTo(at); it, follower and fetcher recordEnd(at) for a peer's
+  // appends; streamChanges addShard(start). endOf(shard), ends() and their `known` forms serve cursors, shares, groups,
+  // changedSubscriptions, replays, consumers, streamReader, subscriptions, factory, deliveries, checkpoints, catchUp,
+  // rewinder, receiver, sender, queries, peerHandlers, logSize() and startServing().
   const dispatched = new DispatchedOffsets(shards.ends);
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
   const onLost: DataLossReporter['messagesLost'] = (range) => losses.messagesLost(range);
-  // The cache of stored messages. Deliveries, shares, replays, consumers, backlogScan, publishPath and rewindClient()
-  // read with a shard and an offset. Deliveries, queries, readStats() and logSize() use its counters.
+  // The message cache. Deliveries, shares, replays, consumers, backlogScan, publishPath and rewindClient() call
+  // read(shard, range). Deliveries, queries, readStats() and logSize() use its counters.
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, ids);
-  // Commits the cursors of persistent sessions, share groups and replays, and trims the log, on timers. Callers:
-  //   report progress   deliveries, shares, replays            restore           recovery, receiver, groups, replays
-  //   commit            routing, groups, replays, rewinder     delete, release   routing, groups, replays
-  //   handover          sender suspends, lifecycle resumes     only read         adoption, subscriptions
-  //   count messages    checkpoints, readStats()               add a shard       streamChanges
+  // Commits cursors and trims the log, on timers. An owner is a persistent delivery, a group's backlog or a replay.
+  // Deliveries, shares and replays call moved(owner, shard); recovery, receiver, groups and replays
+  // restored(owner, cursors). routing, groups and replays commit, forget or release an owner; rewinder commits one,
+  // sender suspends and lifecycle resumes it. adoption calls peekAll(consumers), subscriptions committedOf(owner), and
+  // streamChanges addShard(start). checkpoints and readStats() count messages.
   const cursors = new CursorCommitter({
     storage,
     clock,
@@ -261,23 +254,26 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Matching a message to its subscribers, and delivery.
 
   const prng = createPrng(deps.seed ?? 'share');
-  // subscriptions and groups add and remove subscribers, and routing marks them online or offline. dispatcher matches
-  // topics. Deliveries, shares, checkpoints and rewindClient() look up a subscriber's filters or groups. streamChanges
-  // and peerHandlers invalidate cached matches. readStats() counts.
+  // subscriptions and groups add and remove subscribers: add(filter, subscription), addShared(name, subscription).
+  // routing calls recordLink(session), dispatcher match(topic), deliveries, shares, checkpoints and rewindClient()
+  // filtersOf(topic), subscribersOf(filter) or groupsOf(member), and streamChanges and peerHandlers
+  // forgetMatches(filter). readStats() counts.
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
   // publishPath, dispatcher, shares, forwarded, replays, retainedReader, deliveries, packet handlers, delayed and wills
-  // count the messages that they send or drop. readStats() reads the counts.
+  // count messages, mainly with onDelivered(bytes) and drop(reason, message). readStats() reads the counts.
   const stats = new DeliveryStats({ limitReporter, events, traces });
-  // Clean sessions' deliveries and shares reserve and release queued bytes, which readStats() reads. They and
-  // largeMessages report full backlogs, and publishPath calls pauseIfTight() with the publisher.
+  // Clean sessions' deliveries and shares call reserve(bytes) and release(bytes); they and largeMessages
+  // crowds(message, backlog). publishPath calls pauseIfTight(publisher, message), and sets `arriving` while it
+  // dispatches a peer's message. readStats() reads `bytes`.
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
-  // dispatcher and shares record offsets for offline subscribers; deliveries and shares look them up. backlogScan and
-  // checkpoints add older ones, cursors prunes it, streamChanges adds shards, and adoption reads `needsScan`.
+  // dispatcher and shares call record(filters, at) for offline subscribers; deliveries and shares of(filters). cursors
+  // prunes it, backlogScan and checkpoints add older ranges, streamChanges shards. adoption reads `needsScan`.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
-  // Picks the member of a share group for each message from dispatcher. routing, groups and peerHandlers report free
-  // capacity. groups starts, pauses and drops the groups' backlogs; dispatcher and backlogScan look them up.
+  // dispatcher calls dispatch(message, group, at), which picks a member. routing and groups call onCapacity(member),
+  // peerHandlers onAnyCapacity(), and dispatcher, backlogScan and groups backlogOf(group). groups also calls
+  // wake(backlog), pause() and forget(name).
   const shares = new ShareDispatcher({
     options,
     clock,
@@ -290,14 +286,15 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
-  // dispatcher adds the listeners of broker.subscribe(), and calls notify() with each message.
+  // dispatcher calls listen(filter, listener) for broker.subscribe(), and notify(message).
   const inProcessSubscribers = new InProcessSubscribers(new LimitedLog(clock, logger, { level: 'warn' }));
-  // subscriptions and routing report a persistent session's changes. dispatcher calls pathOf() with a stored message.
+  // subscriptions calls replaced(session, before, …) and ended(session, subscription), routing onDisconnected(session),
+  // and dispatcher pathOf(session, topic, at).
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
-  // dispatcher calls fill() for large QoS 0 messages, which pauses their publisher.
+  // dispatcher calls fill(port, message) with a large QoS 0 message, which pauses its publisher.
   const largeMessages = new LargeMessageBackpressure(queueBudget);
-  // publishPath passes each message, which it gives to the delivery of each matching Session. backlogScan and queries
-  // only match topics, recheck calls receiversChanged(), and Engine calls listen().
+  // publishPath, backlogScan and queries call match(topic). publishPath then calls dispatch(message, match, at), which
+  // calls the delivery of each matching Session. recheck calls receiversChanged(), and Engine listen(filter, listener).
   const dispatcher = new Dispatcher({
     index,
     shares,
@@ -309,9 +306,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     changedSubscriptions,
   });
-  // subscriptions begins and ends a session's replays, routing resumes them, and routing and sender commit them.
-  // recovery and receiver call pinned() with stored subscriptions. publishPath reports stream messages, and
-  // streamChanges changed streams. queries and readStats() read them.
+  // subscriptions calls begin(session, request, how) and end(session, filter); routing resume(session); routing and
+  // sender commit(session); recovery and receiver pinned(clientId, records); publishPath onStored(message, at);
+  // streamChanges onStreamsChanged(). queries and readStats() read the replays.
   const replays = new ReplaySubscriptions({
     storage,
     reader,
@@ -325,9 +322,10 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     knownEndOf,
     cursors,
   });
-  // Engine calls consume(), and streamReader waitForGrowth(). publishPath and streamChanges wake those that wait.
+  // Engine calls consume(filter, options), streamReader waitForGrowth(shard, signal), publishPath onGrown(shard), and
+  // streamChanges wakeAll().
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
-  // The application calls it as broker.readers.streams, to read by offset. queries lists the streams with it.
+  // The application calls read(stream, from, maxRecords), as broker.readers.streams. queries calls streams().
   const streamReader = new StreamReader({
     storage,
     clock,
@@ -338,11 +336,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     waitForGrowth: consumers.waitForGrowth.bind(consumers),
     onLost,
   });
-  // The retained messages that a persistent session is still due. routing, recovery and receiver set them, and the
-  // session's delivery and retainedReader clear them.
+  // The retained messages that a persistent session is still due. recovery and receiver call restored(session), routing
+  // started(session), its delivery settle(session), and retainedReader onComplete(session, subscription).
   const pendingRetained = new UndeliveredRetainedTracker(logger);
-  // Sends retained messages page by page. subscriptions and retainedOnSubscribe begin a subscription's pages, and
-  // subscriptions stops them. routing resumes a session that has capacity, and forgets one that has ended or moved.
+  // Sends retained messages page by page. subscriptions and retainedOnSubscribe call begin(session, subscription),
+  // subscriptions stop(session, filter), and routing resume(session) and forget(session).
   const retainedReader = new PagedRetainedDelivery({
     retained,
     stats,
@@ -350,16 +348,17 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     options: { retainedPageMessages },
     onComplete: pendingRetained.onComplete,
   });
-  // subscriptions and routing call send() with a session's new filters. sender calls recordForHandover().
+  // subscriptions and routing call send(session, subscriptions), and sender recordForHandover(subscriptionRecord).
   const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, logger });
 
   // Publishing.
 
-  // publishPath counts each message in it. queries views the counts, and silence watches the messages.
+  // publishPath calls count(message, audience), queries view() and open(topic), and silence watch(onMessage).
   const liveTopics = new LiveTopicCounters(clock);
-  // Packet handlers pass each PUBLISH, duplicatePublish a repeated one, and peerHandlers a peer's message. Engine,
-  // wills, delayed and silence publish the broker's own. follower, catchUp and streamChanges report log ends; follower
-  // also passes pages, and streamChanges new shards. cursors, unreleased, Engine, readStats(), logEnds(), logSize(),
+  // Packet handlers call receive(link, packet), duplicatePublish redispatch(message, at), peerHandlers
+  // onPeerMessage(bytes, from), Engine and silence publishLocal(message), wills publishWill(message, producer), and
+  // delayed publishOnce(message, producer). follower, catchUp and streamChanges call onGrown(shard, end); follower also
+  // passes pages, and streamChanges new shards. cursors, unreleased, Engine, readStats(), logEnds(), logSize(),
   // writesSettled() and hasAbandonedAppend() read its state.
   const publishPath = new PublishPath({
     clock,
@@ -381,8 +380,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       consumers.onGrown(at.shard);
     },
   });
-  // Packet handlers and Engine pass the messages for `$delayed/`. startServing() starts its timer, which publishes
-  // them, and onBrokersChanged() reschedules it. readStats() counts.
+  // For `$delayed/`, packet handlers call receive(link, packet, seconds), and Engine publishLocal(message, seconds).
+  // startServing() starts the timer that publishes them, and onBrokersChanged() reschedules it. readStats() counts.
   const delayed = new DelayedPublisher({
     store: delayedStore,
     publishPath,
@@ -395,8 +394,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
   });
-  // liveTopics passes each message, and peerHandlers the peers' polls. queries exposes it, and readStats() counts.
-  // startServing() and onBrokersChanged() make it check whether this broker is the oldest, which raises the alarms.
+  // liveTopics passes each message, and peerHandlers calls onFrame(content, from). queries exposes it, and readStats()
+  // counts. startServing() and onBrokersChanged() make it check whether this broker, as the oldest, raises the alarms.
   const silence = new SilenceWatch(
     {
       storage,
@@ -415,9 +414,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     options.watch,
   );
-  // The packet handlers call receive() with a QoS 2 PUBLISH whose packet id is already in use.
+  // Packet handlers call receive(link, packet, known) with a QoS 2 PUBLISH whose packet id is already in use.
   const duplicatePublish = new DuplicateQos2Publish({ clock, publishPath, retained, storage });
-  // followPeers() and streamChanges call follow() with each shard. It then waits for the appends of peers.
+  // followPeers() and streamChanges call follow(shard, id). It then waits for the appends of peers.
   const follower = new PeerAppendFollower({ storage, clock, publishPath, dispatched });
   // For routing and streamChanges: resolves when all current publishes and retained writes are stored or have failed.
   const writesSettled = () => Promise.all([publishPath.log.settled(), retained.settled()]);
@@ -431,36 +430,36 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Sessions and their subscriptions.
 
-  // Deliveries and unreleased append QoS 2 steps; lifecycle, rewinder and receiver append a session's whole state.
-  // recovery, rewinder and snapshotIfDue() write snapshots, each with logEnds() and the states of qos2Tracker.
+  // Deliveries and unreleased call appendStep(session, step), unreleased appendInbound(session, packetId, at), and
+  // lifecycle, rewinder and receiver appendState(state). recovery, rewinder and snapshotIfDue() write snapshots.
   const sessionLog = new Qos2SessionLog(
     { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
     recoveredState,
   );
   const sessions = () => registry.values(); // for checkpoints and recheck
-  // Deliveries, packet handlers and factory call begin() with a session that has QoS 2 state. unreleased, recovery,
-  // rewinder and snapshotIfDue() read those sessions.
+  // Deliveries, packet handlers and factory call begin(session) once it has QoS 2 state. unreleased calls sessions(),
+  // and recovery, rewinder and snapshotIfDue() states().
   const qos2Tracker = new Qos2SessionTracker();
-  // Packet handlers report a PUBREL or a reused packet id. It persists the packet ids before cursors trims the log
-  // (beforeTrim) or delayed deletes a message (persistPacketId).
+  // Packet handlers call release(session, packetId, then) for a PUBREL, and forgetIfReused(session, packet, content).
+  // cursors calls persistBelow(offsets) before a trim, and delayed persist(session, packetId, at) before a deletion.
   const unreleased = new UnreleasedPackets(sessionLog, {
     clock,
     sessions: () => qos2Tracker.sessions(),
     starts: shards.starts,
     endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
   });
-  // For the snapshots of sessionLog, which recovery, rewinder and snapshotIfDue() write.
+  // recovery, rewinder and snapshotIfDue() pass it and qos2Tracker.states() to each snapshot of sessionLog.
   const logEnds = () => ({ ends: publishPath.settledEnds(), delayedEnd: delayedStore.end });
-  // closeEngine() writes it, and groups reads it on the next group coordinator.
+  // closeEngine() calls leave(backlogs). On the next group coordinator, groups calls take() and of(name, ends).
   const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
-  // receiver and adoption wait until this broker has dispatched up to given log ends; groups, up to the current ones.
+  // Waits until this broker has dispatched up to some log ends. receiver and adoption call to(ends), and groups all().
   const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
-  // backlogScan begins it when a scan has finished. It tells each persistent session, a few per event-loop iteration.
+  // backlogScan calls begin() after a scan. It tells each persistent session, a few per event-loop iteration.
   const resumeAfterScan = new PortionedLoop<PersistentSessionDelivery>(clock, {
     items: () => registry.deliveries(),
     visit: (delivery) => delivery.onSearched(),
   });
-  // Only scanBacklog() runs it: at startup, for adoption with adopted sessions, and for groups with groups taken over.
+  // Only scanBacklog() calls run(): at startup, and after adoption or groups has taken over sessions or groups.
   const backlogScan = new BacklogScan({
     clock,
     logger,
@@ -472,8 +471,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onFinished: () => resumeAfterScan.begin(),
   });
   const scanBacklog = () => void backlogScan.run(); // logs its own failures
-  // The timer of cursors writes them and cleans up. recovery, adoption and groups load them, and recovery, receiver and
-  // groups restore offlineIndex from them. receiver and rewinder report a session that the last one does not cover.
+  // The timer of cursors calls writeIfDue() and cleanUp(). recovery, adoption and groups load them. recovery and
+  // receiver call restoreSession(session, resumePoint), groups restoreGroup(backlog, cursors), and receiver and
+  // rewinder onArrived() if the last checkpoint does not cover a session.
   const checkpoints = new IndexCheckpoints({
     clock,
     logger,
@@ -489,19 +489,19 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     sessions,
     groups: () => groups.owners(), // created below
   });
-  // groups calls onForwarded() with each message that the group coordinator sends for a local member. routing reports
-  // that member's capacity and disconnect.
+  // groups calls onForwarded(content, from) with each message that the group coordinator sends for a local member.
+  // routing calls onCapacity(session) and onDisconnected(session).
   const forwarded = new ForwardedMessageDelivery({
     clock,
     stats,
     lowWatermarks,
     sessionOf: (clientId) => registry.get(clientId),
   });
-  // Only groups calls it, to store the names of the groups that have a cursor.
+  // The names of the groups that have a cursor. Only groups calls it: read(), add(name) and remove(name).
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
-  // The members of the share groups, across the cluster. subscriptions adds and removes them, routing and recheck call
-  // connected(), and recovery restore(). peerHandlers passes the peers' frames, onBrokersChanged() notifies it, and the
-  // timer of cursors calls review(). cursors and checkpoints list its backlogs, and readStats() counts remote members.
+  // The share groups' members, across the cluster. subscriptions calls register(name, subscription, age), joined(name)
+  // and left(name, session); routing and recheck connected(session); peerHandlers onFrame(frame, from); recovery
+  // restore(); cursors review(); it and checkpoints owners(). onBrokersChanged() notifies it, and readStats() counts.
   const groups: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
@@ -520,7 +520,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     catchUp: () => catchUp.all(),
     onTaken: scanBacklog,
   });
-  // Only subscriptions calls it, to acquire and release a client's `$exclusive/` filters.
+  // Only subscriptions calls it, for `$exclusive/` filters: acquire(filter, owner) and release(filter, owner).
   const exclusive = new ExclusiveSubscriptionLocks({
     meta: cluster.meta,
     tenant,
@@ -532,8 +532,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       return stored?.subscriptions.some(({ topicFilter }) => topicFilter === `$exclusive/${filter}`) === true;
     },
   });
-  // Packet handlers pass each SUBSCRIBE and UNSUBSCRIBE. recovery and receiver restore stored subscriptions, receiver
-  // and fetcher reacquire the `$exclusive/` ones, and routing and recheck withdraw them.
+  // Packet handlers call subscribe(link, packet, refusals) and unsubscribe(link, packet); recovery and receiver
+  // restore(session, records); receiver and fetcher reacquireExclusive(session); routing withdrawAll(session) and
+  // release(session, peers); recheck withdrawWhere(session, filters, matches).
   const subscriptions: SubscribeHandler = new SubscribeHandler({
     options,
     clock,
@@ -551,12 +552,12 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     exclusive,
     onGranting: (port) => recheck.granting(port), // created below
   });
-  // lifecycle and routing call remove() with the record writer of a session that has ended. It retries the deletion.
+  // lifecycle and routing call remove(recordWriter) for a session that has ended. It retries the deletion.
   const recordCleanup = new StaleRecordCleanup(clock, logger);
-  // routing and wills add a client's unfinished writes. lifecycle and sender await them before a handover.
+  // routing and wills call add(clientId, promise). lifecycle and sender await settled(clientId) before a handover.
   const pendingWrites = new PendingWrites(clock, logger);
-  // lifecycle calls it with a session that is detached, ended or released; its packet handler when the connection
-  // starts or leaves; and its delivery and recheck when it can take more messages.
+  // lifecycle calls onDetached(session, link), onEnded(session, link) and onReleased(session, peers); packet handlers
+  // onStarted(session) and onLeaving(session); deliveries and recheck onCapacity(session).
   const routing = new SessionRouting({
     index,
     subscriptions,
@@ -573,8 +574,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     pendingWrites,
     writesSettled,
   });
-  // Engine calls begin() when permissions change. connectCoordinator calls precheck() and recheck() with the session of
-  // a CONNECT, and subscriptions calls granting() with a client that subscribes.
+  // Engine calls begin() when permissions change. connectCoordinator calls precheck(session, port) and recheck(session)
+  // for a CONNECT, and subscriptions granting(port) for a SUBSCRIBE.
   const recheck = new SubscriptionRecheck({
     events,
     clock,
@@ -588,7 +589,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       routing.onCapacity(session);
     },
   });
-  // Only lifecycle calls it, with a session whose will must be set, delayed, published or discarded.
+  // Only lifecycle calls it: replace(session, will), connectionLost(session, …), publish(session, …), discard(session).
   const wills = new WillPublisher({
     clock,
     logger,
@@ -601,7 +602,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     stats,
     onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
   });
-  // rewindClient() calls complete() with a session that an operator rewinds; lifecycle does if that was interrupted.
+  // rewindClient() calls complete(session) for an operator's rewind; lifecycle does if that was interrupted.
   const rewinder = new SessionRewinder({
     clock,
     sessionLog,
@@ -613,15 +614,17 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     hasAbandonedAppend,
     logEnds,
   });
-  // Only lifecycle calls it, with the old connection of a client id that connects again.
+  // Only lifecycle calls it, with the old link of a client id that reconnects: lastPackets(link), report(link, owner).
   const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
-  // The state machine of a session. Most calls pass a Session or its packet handler:
-  //   connectCoordinator   isStoredAsConnected(), discard(), takeOver(), connect(), admit(), release(), disconnect()
-  //   recovery             restored(), claimAsStandalone(), startTimers()       packet handlers   detach()
-  //   receiver             receive(), adopt(), release()                        fetcher           resolveOwner()
-  //   sender               takeOver(), handOver()                               record writers    fenced()
-  //   rewindClient()       detach(), saveOffline()                              endClient()       detach(), expireNow()
-  // connectCoordinator, sender and rewindClient() also read `isClosed`, and readStats() its counters.
+  // The state machine of a session. A method that is listed without arguments takes only the Session.
+  //   connectCoordinator  isStoredAsConnected(clientId), takeOver(session, owner), connect(session, request, isWanted),
+  //                       admit(link, ticket), disconnect(link, reason), discard, release
+  //   recovery            restored(session, record), claimAsStandalone, startTimers(onProgress)
+  //   receiver            receive(session, record), adopt(session, lostAtMs, onClaimed), release
+  //   sender              takeOver(session, owner), handOver(session, requester, transfer)
+  // Packet handlers, rewindClient() and endClient() call detach(link, reason); rewindClient() saveOffline; endClient()
+  // expireNow; fetcher resolveOwner; record writers fenced. connectCoordinator, sender and rewindClient() read
+  // `isClosed`, and readStats() its counters.
   const lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -636,8 +639,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     recordCleanup,
     pendingWrites,
   });
-  // connectCoordinator calls create(); recovery and receiver call restore() with a stored record. Those two and
-  // adoption call consumerOf() with a client id. Each Session's record writer and delivery call these arguments.
+  // connectCoordinator calls create(clientId, lifetime); recovery and receiver restore(stored, positions); those two
+  // and adoption consumerOf(clientId). Each Session's record writer and delivery call these arguments.
   const factory = new SessionFactory({
     options,
     clock,
@@ -660,9 +663,10 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Migration of sessions between brokers, and CONNECT.
 
-  // connectCoordinator, receiver and rewindClient() limit their metadata waits with it. peerHandlers calls check().
+  // Limits waits for the metadata. connectCoordinator and rewindClient() call untilWritable() before they start,
+  // receiver waitFor(promise), and peerHandlers check().
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
-  // fetcher calls receive() with a session that a peer has sent, and adoption calls adopt() with a stored one.
+  // fetcher calls receive(clientId, transferredSession), and adoption adopt(storedSession, stoppedBroker, places).
   const receiver = new SessionReceiver({
     clock,
     lifecycle,
@@ -678,7 +682,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     catchUp,
     checkpoints,
   });
-  // Only peerHandlers.handOver calls it, with a peer's request for a session.
+  // Only peerHandlers calls it: handOver(request, reply), when a peer asks for a session.
   const sender = new SessionSender({
     clock,
     logger,
@@ -691,8 +695,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retainedOnSubscribe,
     hasAbandonedAppend,
   });
-  // startServing() calls run(), and onBrokersChanged() check(). fetcher asks about a stopped broker's session, and
-  // adopts it for a client that cannot wait. Engine reads the count.
+  // startServing() calls run(epoch), and onBrokersChanged() check(). fetcher calls hasNothingOf(clientId), and
+  // adoptPrepared(clientId, holder) or adopt(clientId, epoch) for a client that cannot wait. Engine reads the count.
   const adoption = new OrphanSessionAdoption({
     clock,
     logger,
@@ -712,7 +716,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     onProgress,
   });
-  // Only connectCoordinator calls it: fetch() with a CONNECT whose session may be on another broker.
+  // Only connectCoordinator calls it: fetch(request, ticket), for a CONNECT whose session may be on another broker.
   const fetcher = new SessionFetcher({
     clock,
     cluster,
@@ -742,7 +746,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     registry,
     lifecycle,
   };
-  // Each Connection calls drawTicket() and attach() with its CONNECT, through Engine, and gets its packet handler.
+  // Through Engine, each Connection calls drawTicket() and attach(request), to get its packet handler.
   const connectCoordinator = new ConnectCoordinator({
     sessionsMax: options.sessionsMax,
     cluster,
@@ -801,7 +805,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Administration.
 
-  // The application calls it as broker.streams, and onBrokersChanged() calls check(). start() below watches the plan.
+  // The application calls set(streams), as broker.streams, and onBrokersChanged() check(). start() watches the plan.
   const streamChanges = new StreamChanges({
     options,
     storage,
@@ -837,7 +841,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     rewinder,
     writeTimeout,
   };
-  // The application, the admin API and bridges call it as broker.insight, and the Broker for compareRules().
+  // The application, the admin API and bridges call it as broker.insight: clients(query), endClient(clientId, what) and
+  // so on. The Broker calls compareRights(comparison).
   const queries = new EngineQueries({
     clock,
     events,

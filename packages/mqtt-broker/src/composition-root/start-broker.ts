@@ -11,6 +11,9 @@
 // The comments name callers by their variables in these files. A call from a private helper, or through a callback that
 // a component receives here, counts as that component's. Calls that close a component are in shutdown-order.ts.
 //
+// The main calls are written as `method(arguments)`, which may omit optional arguments; `…` stands for further ones.
+// `link` is a packet handler, `port` its Connection, `at` a shard and an offset, and `epoch` one run of a broker.
+//
 // These objects exist once per client, so components create them:
 //
 //   Connection       The Broker creates it with an accepted transport and `connectionDeps`. The transport calls it with
@@ -124,7 +127,11 @@ export interface StartBrokerDeps {
   readonly onWarnings?: (warnings: readonly string[]) => void;
   /** Chooses the members of shared subscriptions. Default: a fixed seed. */
   readonly prng?: Prng;
-  /** Client bans, which the broker closes. Default: the bans in `meta`. */
+  /**
+   * Client bans. Default: the bans in `meta`. The broker closes them, also after a failed start, unless that fails
+   * before access control begins to open: on invalid options, a storage in use, or while the clocks are set up. The
+   * caller must then close them.
+   */
   readonly bans?: BanEnforcer;
   /** Generates an id for a client that sends none. Default: 16 random bytes. */
   readonly newClientId?: () => string;
@@ -167,7 +174,7 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
   const resolved = resolveBrokerOptions(options);
   for (const warning of resolved.warnings) deps.logger?.warn(warning);
-  // Keeps a second broker of this process off the same storages. Only closeBroker() calls it, to release them.
+  // Keeps a second broker of this process off the same storages. Only closeBroker() calls it: release().
   const storageLock = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant: resolved.engine.tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
@@ -202,15 +209,17 @@ async function openBroker(
 
   // Diagnostics.
 
-  // The admin API begins and ends traces through queries (broker.insight). While one runs, packets are recorded by
-  // connections (through flushScheduler), by events, and by publishPath and each sender of a PUBLISH (through stats).
+  // The admin API calls begin(options) and end(id) through queries (broker.insight). While a trace runs, connections
+  // (through flushScheduler), events, and publishPath and each sender of a PUBLISH (through stats) record packets with
+  // note(client, entry) or publish(client, way, message).
   const traces = deps.reached?.events.traces ?? new PacketTraces(clock);
-  // limitReporter, connectionLog, stats, clientIdTakeover, recheck, silence and rewindClient() add client events. So do
-  // connections, client readers, listeners and the aedes API, for refusals (through limitReporter). queries reads them.
+  // limitReporter, connectionLog, stats, clientIdTakeover, recheck, silence and rewindClient() call add(kind, fields).
+  // So do connections, client readers, listeners and the aedes API, for refusals (through limitReporter). queries calls
+  // find(query).
   const events = deps.reached?.events ?? new EventLog(clock, traces);
-  // report() takes a limit and who reached it. The Broker, listeners, connections and cluster call it, and in the
-  // engine retained, delayedStore, reader, stats, subscriptions, connectCoordinator and packet handlers. `metrics` and
-  // broker.limits read the counts.
+  // The Broker, listeners, connections and cluster call report(limit, who), and in the engine so do retained,
+  // delayedStore, reader, stats, subscriptions, connectCoordinator and packet handlers. `metrics` and broker.limits
+  // read the counts.
   const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
 
   // The cluster, access control and the engine.
@@ -218,14 +227,18 @@ async function openBroker(
   const claimed = [storage, ...Object.values(storages ?? {})];
   // cluster creates the membership with its lease in join(), and the connections to the peers in start(). Apart from
   // `ownership` below, its callers are in create-engine.ts:
-  //   join and start        join(), startServing(), followPeers()
+  //   join and start        join(), startServing() and followPeers(); startServing() calls start(peerHandlers)
   //   read the broker list  lowWatermarks, checkpoints, groups, exclusive, silence, delayed, lifecycle, adoption,
   //                         fetcher, streamChanges, Engine
   //   use its metadata      join(), sessionStore, lowWatermarks, handoverRecord, groupNames, exclusive, writeTimeout
-  //   reach the peers       dispatcher (for publishPath), groups, silence, retained (to await their writes)
-  //   announce filters      subscriptions, changedSubscriptions, Engine
-  //   take over client ids  connectCoordinator, fetcher, lifecycle
-  //   change the list       adoption forgets a stopped broker, streamChanges reports streams, Engine drains
+  //   reach the peers       dispatcher (for publishPath) with subscribedPeers(topic, isShared), groups and silence with
+  //                         peerOf(epoch), retained with awaitRetainedWrites()
+  //   announce filters      subscriptions, changedSubscriptions and Engine, with announcer.hold(filter, kind) and
+  //                         announcer.release(filter, kind)
+  //   take over client ids  connectCoordinator with takeover.begin(clientId, ticket), fetcher with
+  //                         takeover.request(request, ticket), lifecycle
+  //   change the list       adoption with forget(epoch), streamChanges with reportStreams(report), Engine with
+  //                         acceptClients(answer)
   //   share backpressure    queueBudget, and the backlogs of retained, delayedStore and publishPath (newBacklog)
   // A single-node cluster uses the caller's uncorrected clock, because `soleUntilWallMs` is measured on that clock.
   const cluster = place
@@ -235,19 +248,22 @@ async function openBroker(
   // Connections, packet handlers and publishPath call refresh() before they process packets, to learn whether this
   // broker was replaced. publishPath also stores more messages while that is uncertain.
   const ownership = cluster.ownershipCheck();
-  // Connections count their unsent bytes here (through flushScheduler), and queueBudget its queued bytes. Connections
-  // and largeMessages read a connection's share, and `metrics` the totals.
+  // Connections keep their unsent bytes here (through flushScheduler), with take() and give(block), or hold(buffer) and
+  // release(buffer). queueBudget adds its queued bytes. Connections and largeMessages read `share`, and `metrics` the
+  // totals.
   const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   opened.outboundMemory = outboundMemory;
 
   // access has the authentication methods and the ACL, and watches their files and metadata. `authenticate`,
-  // `enhanced`, authorizer, permissions and denialCause call those. The Broker reloads it, previews rules, lists its
-  // files, and asks the ACL whether a client reader may share a stream. reportWarnings() reads its warnings.
-  // Connections and client readers check `removedUsers`, which tells the Broker when connected clients must be checked
-  // again.
-  // Connections and client readers call bans.find() with a client, and count() with a ban that they enforce.
-  // Connections call ended() with the client id, which detects flapping and stores a ban. The Broker calls find() for
-  // banOf() and, when bans reports a new ban, has the connected clients checked again.
+  // `enhanced`, authorizer, permissions and denialCause call those. The Broker calls reload(rules),
+  // rulesWith(name, rules) for a preview and acl.mayShare(client, filter) for a client reader, and reads `files`.
+  // reportWarnings() calls warnings(). Connections and client readers call
+  // removedUsers.isRemovedSince(generation, username), and `removedUsers` tells the Broker when connected clients must
+  // be checked again.
+  // Connections and client readers call bans.find({ clientId, username, address }), and count(ban) if they enforce it.
+  // Connections call ended(clientId), which detects flapping and stores a ban. The Broker calls find(client) for
+  // banOf(), and onChange(listener) to have the connected clients checked after a new ban. `metrics` reads the counts
+  // of known, enforced and flapping bans.
   const [access, bans] = await bothOpen(
     openAccess(auth, {
       meta,
@@ -264,16 +280,17 @@ async function openBroker(
   );
   opened.access = access;
   opened.bans = bans;
-  // Says whether an earlier permission still holds. wills and delayed ask about a due message; recheck and packet
-  // handlers about subscriptions; deliveries, client readers, rewindClient() and queries about a topic to read.
-  // Connections ask about subscriptions, and watch `changes`. A rule change and broker.recheckPermissions() call
-  // changed(). The Broker adds the aedes API's authorizer, and has queries compare it with previewed rules.
+  // Says whether an earlier permission still holds. wills and delayed call mayPublish(who, message) when it is due;
+  // recheck, packet handlers and connections maySubscribe(client, filter, request); deliveries, client readers,
+  // recheck, rewindClient() and queries mayRead(client, topic). Connections also watch `changes`. A rule change and
+  // broker.recheckPermissions() call changed(). The Broker calls add(authorizer) for the aedes API, and has queries
+  // compare it with previewed rules.
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer);
 
-  // Connections call drawTicket() and attach() with their CONNECT. pubSub calls publish() and subscribe(). The `$SYS`
-  // topics call publish(), and they and `metrics` read statistics. A rule change and the Broker call
-  // recheckSubscriptions(). The Broker calls acceptClients() to drain or serve, and exposes consume(), `streams`,
-  // `streamReader`, `insight`, `stats` and `cluster`.
+  // Connections call drawTicket() and attach(request) for their CONNECT. pubSub calls publish(message) and
+  // subscribe(filter, listener, from). The `$SYS` topics call publish(message), and they and `metrics` read statistics.
+  // A rule change and the Broker call recheckSubscriptions(). The Broker calls acceptClients(answer) to drain or serve,
+  // and exposes consume(filter, options), `streams`, `streamReader`, `insight`, `stats` and `cluster`.
   const engine = await createEngine(options.engine, {
     storage,
     storages,
@@ -302,50 +319,54 @@ async function openBroker(
   });
 
   const { durability } = storage.capabilities;
-  // The Broker calls it for broker.publish() and broker.subscribe(). It validates the arguments for the engine.
+  // The Broker calls publish(message) and subscribe(filter, listener, from). It validates the arguments for the engine.
   const pubSub = new InProcessPubSub(engine, { limits: limits.topics, clock, logger, durability });
   opened.pubSub = pubSub;
 
   // What connections share. Only connections call these, unless a comment names another caller.
 
-  // Connections and client readers call them with a client's credentials, and the aedes API calls `authenticate`. They
-  // try the methods of `access`, then of `hooks`.
+  // Connections and client readers call authenticate(credentials), as does the aedes API, and enhanced(peer) for the
+  // methods that a listener offers. Both use the methods of `access`, then of `hooks`.
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
   const configured = both(reservedTopicsAuthorizer, access.authorizer);
-  // Called with a client and a topic: by connections for a PUBLISH, will or SUBSCRIBE, by client readers and the aedes
-  // API for a subscription, and by broker.judge(). The connection of a bridge gets its own authorizer.
+  // Connections call mayPublish(client, packet) for a PUBLISH or will. They, client readers and the aedes API call
+  // maySubscribe(client, request), and broker.judge() calls both. The connection of a bridge gets its own authorizer.
   const authorizer = new FailClosedAuthorizer({
     authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
     clock,
     logger,
     timeoutMs: permissionTimeoutMs,
   });
-  // Connections, client readers and broker.judge() ask why a request was denied. The aedes API supplies its own
-  // reasons.
+  // Connections, client readers and broker.judge() call of(client, request) to learn why it was denied. The aedes API
+  // supplies its own reasons with explain(client, request, why), which takeExplanation(client, request) returns.
   const denialCause = new DenialCause(access.acl);
   const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
-  // Connections and client readers call it at each step that the application has a hook for. A bridge gets its own.
+  // Connections and client readers call it at each step that the application has a hook for, such as
+  // connect(client, request), publish(client, packet) and subscribe(client, request). A bridge gets its own.
   const hookRunner = new HookRunner(hookDeps);
-  // Called with the next deadline of a connection, such as its keep-alive.
+  // set(deadline, ticks) and cancel(deadline), for the next deadline of a connection, such as its keep-alive.
   const timerWheel = new TimerWheel(clock);
   opened.timerWheel = timerWheel;
-  // Called with a write buffer that has output, which it flushes at the end of the event-loop iteration. dispatcher
-  // flushes it early during a fan-out. `metrics` and the `$SYS` topics read its counters.
+  // schedule(writeBuffer) flushes that buffer at the end of the event-loop iteration. dispatcher calls flushAll()
+  // during a fan-out. `metrics` and the `$SYS` topics read its counters.
   const flushScheduler = new FlushScheduler(clock, outboundMemory, traces);
-  // Called before input is processed, for a share of the event-loop iteration. The Broker and `metrics` read its
-  // counts.
+  // requestQuota(reader), before input is processed, asks for a share of the event-loop iteration. The Broker and
+  // `metrics` read its counts.
   const readScheduler = new ReadScheduler(clock);
-  // Called with the cleanup of a closed socket, which it runs when there is time.
+  // add(work) queues the cleanup of a closed socket, which runs when there is time.
   const closeQueue = new TimeSlicedQueue(clock);
-  // Called with the size of a large packet before it is buffered, and again to release it. `metrics` reads the total.
+  // request(reader, bytes) before a large packet is buffered, and release(reader) afterwards. `metrics` reads the
+  // total.
   const inboundMemory = new InboundMemoryBudget(clock, limits.largePacketsBytesMax);
   opened.inboundMemory = inboundMemory;
-  // Called with a client that connects, is refused or disconnects.
+  // connected(client, { sessionPresent }), refused(client, why), ended(client, end) and closedFor(error, client).
   const connectionLog = new ConnectDisconnectLog(clock, logger, events);
-  // Called with a violation of a protocol rule that may be only a warning. broker.checks and `metrics` read the counts.
+  // tolerates(check, who) and warn(check, who), for a violation of a protocol rule that may be only a warning.
+  // broker.checks and `metrics` read the counts.
   const checks = new ProtocolChecks(options.checks, { clock, logger });
   const level = deps.refusalsAt ?? 'info';
-  // One object, so that each connection holds one reference instead of thirty.
+  // One object, so that each connection holds one reference instead of thirty. `refusals` and `denials` are called with
+  // say(fields, message).
   const connectionDeps: ConnectionDeps = {
     serves: 'clients',
     engine,

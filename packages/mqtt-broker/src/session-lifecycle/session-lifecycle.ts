@@ -17,8 +17,9 @@
 // [MQTT-3.1.4-3] A method expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and
 // `migrating` never outlast the lock.
 //
-// After close() no timer runs or is set, because a peer may own the sessions by then. The WillPublisher must be closed
-// first.
+// After close() no will, expiry or deferred-write timer runs or is set, because a peer may own the sessions by then. A
+// 500 ms retry pause in resolveOwner() or #saveWithRetries() is not cancelled, so one last write attempt may follow.
+// The WillPublisher must be closed first.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
