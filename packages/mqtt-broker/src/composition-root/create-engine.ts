@@ -3,9 +3,9 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/policy-permissions.js';

@@ -137,7 +137,7 @@ export async function closeEngine(engine: EngineComponents): Promise<void> {
 
   // 4. Take the sessions offline.
   await groups.close(); // first, so that no message is dispatched to a member that is about to leave
-  engine.wills.close(); // stops the retries; wills that are due are still published once
+  engine.wills.close(); // a due will gets its first attempt; one that awaits a retry is left to the next startup
   await engine.lifecycle.close(); // stops the sessions' timers, and awaits their last writes to sessionStore
 
   // 5. Stop delivering and publishing.

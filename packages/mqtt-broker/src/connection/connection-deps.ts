@@ -1,8 +1,8 @@
 // The dependencies, limits and counters that all connections of a broker share.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import type { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
+import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Authentication, Authenticator, Credentials } from '../access/authenticator.js';
 import type { BanEnforcer } from '../access/ban-enforcer.js';
 import type { DenialCause } from '../access/denial-cause.js';

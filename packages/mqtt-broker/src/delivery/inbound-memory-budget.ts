@@ -72,11 +72,11 @@ export class InboundMemoryBudget {
 
   /** Releases the reservation of a packet that was processed or aborted. */
   release(reader: LargeReader): void {
-    this.#waiting.delete(reader);
+    const wasWaiting = this.#waiting.delete(reader); // it may have blocked smaller packets behind it
     const reservation = this.#reservations.get(reader);
-    if (reservation === undefined) return;
+    if (reservation === undefined && !wasWaiting) return;
     this.#reservations.delete(reader);
-    this.bytes -= reservation.bytes;
+    this.bytes -= reservation?.bytes ?? 0;
     assert(this.bytes >= 0, 'reserved bytes must not be negative');
     assert(this.#reservations.size > 0 || this.bytes === 0, 'reserved bytes require a reservation');
     this.#clock.setImmediate(() => this.#admit());

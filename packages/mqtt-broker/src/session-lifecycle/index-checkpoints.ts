@@ -6,10 +6,10 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/limited-log';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { FilterOffsets } from '../delivery/filter-offsets.js';
