@@ -28,6 +28,11 @@ export function readProducer(batch: Buffer): Producer | undefined {
   });
 }
 
+// V8 inlines these, unlike the methods of Buffer. A read beyond the batch gives NaN, which fails the next assertion.
+const u8 = (bytes: Buffer, at: number): number => bytes[at] ?? Number.NaN;
+const u16 = (bytes: Buffer, at: number): number => u8(bytes, at) * 0x100 + u8(bytes, at + 1);
+const u32 = (bytes: Buffer, at: number): number => u16(bytes, at) * 0x10000 + u16(bytes, at + 2);
+
 /** Iterates over the records of a batch and decodes fields on demand. */
 export class BatchCursor {
   readonly #batch: Buffer;
@@ -40,7 +45,7 @@ export class BatchCursor {
     this.#batch = batch;
     this.#baseOffset = readU64(batch, 24);
     this.#timestampMs = readU64(batch, 32);
-    this.#left = batch[57] === 0 ? batch.readUInt32BE(48) : 0;
+    this.#left = batch[57] === 0 ? u32(batch, 48) : 0;
     this.#at = recordsStart(batch);
     assert(this.#at <= batch.length, 'the records are within their batch');
   }
@@ -54,31 +59,36 @@ export class BatchCursor {
     return this.#left === 0;
   }
 
+  /** The number of records from the current one on. */
+  get left(): number {
+    return this.#left;
+  }
+
   /** The offset of the current record. */
   get offset(): number {
-    return this.#baseOffset + this.#batch.readUInt32BE(this.#at + 4);
+    return this.#baseOffset + u32(this.#batch, this.#at + 4);
   }
 
   /** The key of the current record. Decodes no other field. */
   get key(): string | undefined {
     if (this.#batch[this.#at + 10] === 0) return undefined;
     const start = this.#at + RECORD_HEADER_BYTES;
-    return this.#batch.toString('utf8', start, start + this.#batch.readUInt16BE(this.#at + 8));
+    return this.#batch.toString('utf8', start, start + u16(this.#batch, this.#at + 8));
   }
 
   /** Whether the current record has a key and an empty payload, which deletes the key. */
   get isTombstone(): boolean {
-    return this.#batch[this.#at + 10] !== 0 && this.#batch.readUInt32BE(this.#at) === 0;
+    return this.#batch[this.#at + 10] !== 0 && u32(this.#batch, this.#at) === 0;
   }
 
   /** The location of the current record in the batch. */
   get view(): RecordView {
-    return { offset: this.offset, start: this.#at, end: this.#payloadStart() + this.#batch.readUInt32BE(this.#at) };
+    return { offset: this.offset, start: this.#at, end: this.#payloadStart() + u32(this.#batch, this.#at) };
   }
 
   advance(): void {
     assert(this.#left > 0, 'there is a record to skip');
-    this.#at = this.#payloadStart() + this.#batch.readUInt32BE(this.#at);
+    this.#at = this.#payloadStart() + u32(this.#batch, this.#at);
     assert(this.#at <= this.#batch.length, 'the record is within its batch');
     this.#left--;
   }
@@ -91,7 +101,7 @@ export class BatchCursor {
     const key = this.key;
     const tags = this.#tags();
     const payloadStart = this.#payloadStart();
-    const payloadEnd = payloadStart + batch.readUInt32BE(start);
+    const payloadEnd = payloadStart + u32(batch, start);
     assert(payloadEnd <= batch.length, 'the record is within its batch');
     const record = {
       offset: this.offset as Offset, // assigned by storage
@@ -106,12 +116,12 @@ export class BatchCursor {
   }
 
   #tags(): readonly string[] {
-    const count = this.#batch.readUInt8(this.#at + 11);
+    const count = u8(this.#batch, this.#at + 11);
     if (count === 0) return NO_TAGS;
     const tags: string[] = [];
-    let at = this.#at + RECORD_HEADER_BYTES + this.#batch.readUInt16BE(this.#at + 8);
+    let at = this.#at + RECORD_HEADER_BYTES + u16(this.#batch, this.#at + 8);
     for (let i = 0; i < count; i++) {
-      const length = this.#batch.readUInt16BE(at);
+      const length = u16(this.#batch, at);
       tags.push(this.#batch.toString('utf8', at + 2, at + 2 + length));
       at += 2 + length;
     }
@@ -120,14 +130,14 @@ export class BatchCursor {
 
   #payloadStart(): number {
     const batch = this.#batch;
-    let at = this.#at + RECORD_HEADER_BYTES + batch.readUInt16BE(this.#at + 8);
-    const tags = batch.readUInt8(this.#at + 11);
-    for (let i = 0; i < tags; i++) at += 2 + batch.readUInt16BE(at);
+    let at = this.#at + RECORD_HEADER_BYTES + u16(batch, this.#at + 8);
+    const tags = u8(batch, this.#at + 11);
+    for (let i = 0; i < tags; i++) at += 2 + u16(batch, at);
     return at;
   }
 }
 
 function recordsStart(batch: Buffer): number {
   if (!batchHasProducer(batch)) return BATCH_HEADER_BYTES;
-  return BATCH_HEADER_BYTES + 2 + batch.readUInt16BE(BATCH_HEADER_BYTES) + 12;
+  return BATCH_HEADER_BYTES + 2 + u16(batch, BATCH_HEADER_BYTES) + 12;
 }

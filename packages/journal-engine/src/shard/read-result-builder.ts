@@ -5,6 +5,8 @@ import { BatchCursor } from '../batch/batch-decoder.js';
 
 export type RecordFilter = (record: StoredRecord) => boolean;
 
+const WHOLE_BATCH_RECORDS_MIN = 8;
+
 /** Collects records within the limits of one read. */
 export class Page {
   readonly end: number;
@@ -57,17 +59,32 @@ export class Page {
     return 'more';
   }
 
-  /** Adds the records of cached batches. Payloads in pooled memory are copied into one new buffer. */
+  /** Adds the records of cached batches. Payloads in pooled memory are copied. */
   addFromMemory(batches: Iterable<{ readonly buffer: Buffer; readonly slab?: unknown }>): 'full' | 'more' {
-    const first = this.#records.length;
-    const bytesBefore = this.#bytes;
-    let isPooled = false;
+    let [first, bytesBefore, isPooled] = [this.#records.length, this.#bytes, false];
     for (const { buffer, slab } of batches) {
-      isPooled ||= slab !== undefined;
-      if (this.add(buffer) === 'full') break;
+      if (slab !== undefined && this.#takesAllOf(buffer)) {
+        if (isPooled) copyPayloads(this.#records, first, this.#bytes - bytesBefore);
+        this.add(Buffer.from(buffer));
+        [first, bytesBefore, isPooled] = [this.#records.length, this.#bytes, false];
+      } else {
+        isPooled ||= slab !== undefined;
+        this.add(buffer);
+      }
+      if (this.#full) break;
     }
     if (isPooled) copyPayloads(this.#records, first, this.#bytes - bytesBefore);
     return this.#full ? 'full' : 'more';
+  }
+
+  /** Whether a batch is best copied in one piece, because it has many records and the page has room for all. */
+  #takesAllOf(batch: Buffer): boolean {
+    if (this.#wanted !== undefined) return false;
+    const { maxRecords, maxBytes } = this.#options;
+    const cursor = new BatchCursor(batch);
+    const { left } = cursor;
+    const fits = this.#records.length + left <= maxRecords && this.#bytes + batch.length <= maxBytes;
+    return left >= WHOLE_BATCH_RECORDS_MIN && fits && cursor.offset >= this.#next;
   }
 
   /** Advances `next` over an offset gap. */
@@ -84,10 +101,11 @@ function copyPayloads(records: StoredRecord[], first: number, bytes: number): vo
   const copy = Buffer.allocUnsafe(bytes);
   let to = 0;
   for (let i = first; i < records.length; i++) {
-    const record = at(records, i);
+    const { offset, timestampMs, key, tags, payload } = at(records, i);
     const from = to;
-    to += record.payload.copy(copy, from);
-    records[i] = { ...record, payload: copy.subarray(from, to) };
+    copy.set(payload, from);
+    to += payload.length;
+    records[i] = { offset, timestampMs, key, tags, payload: copy.subarray(from, to) };
   }
   assert(to === bytes, 'the uninitialized buffer is completely overwritten');
 }

@@ -210,7 +210,7 @@ function decodeBody(bytes: Buffer, at: number, first: 'properties' | 'payload') 
 
 function afterText(bytes: Buffer, at: number): number {
   if (at + 2 > bytes.length) throw corrupt('it ends inside a length');
-  const end = at + 2 + bytes.readUInt16BE(at);
+  const end = at + 2 + (((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0)); // V8 does not inline readUInt16BE()
   if (end > bytes.length) throw corrupt('it ends inside a name');
   return end;
 }
