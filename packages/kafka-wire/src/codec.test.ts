@@ -138,3 +138,35 @@ it('starts a new batch when an offset delta exceeds 31 bits', () => {
     [5 + 2 ** 31, 0, 1],
   ]);
 });
+
+it('encodes a packed record like any other', () => {
+  const prng = createPrng('packed');
+  const upTo = (length: number) => randomBytes(prng, prng.between(0, length));
+  const [packed, plain] = [new RecordSetWriter(0), new RecordSetWriter(0)];
+  for (let offset = 0; offset < 100_000; offset += prng.between(1, 500)) {
+    const [head, key, between, value] = [upTo(12), upTo(50), upTo(20), upTo(300)];
+    const [topicStart, topicEnd] = [head.length, head.length + key.length];
+    const bytes = Buffer.concat([head, key, between, value]);
+    const timeMs = 2 ** prng.between(0, 40);
+    const payloadStart = topicEnd + between.length;
+    packed.addPacked({ offset, appendedAtMs: timeMs, bytes, topicStart, topicEnd, payloadStart }, 2 ** 30);
+    plain.add(offset, { key, value, headers: [], timeMs });
+  }
+  expect(packed.finish().equals(plain.finish())).toBe(true);
+});
+
+it.each([
+  [63, '7e'],
+  [64, '8001'],
+  [8191, 'fe7f'],
+  [8192, '808001'],
+  [2 ** 35, '808080808002'],
+  [-1, '01'],
+])('encodes the timestamp delta %d as a zigzag varint', (delta, varint) => {
+  const writer = new RecordSetWriter(0);
+  writer.add(0, { key: Buffer.alloc(0), value: null, headers: [], timeMs: 5 });
+  const start = writer.length;
+  writer.add(1, { key: Buffer.alloc(0), value: null, headers: [], timeMs: 5 + delta });
+  const record = hex(`00 ${varint} 02 00 01 00`);
+  expect(writer.finish().subarray(start)).toEqual(Buffer.from([2 * record.length, ...record]));
+});

@@ -15,21 +15,22 @@ for (let index = 256; index < TABLES.length; index++)
 export function crc32c(bytes: Uint8Array): number {
   const { length } = bytes;
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
+  const tables = TABLES; // in a bundle, each use of a module's constant is a checked load
   let crc = -1;
   let at = 0;
   for (; at + 8 <= length; at += 8) {
     const low = crc ^ view.getInt32(at, true);
     const high = view.getInt32(at + 4, true);
     crc =
-      entry(1792 + (low & 0xff)) ^
-      entry(1536 + ((low >>> 8) & 0xff)) ^
-      entry(1280 + ((low >>> 16) & 0xff)) ^
-      entry(1024 + (low >>> 24)) ^
-      entry(768 + (high & 0xff)) ^
-      entry(512 + ((high >>> 8) & 0xff)) ^
-      entry(256 + ((high >>> 16) & 0xff)) ^
-      entry(high >>> 24);
+      (tables[1792 + (low & 0xff)] ?? 0) ^
+      (tables[1536 + ((low >>> 8) & 0xff)] ?? 0) ^
+      (tables[1280 + ((low >>> 16) & 0xff)] ?? 0) ^
+      (tables[1024 + (low >>> 24)] ?? 0) ^
+      (tables[768 + (high & 0xff)] ?? 0) ^
+      (tables[512 + ((high >>> 8) & 0xff)] ?? 0) ^
+      (tables[256 + ((high >>> 16) & 0xff)] ?? 0) ^
+      (tables[high >>> 24] ?? 0);
   }
-  for (; at < length; at++) crc = (crc >>> 8) ^ entry((crc ^ view.getUint8(at)) & 0xff);
+  for (; at < length; at++) crc = (crc >>> 8) ^ (tables[(crc ^ view.getUint8(at)) & 0xff] ?? 0);
   return ~crc >>> 0;
 }

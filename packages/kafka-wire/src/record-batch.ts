@@ -45,6 +45,10 @@ interface BatchOrigin {
 
 const HEAD_BYTES = 61;
 const VARINT_BYTES_MAX = 5;
+/** Up to this length, a loop is faster than a native call. */
+const LOOP_BYTES_MAX = 24;
+/** V8 does not optimize the lookup of a method on a Buffer. */
+const { set, copyWithin } = Uint8Array.prototype;
 const OFFSET_DELTA_MAX = 2 ** 31 - 1;
 const NO_PRODUCER: BatchOrigin = { attributes: 0, producer: { id: -1n, epoch: -1 }, sequence: -1 };
 /** Transactional and control. */
@@ -118,12 +122,13 @@ export class RecordSetWriter {
     const from = this.#length + 2 * VARINT_BYTES_MAX;
     if (from + bytes.length > this.#buffer.length) this.#grow(from + bytes.length);
     const buffer = this.#buffer;
-    buffer.set(bytes, from);
+    set.call(buffer, bytes, from);
     this.#varint(keyLength);
-    buffer.copyWithin(this.#length, from + topicStart, from + topicStart + keyLength);
+    if (keyLength > LOOP_BYTES_MAX) copyWithin.call(buffer, this.#length, from + topicStart, from + record.topicEnd);
+    else for (let i = 0, to = this.#length; i < keyLength; i++) buffer[to + i] = bytes[topicStart + i] ?? 0;
     this.#length += keyLength;
     this.#varint(valueLength);
-    buffer.copyWithin(this.#length, from + payloadStart, from + bytes.length);
+    copyWithin.call(buffer, this.#length, from + payloadStart, from + bytes.length);
     this.#length += valueLength;
     buffer[this.#length++] = 0; // no headers
     return true;
@@ -225,10 +230,11 @@ export class RecordSetWriter {
     this.#length += length;
   }
 
-  /** Seven bits per byte, least significant first. No bit shifts: timestamp deltas may exceed 32 bits. */
+  /** Seven bits per byte, least significant first. Timestamp deltas may be too large for a bit shift. */
   #varint(value: number): void {
     let left = zigzag(value);
-    for (; left >= 0x80; left = Math.floor(left / 0x80)) this.#buffer[this.#length++] = (left & 0x7f) | 0x80;
+    for (; left >= 0x80; left = left < 2 ** 30 ? left >> 7 : Math.floor(left / 0x80))
+      this.#buffer[this.#length++] = (left & 0x7f) | 0x80;
     this.#buffer[this.#length++] = left;
   }
 }
@@ -236,6 +242,7 @@ export class RecordSetWriter {
 const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
 
 function varintSize(value: number): number {
+  if (value >= 0 && value < 0x2000) return value < 0x40 ? 1 : 2;
   let size = 1;
   for (let limit = 0x80, encoded = zigzag(value); encoded >= limit; limit *= 0x80) size++;
   return size;
