@@ -92,9 +92,14 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
     run: async ({ file, ...flags }) => {
       const { remark, result } = open(flags);
       const lines: string[] = [];
+      const remarks: string[] = [];
       const { importBridges } = await import('@robustmq/mosquitto-import');
-      const exitCode = await importBridges(file, { print: (line) => lines.push(line), remark });
+      const exitCode = await importBridges(file, {
+        print: (line) => lines.push(line),
+        remark: (line) => remarks.push(line),
+      });
       result({ settings: lines.join('\n') }, lines);
+      for (const line of remarks) remark(line); // they refer to the settings above
       return exitCode;
     },
   }),

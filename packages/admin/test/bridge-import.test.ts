@@ -1,0 +1,18 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+import { parseCommand } from '../src/cli-parser/command-table-parser.js';
+import { commandTable } from './command-runner.js';
+
+it('bridges import prints the settings before the note that refers to them', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'robustmq-bridge-import-'));
+  const file = join(directory, 'mosquitto.conf');
+  await writeFile(file, 'connection cloud\naddress example.org\nremote_username a\nremote_password b\ntopic # out 1\n');
+  const printed: string[] = [];
+  const write = (line: string) => printed.push(line);
+  const streams = { writeOutput: write, writeError: write, isOutputTerminal: false, input: process.stdin };
+  await (await parseCommand(commandTable(streams), ['bridges', 'import', file]))?.();
+  await rm(directory, { recursive: true });
+  expect(printed).toEqual([expect.stringContaining('[bridges.cloud]'), expect.stringContaining('review')]);
+});
