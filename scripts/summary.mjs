@@ -3,10 +3,12 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stripVTControlCharacters } from 'node:util';
 import { resultFiles } from './long-tests.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const parts = process.argv[2] === 'all' ? ['short', 'long'] : ['short']; // `all` includes the long tests
+const CAUSE_LINES = 6;
 const total = { passed: 0, failed: 0, skipped: 0 };
 
 for (const file of parts.flatMap(resultFiles)) add(file);
@@ -27,6 +29,9 @@ function add(file) {
 function report(suite) {
   console.log(`failed: ${relative(root, suite.name)}`);
   for (const test of suite.assertionResults) {
-    if (test.status === 'failed') console.log(`  ${test.fullName}`);
+    if (test.status !== 'failed') continue;
+    const cause = stripVTControlCharacters(test.failureMessages[0] ?? '').split('\n');
+    console.log(`  ${test.fullName}`);
+    for (const line of cause.filter(Boolean).slice(0, CAUSE_LINES)) console.log(`    ${line.slice(0, 200)}`);
   }
 }

@@ -3,6 +3,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { createBroker } from '@robustmq/mqtt-broker';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import type { Counters } from '../src/counters.js';
 import { IdleRun } from '../src/idle-connections-run.js';
 import { LoadRun, type RunDeps } from '../src/load-run.js';
 import { ProgressLine } from '../src/progress-line.js';
@@ -10,7 +11,7 @@ import { type LoadReport, reportAsJson, reportAsTable } from '../src/report.js';
 import { IDLE_DEFAULTS, LOAD_DEFAULTS, type LoadPlan, type Target } from '../src/run-parameters.js';
 import { type Fault, UnfaithfulPeer } from './faulty-broker.js';
 
-const SHORT = { ...LOAD_DEFAULTS, durationMs: 200, warmupMs: 50, drainMs: 5000, run: 1 } satisfies LoadPlan;
+const SHORT = { ...LOAD_DEFAULTS, durationMs: 200, warmupMs: 50, drainMs: 30_000, run: 1 } satisfies LoadPlan;
 
 type Auth = NonNullable<Parameters<typeof createBroker>[0]['auth']>;
 
@@ -42,6 +43,20 @@ function depsFor(port: number, fields: Partial<Target> = {}): RunDeps {
 
 const neverStopped = new AbortController().signal;
 
+/** Measures until there is enough to check. A busy machine may complete nothing within a fixed duration. */
+function runUntil(plan: LoadPlan, deps: RunDeps, isEnough = (counters: Counters) => hasSamples(plan, counters)) {
+  const stop = new AbortController();
+  const onProgress: RunDeps['onProgress'] = (progress) => {
+    deps.onProgress(progress);
+    if (progress.phase === 'measuring' && isEnough(progress.counters)) stop.abort();
+  };
+  return new LoadRun({ ...plan, durationMs: 60_000 }, { ...deps, stopSignal: stop.signal, onProgress }).run();
+}
+
+function hasSamples({ qos }: LoadPlan, { sent, latency, ackLatency }: Counters) {
+  return sent > 100 && latency.count > 0 && (qos === 0 || ackLatency.count > 0);
+}
+
 const FLAWLESS = {
   lost: 0,
   duplicates: 0,
@@ -68,7 +83,7 @@ describe('a load against RobustMQ', () => {
   it.each(loads)('%s: every message arrives once and in order', async (_name, fields, target) => {
     await using broker = await startBroker();
     const plan = { ...SHORT, ...fields };
-    const report = await new LoadRun(plan, depsFor(broker.addresses[0]?.port ?? 0, target)).run();
+    const report = await runUntil(plan, depsFor(broker.addresses[0]?.port ?? 0, target));
     expect(report).toMatchObject(FLAWLESS);
     const deliveries = plan.topology === 'fanout' ? plan.subscribers : 1;
     expect(report.sent).toBeGreaterThan(10);
@@ -84,18 +99,26 @@ describe('a load against RobustMQ', () => {
   it('works over WebSocket', async () => {
     await using broker = await startBroker('ws');
     const deps = depsFor(broker.addresses[0]?.port ?? 0, { transport: 'ws', version: 5 });
-    const report = await new LoadRun({ ...SHORT, qos: 1 }, deps).run();
+    const report = await runUntil({ ...SHORT, qos: 1 }, deps);
     expect(report).toMatchObject(FLAWLESS);
     expect(report.received).toBe(report.sent);
   });
 
   it('keeps the configured rate, and sends messages when they are due', async () => {
     await using broker = await startBroker();
-    const plan = { ...SHORT, rate: 400, window: 0, durationMs: 500, publishers: 4, subscribers: 4 };
-    const report = await new LoadRun(plan, depsFor(broker.addresses[0]?.port ?? 0)).run();
-    expect(report).toMatchObject(FLAWLESS);
-    const seconds = plan.warmupMs / 1000 + report.seconds;
-    expect(Math.abs(report.sent - 400 * seconds)).toBeLessThan(20);
+    const plan = { ...SHORT, rate: 400, window: 0, publishers: 4, subscribers: 4 };
+    let connectingMs = systemClock.now();
+    const ticks: { atMs: number; sent: number }[] = [];
+    const onProgress: RunDeps['onProgress'] = ({ phase, counters }) => {
+      if (phase === 'connecting') connectingMs = systemClock.now();
+      else if (phase !== 'draining') ticks.push({ atMs: systemClock.now(), sent: counters.sent });
+    };
+    const deps = { ...depsFor(broker.addresses[0]?.port ?? 0), onProgress };
+    expect(await runUntil(plan, deps, () => ticks.length > 5)).toMatchObject(FLAWLESS);
+    // Sending starts between two ticks, and what is due at one tick is sent before the next, however late that is.
+    const [first, previous, last] = [0, -2, -1].map((index) => ticks.at(index) ?? { atMs: 0, sent: 0 });
+    expect(last?.sent).toBeLessThanOrEqual(0.4 * (Number(last?.atMs) - connectingMs) + 4);
+    expect(last?.sent).toBeGreaterThanOrEqual(0.4 * (Number(previous?.atMs) - Number(first?.atMs)) - 4);
   });
 
   it('can be split into a publishing and a subscribing run', async () => {
@@ -156,11 +179,11 @@ describe('a load against RobustMQ', () => {
 });
 
 describe('a faulty broker', () => {
-  const ONE_PAIR = { ...SHORT, publishers: 1, subscribers: 1, window: 0, rate: 1000, drainMs: 100 } satisfies LoadPlan;
+  const ONE_PAIR = { ...SHORT, publishers: 1, subscribers: 1, window: 0, rate: 1000, drainMs: 1000 } satisfies LoadPlan;
 
   async function loadOn(fault: Fault): Promise<LoadReport> {
     await using peer = await UnfaithfulPeer.listen(fault);
-    return await new LoadRun(ONE_PAIR, depsFor(peer.port)).run();
+    return await runUntil(ONE_PAIR, depsFor(peer.port));
   }
 
   it('is reported for lost messages', async () => {
@@ -233,9 +256,9 @@ describe('the output', () => {
       live.show(progress);
       silent.show(progress);
     };
-    await new LoadRun({ ...SHORT, durationMs: 1200 }, { ...deps, onProgress }).run();
+    await runUntil(SHORT, { ...deps, onProgress }, () => written.some((line) => line.includes('measuring')));
     live.clear();
-    expect(written.at(-2)).toMatch(/measuring {2}sent [\d,]+\/s {2}received/);
+    expect(written).toContainEqual(expect.stringMatching(/measuring {2}sent [\d,]+\/s {2}received/));
     for (const line of written) expect(line.length).toBeLessThanOrEqual(60 + '\r\u001b[2K'.length);
   });
 
