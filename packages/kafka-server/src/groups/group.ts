@@ -4,6 +4,7 @@
 //   - Requests change the state in memory, and are answered only after save() has resolved.
 //   - After a failed write the group is closed, so that state that may not be stored is never served.
 //   - Members never outlive a change of a topic's shard or partition count, because their positions would skip records.
+//   - Members never outlive a restore, because they are connected to the original cluster.
 
 import type { Compare, MetaClient } from '@robustmq/meta-raft/client';
 import { KiB } from '@robustmq/stdx/byte-size';
@@ -49,6 +50,8 @@ export class Group {
   /** `onClosed` is called once, with the error if a write has failed. */
   constructor(stored: StoredGroup, partitionsUnchanged: Compare, onClosed: (cause?: unknown) => void, deps: GroupDeps) {
     this.membership = new Membership(stored, deps.clock.now());
+    if (stored.members.length > 0 && stored.usedMs < deps.restoredMs)
+      this.membership.removeAll('UNKNOWN_MEMBER_ID', deps.clock.now());
     this.partitionsUnchanged = partitionsUnchanged;
     this.stored = stored;
     this.#draft = stored;

@@ -362,6 +362,24 @@ describe('offsets', () => {
     expect(await listed()).toEqual([]);
   });
 
+  test('a restore removes the members and keeps the offsets, and a later restart keeps the new members', async () => {
+    const [before] = await pair();
+    await before.commit(5);
+    await cluster.stop(1);
+    cluster.clock.advance(1000);
+    const restoredMs = cluster.clock.wallTime();
+    await cluster.start(1, { restoredMs });
+    await pass(6);
+    const groups = await cluster.finish(cluster.node(1).groups.admin.list({ limit: 1 }));
+    expect(groups).toMatchObject([{ state: 'Empty', members: [], partitions: [{ committedOffset: 5 }] }]);
+    expect(await before.heartbeat()).toBe('UNKNOWN_MEMBER_ID');
+
+    const [after] = await pair();
+    await cluster.stop(1);
+    await cluster.start(1, { restoredMs });
+    expect(await after.heartbeat()).toBe('NONE');
+  });
+
   test('an empty group does not expire while its stream has no retention time', async () => {
     cluster.streams = [streamOf('sensors', 'sensors', 0)];
     await new Consumer().commit(5);
