@@ -247,6 +247,6 @@ it('stop with --url is audited before the node is signalled', async () => {
 
 it('does not lend the metadata credentials of the node to a gRPC caller, to create a token', async () => {
   const caller = { name: 'ann', role: 'admin', address: 'localhost' };
-  const request = { operation: 'createToken', input: { name: 'lent', role: 'admin' }, dryRun: false, caller };
+  const request = { operation: 'POST /api-tokens', input: { name: 'lent', role: 'admin' }, dryRun: false, caller };
   await expect(node.facts.ask?.('command', request)).rejects.toThrow('does not support this operation');
 });

@@ -26,13 +26,14 @@ beforeAll(async () => {
 });
 afterAll(() => api[Symbol.asyncDispose]());
 
-it('every operation has a sample, a unique name and a unique route', () => {
-  expect(OPERATIONS.map(({ name }) => name).sort()).toEqual(Object.keys(SAMPLES).sort());
-  expect(new Set(OPERATIONS.map(({ method, path }) => `${method} ${path}`)).size).toBe(OPERATIONS.length);
+it('every operation has a sample and a unique route', () => {
+  expect(Object.keys(OPERATIONS).sort()).toEqual(Object.keys(SAMPLES).sort());
+  const routes = Object.values(OPERATIONS).map(({ method, path }) => `${method} ${path}`);
+  expect(new Set(routes).size).toBe(routes.length);
 });
 
-describe.each(OPERATIONS)('$name', (operation) => {
-  const { name, method, path, role, summary, status = 200 } = operation;
+describe.each(Object.entries(OPERATIONS))('%s', (name, operation) => {
+  const { method, path, role, summary, status = 200 } = operation;
 
   it('is described in OpenAPI', () => {
     expect(paths[path]?.[method.toLowerCase()]).toMatchObject({

@@ -51,7 +51,8 @@ export function localTransport(options: LocalOptions): Transport {
       if (!isBypassed || operation.needs === 'node')
         try {
           if (operation.needs === 'cluster' && !hasResponded) await askNode({ ping: true }, PING_MS_MAX);
-          const output = await askNode({ operation: operation.name, input, dryRun, caller }, timeoutOf(operation));
+          const request = { operation: `${operation.method} ${operation.path}`, input, dryRun, caller };
+          const output = await askNode(request, timeoutOf(operation));
           hasResponded = true;
           return output;
         } catch (error) {

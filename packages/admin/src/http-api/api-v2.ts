@@ -28,7 +28,7 @@ const EMQX_PATHS: readonly (readonly [RegExp, string])[] = [
 /** `httpRoutes` are the routes that make sense only over HTTP, such as the login. */
 export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
   prefix: API_V2,
-  routes: [...OPERATIONS.map(routeOf), ...httpRoutes],
+  routes: [...Object.entries(OPERATIONS).map(routeOf), ...httpRoutes],
   schemas,
   errorSchema: schemas.ProblemDetails,
   formatError: (problem) => problem,
@@ -41,8 +41,8 @@ export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
   readInput,
 });
 
-function routeOf(operation: Operation): Route {
-  const { name, summary, method, path, role, status, input, output } = operation;
+function routeOf([name, operation]: [string, Operation]): Route {
+  const { summary, method, path, role, status, input, output } = operation;
   const previewOutput = operation.preview && operation.previewOutput;
   const handle: Route['handle'] = (given, { isDryRun, run, preview }) =>
     isDryRun ? preview(operation, given) : run(operation, given);

@@ -15,6 +15,7 @@ import { nodeReports } from './node-reports.js';
 const CommandRequest = z.union([
   z.object({ ping: z.literal(true) }),
   z.object({
+    /** The method and the path, such as `GET /clients`. */
     operation: z.string(),
     input: z.unknown(),
     dryRun: z.boolean(),
@@ -38,7 +39,7 @@ export function commandHandler(node: Node, cluster: ClusterQueries): (given: unk
       return { output: request.report === 'status' ? { ...output, health: await node.health.report() } : output };
     }
     const { input, dryRun, caller } = request;
-    const operation = OPERATIONS.find(({ name }) => name === request.operation);
+    const operation = Object.values(OPERATIONS).find(({ method, path }) => `${method} ${path}` === request.operation);
     // A command changes users and tokens with its own credentials. Those of the node may be for an external etcd.
     if (operation === undefined || operation.needs === 'metadata')
       throw new RuntimeError('USAGE', 'its version does not support this operation');
@@ -49,7 +50,7 @@ export function commandHandler(node: Node, cluster: ClusterQueries): (given: unk
     } catch (error) {
       const failure = asOperationError(error).withProgramName(node.app.name);
       if (failure.code === 'INTERNAL_ERROR')
-        node.log.error({ err: error, operation: operation.name }, 'a command failed');
+        node.log.error({ err: error, operation: request.operation }, 'a command failed');
       return { problem: failure.problemDetails };
     }
   };

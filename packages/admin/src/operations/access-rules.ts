@@ -3,12 +3,12 @@
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { toUnreachableNodes, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { Result, RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
+import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js';
 import { describePermission, describePermissionChanges, plural } from '../peer-queries/status-descriptions.js';
 import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { asInvalidField, OperationError } from './operation-error.js';
+import { asInvalidField, conflict, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { presentWarnings } from './user-name-warnings.js';
 
@@ -18,7 +18,6 @@ const CHANGES_MAX = 100;
 const name = z.string().describe('The name of the rule set.');
 
 export const listRuleSets = defineOperation({
-  name: 'listRuleSets',
   summary: 'Lists access rules in evaluation order',
   method: 'GET',
   path: '/authorization/rules',
@@ -42,15 +41,9 @@ export const listRuleSets = defineOperation({
   },
 });
 
-const getRuleSet = itemOperation(listRuleSets, {
-  name: 'getRuleSet',
-  noun: 'rule set',
-  input: z.strictObject({ name }),
-  output: RuleSet,
-});
+const getRuleSet = itemOperation(listRuleSets, { noun: 'rule set', input: z.strictObject({ name }), output: RuleSet });
 
 export const setRuleSet = defineOperation({
-  name: 'setRuleSet',
   summary: 'Adds or replaces a set of access rules',
   method: 'PUT',
   path: '/authorization/rules/{name}',
@@ -63,7 +56,6 @@ export const setRuleSet = defineOperation({
       .max(10_000)
       .describe('Each `allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER`.'),
   }),
-  output: Result,
   previewOutput: RuleSetPreview,
   preview: async (set, context) => {
     await new AccessStore(await context.meta()).checkRules(set.name, set.rules).catch(asInvalidField('rules'));
@@ -79,7 +71,6 @@ export const setRuleSet = defineOperation({
 
 const createRuleSet = defineOperation({
   ...setRuleSet,
-  name: 'createRuleSet',
   summary: 'Adds a set of access rules',
   method: 'POST',
   path: '/authorization/rules',
@@ -87,19 +78,17 @@ const createRuleSet = defineOperation({
   run: async (set, context) => {
     if (!(await new AccessStore(await context.meta()).rules()).some((one) => one.name === set.name))
       return setRuleSet.run(set, context);
-    throw new OperationError('CONFLICT', `Rule set ${set.name} exists.`, { hint: 'To replace it, use PUT.' });
+    throw conflict(`Rule set ${set.name} exists.`, 'To replace it, use PUT.');
   },
 });
 
 export const deleteRuleSet = defineOperation({
-  name: 'deleteRuleSet',
   summary: 'Removes a set of access rules',
   method: 'DELETE',
   path: '/authorization/rules/{name}',
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({ name }),
-  output: Result,
   previewOutput: RuleSetPreview,
   preview: async (input, context) => {
     const set = (await new AccessStore(await context.meta()).rules()).find((one) => one.name === input.name);
@@ -117,7 +106,7 @@ export const deleteRuleSet = defineOperation({
   audit: (input) => `removed the rule set ${input.name}`,
 });
 
-const noRuleSet = (set: string) => new OperationError('NOT_FOUND', `Rule set ${set} not found.`);
+const noRuleSet = (set: string) => notFound(`Rule set ${set} not found.`);
 
 /** To be called before the change. */
 async function warningsOf(change: RuleSet, { meta, config }: Context<'metadata'>): Promise<string[] | undefined> {
@@ -152,4 +141,4 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
   };
 }
 
-export const accessRuleOperations = [listRuleSets, createRuleSet, getRuleSet, setRuleSet, deleteRuleSet];
+export const accessRuleOperations = { listRuleSets, createRuleSet, getRuleSet, setRuleSet, deleteRuleSet };

@@ -6,7 +6,6 @@ import { defineOperation } from './operation.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 
 export const listAuditEntries = defineOperation({
-  name: 'listAuditEntries',
   summary: 'Lists the audit log',
   method: 'GET',
   path: '/audit',

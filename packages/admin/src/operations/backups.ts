@@ -11,7 +11,7 @@ import { Backup, BackupList, BackupProgress, BackupRun } from '../api-schemas/v2
 import { plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { conflict, unavailable } from './operation-error.js';
 import { toLastSuccess } from './overview.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 
@@ -28,7 +28,6 @@ const toBackupRun = (run: StoredRun): BackupRun => ({
 });
 
 export const listBackups = defineOperation({
-  name: 'listBackups',
   summary: 'Lists the backups in backup.location',
   method: 'GET',
   path: '/backups',
@@ -55,20 +54,17 @@ export const listBackups = defineOperation({
 });
 
 const getBackup = itemOperation(listBackups, {
-  name: 'getBackup',
   noun: 'backup',
   input: z.strictObject({ name: Backup.shape.name }),
   output: Backup,
 });
 
 export const getBackupStatus = defineOperation({
-  name: 'getBackupStatus',
   summary: 'Returns the progress or the outcome of the latest backup of the cluster',
   method: 'GET',
   path: '/backups/status',
   role: 'view',
   needs: 'metadata',
-  input: z.strictObject({}),
   output: BackupProgress,
   run: async (_, { meta }) => {
     const { readBackupRun } = await import('@robustmq/backup');
@@ -79,14 +75,12 @@ export const getBackupStatus = defineOperation({
 });
 
 export const startBackup = defineOperation({
-  name: 'startBackup',
   summary: 'Starts a backup of the cluster into backup.location; GET /backups/status reports its progress',
   method: 'POST',
   path: '/backups',
   status: 202,
   role: 'admin',
   needs: 'node',
-  input: z.strictObject({}),
   output: BackupRun,
   preview: async (_, context) => {
     const target = await configuredTarget(context);
@@ -132,7 +126,7 @@ const stopOf = ({ node }: Context<'node'>): AbortSignal =>
 /** Errors: CONFLICT. */
 async function configuredTarget(context: Context<'node'>) {
   const { loaded, config } = context.node;
-  if (config.backup.location === undefined) throw new OperationError('CONFLICT', NO_LOCATION, { hint: SET_LOCATION });
+  if (config.backup.location === undefined) throw conflict(NO_LOCATION, SET_LOCATION);
   const { backupTarget } = await import('@robustmq/backup');
   try {
     return backupTarget(loaded, {}, stopOf(context));
@@ -144,7 +138,7 @@ async function configuredTarget(context: Context<'node'>) {
 function asRefusal(error: unknown): never {
   if (!(error instanceof RuntimeError)) throw error;
   const message = `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`;
-  throw error.code === 'BACKUP_FAILED' ? unavailable(message) : new OperationError('CONFLICT', message);
+  throw error.code === 'BACKUP_FAILED' ? unavailable(message) : conflict(message);
 }
 
-export const backupOperations = [listBackups, getBackup, getBackupStatus, startBackup];
+export const backupOperations = { listBackups, getBackup, getBackupStatus, startBackup };

@@ -2,10 +2,10 @@ import { loadClockSteps } from '@robustmq/meta-raft/client';
 import { BanStore, isBridge, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { Ban, BanList, CreatedBan, Result } from '../api-schemas/v2/index.js';
+import { Ban, BanList, CreatedBan } from '../api-schemas/v2/index.js';
 import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
-import { asInvalidField, OperationError } from './operation-error.js';
+import { asInvalidField, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { nameWarning, presentWarnings } from './user-name-warnings.js';
 
@@ -22,7 +22,6 @@ const toBan = ({ kind, value, reason, untilMs }: StoredBan): Ban => ({
 });
 
 export const listBans = defineOperation({
-  name: 'listBans',
   summary: 'Lists bans',
   method: 'GET',
   path: '/bans',
@@ -43,10 +42,9 @@ export const listBans = defineOperation({
   },
 });
 
-const getBan = itemOperation(listBans, { name: 'getBan', noun: 'ban', input: Target, output: Ban });
+const getBan = itemOperation(listBans, { noun: 'ban', input: Target, output: Ban });
 
 export const createBan = defineOperation({
-  name: 'createBan',
   summary: 'Bans a client, a user or an address, and disconnects the matching clients',
   method: 'POST',
   path: '/bans',
@@ -76,20 +74,18 @@ export const createBan = defineOperation({
 });
 
 export const deleteBan = defineOperation({
-  name: 'deleteBan',
   summary: 'Removes a ban',
   method: 'DELETE',
   path: '/bans/{kind}/{value}',
   role: 'operate',
   needs: 'metadata',
   input: Target,
-  output: Result,
   run: async ({ kind, value }, { meta, clock }) => {
     if ((await new BanStore(await meta(), clock).remove({ kind, value })) === 'unknown')
-      throw new OperationError('NOT_FOUND', `The ${kind} ${value} was not banned.`);
+      throw notFound(`The ${kind} ${value} was not banned.`);
     return { message: `The ${kind} ${value} may connect again.` };
   },
   audit: ({ kind, value }) => `removed the ban of the ${kind} ${value}`,
 });
 
-export const banOperations = [listBans, getBan, createBan, deleteBan];
+export const banOperations = { listBans, getBan, createBan, deleteBan };

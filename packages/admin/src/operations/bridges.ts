@@ -3,12 +3,12 @@
 import { BridgeMetadataStore, clusterOrphans, type NodeBridges } from '@robustmq/roles';
 import * as z from 'zod';
 import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { Bridge, BridgeList, type OrphanedBridgeQueue, Result } from '../api-schemas/v2/index.js';
+import { Bridge, BridgeList, type OrphanedBridgeQueue } from '../api-schemas/v2/index.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { notFound, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const name = z.string().max(256);
@@ -46,7 +46,6 @@ export const toOrphanedQueue = (queue: ReturnType<typeof clusterOrphans>[number]
 });
 
 export const listBridges = defineOperation({
-  name: 'listBridges',
   summary: 'Lists the bridges to other systems',
   method: 'GET',
   path: '/bridges',
@@ -66,17 +65,15 @@ export const listBridges = defineOperation({
   },
 });
 
-const getBridge = itemOperation(listBridges, { name: 'getBridge', noun: 'bridge', input: OfBridge, output: Bridge });
+const getBridge = itemOperation(listBridges, { noun: 'bridge', input: OfBridge, output: Bridge });
 
 export const retryBridge = defineOperation({
-  name: 'retryBridge',
   summary: 'Retries a failing bridge immediately',
   method: 'POST',
   path: '/bridges/{name}/retry',
   role: 'operate',
   needs: 'cluster',
   input: OfBridge,
-  output: Result,
   run: async (input, context) => {
     await queryOwner({ name: input.name, resend: false }, context);
     return { message: `${input.name} retries now; \`bridges list\` shows the result.` };
@@ -85,14 +82,12 @@ export const retryBridge = defineOperation({
 });
 
 export const resendDeadLetters = defineOperation({
-  name: 'resendDeadLetters',
   summary: 'Resends the dead letters of a bridge',
   method: 'POST',
   path: '/bridges/{name}/resend',
   role: 'operate',
   needs: 'cluster',
   input: OfBridge,
-  output: Result,
   run: async (input, context) => {
     const { letters = 0, unrouted = 0, hasMore } = await queryOwner({ name: input.name, resend: true }, context);
     const count = `${hasMore ? 'more than ' : ''}${plural(letters, 'dead letter')}`;
@@ -119,27 +114,23 @@ async function queryOwner(request: Input<'retry bridge'>, { cluster }: Context<'
       'Retry when all nodes respond and run this version.',
     );
   const running = answers.flatMap((one) => one.running).sort();
-  throw new OperationError('NOT_FOUND', `Bridge ${quoted} is not running; running: ${running.join(', ') || 'none'}.`, {
-    hint: 'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
-  });
+  throw notFound(
+    `Bridge ${quoted} is not running; running: ${running.join(', ') || 'none'}.`,
+    'For a renamed bridge, `bridges deliver` sends the queue and the dead letters.',
+  );
 }
 
 export const assignBridgeQueue = defineOperation({
-  name: 'assignBridgeQueue',
   summary: 'Assigns the queue and the dead letters of a renamed or removed bridge to another bridge',
   method: 'POST',
   path: '/bridges/{name}/deliver',
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({ name: formerName, to: name.describe('The bridge that delivers the queue.') }),
-  output: Result,
   run: async ({ name: former, to }, context) => {
     const { running } = await findOrphan(former, context);
     if (!running.includes(to))
-      throw new OperationError(
-        'NOT_FOUND',
-        `The bridge ${to} is not running; running: ${running.join(', ') || 'none'}.`,
-      );
+      throw notFound(`The bridge ${to} is not running; running: ${running.join(', ') || 'none'}.`);
     await new BridgeMetadataStore(await context.meta()).assign(former, to);
     return {
       message: `${to} delivers the queue and dead letters of ${former} before its own queue; \`bridges list\` shows the progress.`,
@@ -149,14 +140,12 @@ export const assignBridgeQueue = defineOperation({
 });
 
 export const deleteBridgeQueue = defineOperation({
-  name: 'deleteBridgeQueue',
   summary: 'Deletes the queue of a renamed or removed bridge',
   method: 'DELETE',
   path: '/bridges/{name}/queue',
   role: 'admin',
   needs: 'cluster',
   input: z.strictObject({ name: formerName }),
-  output: Result,
   preview: async (input, context) => {
     const { queued, deadLetters = 0 } = (await findOrphan(input.name, context)).queue;
     return {
@@ -186,17 +175,14 @@ async function findOrphan(former: string, { cluster }: Context<'cluster'>) {
   const queue = orphans.find((one) => one.name === former);
   if (queue) return { queue, running: answers.flatMap(({ bridges }) => bridges.map((bridge) => bridge.name)) };
   const known = orphans.map((one) => one.name).join(', ') || 'none';
-  throw new OperationError(
-    'NOT_FOUND',
-    `${former} is not the queue of a renamed or removed bridge; such queues: ${known}.`,
-  );
+  throw notFound(`${former} is not the queue of a renamed or removed bridge; such queues: ${known}.`);
 }
 
-export const bridgeOperations = [
+export const bridgeOperations = {
   listBridges,
   getBridge,
   retryBridge,
   resendDeadLetters,
   assignBridgeQueue,
   deleteBridgeQueue,
-];
+};

@@ -7,7 +7,7 @@ import {
   ClientList,
   ClientState,
   type ClientSummary,
-  Result,
+  type Result,
   Session,
   SessionList,
 } from '../api-schemas/v2/index.js';
@@ -43,7 +43,6 @@ export const PEER_STATES = {
 const PEER_ORDERS = { publishedPerSecond: 'in', deliveredPerSecond: 'out', queuedMessages: 'waiting' } as const;
 
 export const listClients = defineOperation({
-  name: 'listClients',
   summary: 'Lists connected clients and offline sessions',
   method: 'GET',
   path: '/clients',
@@ -86,7 +85,6 @@ export const listClients = defineOperation({
 });
 
 export const getClient = defineOperation({
-  name: 'getClient',
   summary: 'Returns a client with its subscriptions and recent events',
   method: 'GET',
   path: '/clients/{clientId}',
@@ -114,14 +112,12 @@ export const getClient = defineOperation({
 });
 
 export const disconnectClient = defineOperation({
-  name: 'disconnectClient',
   summary: 'Disconnects a client. A persistent session is kept',
   method: 'DELETE',
   path: '/clients/{clientId}',
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ clientId }),
-  output: Result,
   preview: async ({ clientId: id }, { cluster }) => {
     const { state, expirySeconds, waiting } = (await requireClient(cluster, id)).client;
     if (state === 'away') return { message: `${id} is offline, so nothing would change.`, wouldDelete: {} };
@@ -137,7 +133,6 @@ export const disconnectClient = defineOperation({
 });
 
 const listSessions = defineOperation({
-  name: 'listSessions',
   summary: 'Lists the sessions of connected and offline clients',
   method: 'GET',
   path: '/sessions',
@@ -151,7 +146,6 @@ const listSessions = defineOperation({
 });
 
 const getSession = defineOperation({
-  name: 'getSession',
   summary: 'Returns the session of a client, with its subscriptions',
   method: 'GET',
   path: '/sessions/{clientId}',
@@ -165,7 +159,6 @@ const getSession = defineOperation({
 });
 
 export const deleteSession = defineOperation({
-  name: 'deleteSession',
   summary:
     'Deletes the session of a client, with its subscriptions and queued messages; that of a bridge requires admin',
   method: 'DELETE',
@@ -173,7 +166,6 @@ export const deleteSession = defineOperation({
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ clientId }),
-  output: Result,
   preview: async ({ clientId: id }, { cluster, caller }) => {
     checkMayDelete(id, caller);
     const { state, subscriptions, waiting } = (await requireClient(cluster, id)).client;
@@ -190,7 +182,7 @@ export const deleteSession = defineOperation({
   audit: ({ clientId: id }) => `deleted the session of the client ${id}`,
 });
 
-export const clientOperations = [listClients, getClient, disconnectClient, listSessions, getSession, deleteSession];
+export const clientOperations = { listClients, getClient, disconnectClient, listSessions, getSession, deleteSession };
 
 /** The session of a bridge is its queue. Errors: PERMISSION_DENIED. */
 function checkMayDelete(id: string, caller: Caller): void {

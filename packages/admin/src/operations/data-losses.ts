@@ -11,7 +11,6 @@ import { type Context, defineOperation } from './operation.js';
 import { pageOf } from './paging.js';
 
 export const listLosses = defineOperation({
-  name: 'listLosses',
   summary: 'Lists the data losses that no operator has confirmed',
   method: 'GET',
   path: '/losses',
@@ -23,13 +22,11 @@ export const listLosses = defineOperation({
 });
 
 export const confirmLosses = defineOperation({
-  name: 'confirmLosses',
   summary: 'Confirms all data losses, which clears the health warning and the metric',
   method: 'POST',
   path: '/losses/confirm',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({}),
   output: ConfirmedLosses,
   preview: async (_input, context) => {
     const losses = await allLosses(context);
@@ -92,4 +89,4 @@ function fromLostRange({ shard, from, to, end, atMs }: LostRange): DataLoss {
   };
 }
 
-export const lossOperations = [listLosses, confirmLosses];
+export const lossOperations = { listLosses, confirmLosses };

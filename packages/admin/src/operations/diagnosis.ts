@@ -43,7 +43,6 @@ const DiagnosisQuery = z.strictObject({
 type DiagnosisQuery = z.output<typeof DiagnosisQuery>;
 
 export const getDiagnosis = defineOperation({
-  name: 'getDiagnosis',
   summary: 'Explains why a client receives no messages or is denied an action',
   method: 'GET',
   path: '/diagnosis',

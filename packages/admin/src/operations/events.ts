@@ -26,7 +26,6 @@ export const kindOf = (type: EventType | undefined): EventKind | undefined =>
   EventKind.options.find((kind) => EVENT_TYPES[kind] === type);
 
 export const listEvents = defineOperation({
-  name: 'listEvents',
   summary: 'Lists connections, refusals and dropped messages, newest first',
   method: 'GET',
   path: '/events',

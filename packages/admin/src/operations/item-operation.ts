@@ -11,16 +11,10 @@ type ListOf<Item> = z.ZodType<{ items: Item[]; unreachableNodes?: UnreachableNod
  */
 export function itemOperation<Level extends Needs, Input extends z.ZodObject, Output extends z.ZodType<object>>(
   list: Operation<Level, z.ZodType, ListOf<z.output<Output>>>,
-  {
-    name,
-    noun,
-    input,
-    output,
-  }: { readonly name: string; readonly noun: string; readonly input: Input; readonly output: Output },
+  { noun, input, output }: { readonly noun: string; readonly input: Input; readonly output: Output },
 ): Operation<Level, Input, Output> {
   const segments = Object.keys(input.shape).map((field) => `{${field}}`);
   return defineOperation<Level, Input, Output>({
-    name,
     summary: `Returns one ${noun}`,
     method: 'GET',
     path: [list.path, ...segments].join('/'),

@@ -11,12 +11,12 @@ import {
 import { countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
-import { JournalDrain, JournalNode, JournalNodeList, JournalReplication, Result } from '../api-schemas/v2/index.js';
+import { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError } from './operation-error.js';
+import { conflict, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const REPLICA_COUNT_MS_MAX = 5_000;
@@ -36,7 +36,6 @@ const toJournalNode = (holdings: JournalNodeHoldings): JournalNode => ({
 });
 
 export const listJournalNodes = defineOperation({
-  name: 'listJournalNodes',
   summary: 'Lists the journal nodes and what they store',
   method: 'GET',
   path: '/journal/nodes',
@@ -48,21 +47,14 @@ export const listJournalNodes = defineOperation({
     pageOf((await listHoldings(await meta())).map(toJournalNode), page, (node) => node.nodeId),
 });
 
-const getJournalNode = itemOperation(listJournalNodes, {
-  name: 'getJournalNode',
-  noun: 'journal node',
-  input: OfNode,
-  output: JournalNode,
-});
+const getJournalNode = itemOperation(listJournalNodes, { noun: 'journal node', input: OfNode, output: JournalNode });
 
 const getJournalReplication = defineOperation({
-  name: 'getJournalReplication',
   summary: 'Returns how well the stored messages are replicated',
   method: 'GET',
   path: '/journal/replication',
   role: 'view',
   needs: 'node',
-  input: z.strictObject({}),
   output: JournalReplication,
   run: async (_, { meta, node }) => {
     const count = await countReplicas(await meta(), AbortSignal.timeout(REPLICA_COUNT_MS_MAX), mostMissingFirst);
@@ -75,7 +67,6 @@ const getJournalReplication = defineOperation({
 });
 
 export const drainJournalNode = defineOperation({
-  name: 'drainJournalNode',
   summary: 'Moves all stored messages off a node, to decommission it',
   method: 'POST',
   path: '/journal/nodes/{nodeId}/drain',
@@ -113,14 +104,12 @@ function planDrain(node: number, nodes: readonly JournalNodeHoldings[]): Journal
 }
 
 export const resumeJournalNode = defineOperation({
-  name: 'resumeJournalNode',
   summary: 'Returns a drained journal node to service',
   method: 'POST',
   path: '/journal/nodes/{nodeId}/resume',
   role: 'admin',
   needs: 'metadata',
   input: OfNode,
-  output: Result,
   run: async ({ nodeId: node }, { meta }) => {
     if ((await setJournalNodeMode(await meta(), node, 'serves')) === 'unknown') throw unknownNode(node);
     return { message: `Node ${node} is back in service.` };
@@ -129,14 +118,12 @@ export const resumeJournalNode = defineOperation({
 });
 
 export const removeJournalNode = defineOperation({
-  name: 'removeJournalNode',
   summary: 'Removes a stopped, fully drained node from the journal',
   method: 'DELETE',
   path: '/journal/nodes/{nodeId}',
   role: 'admin',
   needs: 'metadata',
   input: OfNode,
-  output: Result,
   preview: async ({ nodeId: node }, context) => {
     const { segments } = await planRemoval(node, context);
     const replicas = `Its ${plural(segments, 'segment replica')} would be given up; other nodes have the same data.`;
@@ -147,8 +134,7 @@ export const removeJournalNode = defineOperation({
     const { survivor } = await planRemoval(node, context);
     const meta = await context.meta();
     if (survivor !== undefined) await giveUpNodes(meta, { nodes: [node], survivor, nowMs: context.clock.wallTime() });
-    else if ((await forgetJournalNode(meta, node)) !== 'forgotten')
-      throw new OperationError('CONFLICT', inService(node));
+    else if ((await forgetJournalNode(meta, node)) !== 'forgotten') throw conflict(inService(node));
     await forgetNode(meta, node);
     const warnings = [
       survivor !== undefined &&
@@ -170,8 +156,7 @@ async function planRemoval(node: number, context: Context<'metadata'>) {
   if (segments + shards === 0) return { segments, survivor: undefined };
   const survivor = nodes.find((other) => other.node !== node && other.standing === 'live')?.node;
   if (isSpare && survivor !== undefined) return { segments, survivor };
-  throw new OperationError(
-    'CONFLICT',
+  throw conflict(
     alone > 0
       ? describeSoleReplicas(node, alone)
       : `Node ${node} still holds replicas; run \`journal drain ${node}\`, and wait until \`journal nodes\` reports that nothing is left.`,
@@ -187,19 +172,18 @@ function holdingsOf(node: number, nodes: readonly JournalNodeHoldings[]): Journa
 const inService = (node: number) =>
   `Node ${node} is in service; drain it, wait until nothing is left, and stop it first.`;
 
-const unknownNode = (node: number) =>
-  new OperationError('NOT_FOUND', `Node ${node} is not a journal node; see \`journal nodes\`.`);
+const unknownNode = (node: number) => notFound(`Node ${node} is not a journal node; see \`journal nodes\`.`);
 
 function describeSoleReplicas(node: number, shards: number): string {
   const what = shards === 1 ? '1 shard has its only replica' : `${shards} shards have their only replica`;
   return `${what} on node ${node}. Set journal.replication_factor = 2 on all nodes and restart them one at a time to create more replicas.`;
 }
 
-export const journalOperations = [
+export const journalOperations = {
   listJournalNodes,
   getJournalNode,
   getJournalReplication,
   drainJournalNode,
   resumeJournalNode,
   removeJournalNode,
-];
+};

@@ -3,7 +3,7 @@
 import { listNodes } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import * as z from 'zod';
-import { PAGE, Result } from '../api-schemas/v2/common-fields.js';
+import { PAGE } from '../api-schemas/v2/common-fields.js';
 import { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from '../api-schemas/v2/index.js';
 import { plural, sentence } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
@@ -44,7 +44,6 @@ async function call<Name extends Method>(
 const groupId = z.string().min(1).max(1000).describe('The `group.id` of the consumers.');
 
 export const listKafkaGroups = defineOperation({
-  name: 'listKafkaGroups',
   summary: 'Lists Kafka consumer groups, with their offsets and lag',
   method: 'GET',
   path: '/kafka/groups',
@@ -62,7 +61,6 @@ export const listKafkaGroups = defineOperation({
 });
 
 export const getKafkaGroup = defineOperation({
-  name: 'getKafkaGroup',
   summary: 'Returns the current members, offsets and lag of a Kafka consumer group',
   method: 'GET',
   path: '/kafka/groups/{groupId}',
@@ -102,7 +100,6 @@ function describeReset(changes: Accepted<'reset'>): { readonly target: string; r
 }
 
 export const resetKafkaGroup = defineOperation({
-  name: 'resetKafkaGroup',
   summary: 'Sets the committed offsets of a Kafka consumer group that has no members',
   method: 'POST',
   path: '/kafka/groups/{groupId}/reset',
@@ -127,14 +124,12 @@ export const resetKafkaGroup = defineOperation({
 });
 
 export const deleteKafkaGroup = defineOperation({
-  name: 'deleteKafkaGroup',
   summary: 'Deletes a Kafka consumer group that has no members, with its committed offsets',
   method: 'DELETE',
   path: '/kafka/groups/{groupId}',
   role: 'operate',
   needs: 'node',
   input: z.strictObject({ groupId }),
-  output: Result,
   preview: async (input, context) => {
     const { partitions } = await call('delete', { ...input, isDryRun: true }, context);
     const committedOffsets = partitions.filter(({ committedOffset }) => committedOffset !== undefined).length;
@@ -148,4 +143,4 @@ export const deleteKafkaGroup = defineOperation({
   audit: (input) => `deleted the Kafka consumer group ${input.groupId}`,
 });
 
-export const kafkaGroupOperations = [listKafkaGroups, getKafkaGroup, resetKafkaGroup, deleteKafkaGroup];
+export const kafkaGroupOperations = { listKafkaGroups, getKafkaGroup, resetKafkaGroup, deleteKafkaGroup };

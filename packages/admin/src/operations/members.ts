@@ -16,7 +16,7 @@ import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime'
 import { quorumOf } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
-import { LeadershipTransfer, Member, MemberList, Result } from '../api-schemas/v2/index.js';
+import { LeadershipTransfer, Member, MemberList } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
 import {
@@ -28,7 +28,7 @@ import {
   readMembership,
 } from './membership.js';
 import { type Context, Download, defineOperation } from './operation.js';
-import { invalidField, OperationError } from './operation-error.js';
+import { conflict, invalidField } from './operation-error.js';
 import { pageOf } from './paging.js';
 import * as quorum from './quorum-checks.js';
 
@@ -50,7 +50,6 @@ function toMember(member: MemberStatus, status: MembershipStatus): Member {
 }
 
 export const listMembers = defineOperation({
-  name: 'listMembers',
   summary: 'Lists the metadata members with the leader, the quorum and their lag',
   method: 'GET',
   path: '/cluster/members',
@@ -88,14 +87,12 @@ export const listMembers = defineOperation({
 });
 
 const getMember = itemOperation(listMembers, {
-  name: 'getMember',
   noun: 'metadata member',
   input: z.strictObject({ nodeId }),
   output: Member,
 });
 
 export const addMember = defineOperation({
-  name: 'addMember',
   summary: 'Adds a metadata member as a learner; it becomes a voter once it runs and has caught up',
   method: 'POST',
   path: '/cluster/members',
@@ -103,16 +100,16 @@ export const addMember = defineOperation({
   role: 'admin',
   needs: 'metadata',
   input: MemberAddress,
-  output: Result,
   run: async (input, context) => {
     const [id, address] = [input.nodeId, peerAddress(input.address)];
     const membership = await membershipWithLeader(context);
     const { status, leader } = membership;
     const existing = status.members.find((member) => member.id === id);
     if (existing)
-      throw new OperationError('CONFLICT', `Node ${id} is already a member, at ${existing.address}.`, {
-        hint: 'A new member needs an id that was never used. To correct an address, run `members update`.',
-      });
+      throw conflict(
+        `Node ${id} is already a member, at ${existing.address}.`,
+        'A new member needs an id that was never used. To correct an address, run `members update`.',
+      );
     const occupant = await occupantOf(address, membership, context);
     assertAllowed(quorum.checkAddressIsFree(status, { id, address, occupant }));
     await addLearner({ id, address }, leader, context).catch(asRefusal);
@@ -125,14 +122,12 @@ export const addMember = defineOperation({
 });
 
 export const updateMember = defineOperation({
-  name: 'updateMember',
   summary: 'Changes the address of a metadata member',
   method: 'PATCH',
   path: '/cluster/members/{nodeId}',
   role: 'admin',
   needs: 'metadata',
   input: MemberAddress,
-  output: Result,
   run: async (input, context) => {
     const [id, address] = [input.nodeId, peerAddress(input.address)];
     const membership = await membershipWithLeader(context);
@@ -152,14 +147,12 @@ export const updateMember = defineOperation({
 });
 
 export const removeMember = defineOperation({
-  name: 'removeMember',
   summary: 'Removes a metadata member for good, which also stops its process',
   method: 'DELETE',
   path: '/cluster/members/{nodeId}',
   role: 'admin',
   needs: 'metadata',
   input: z.strictObject({ nodeId }),
-  output: Result,
   preview: async ({ nodeId: id }, context) => {
     const { member, warnings } = await planRemoval(id, context);
     const stops = member.progress === undefined ? '' : ', and its process would stop';
@@ -198,7 +191,6 @@ async function planRemoval(id: number, context: Context<'metadata'>) {
 }
 
 export const transferLeadership = defineOperation({
-  name: 'transferLeadership',
   summary: 'Makes another voter the leader of the metadata',
   method: 'POST',
   path: '/cluster/members/transfer-leadership',
@@ -210,9 +202,7 @@ export const transferLeadership = defineOperation({
     const { status, leader } = await membershipWithLeader(context);
     const target = input.nodeId === undefined ? quorum.successorIn(status) : memberIn(status, input.nodeId);
     if (target === undefined)
-      throw new OperationError('CONFLICT', `No healthy voter can take over from node ${status.leader}.`, {
-        hint: 'See `members list`.',
-      });
+      throw conflict(`No healthy voter can take over from node ${status.leader}.`, 'See `members list`.');
     if (target.id === status.leader)
       return { message: `Node ${target.id} is already the leader.`, leaderNodeId: target.id, changed: false };
     assertAllowed(quorum.checkTransfer(status, target));
@@ -226,13 +216,11 @@ export const transferLeadership = defineOperation({
 });
 
 export const getSnapshot = defineOperation({
-  name: 'getSnapshot',
   summary: 'Downloads a snapshot of the metadata for `restore`; it contains password hashes, but no messages',
   method: 'GET',
   path: '/cluster/snapshot',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({}),
   output: Download,
   run: async (_, context) => {
     const { leader } = await membershipWithLeader(context);
@@ -262,10 +250,10 @@ async function occupantOf(
 /** The leader checks every change again. */
 function asRefusal(error: unknown): never {
   const isRefused = error instanceof MetaError && (error.next === 'never' || error.code === 'UNHEALTHY');
-  throw isRefused ? new OperationError('CONFLICT', error.message) : error;
+  throw isRefused ? conflict(error.message) : error;
 }
 
-export const memberOperations = [
+export const memberOperations = {
   listMembers,
   getMember,
   addMember,
@@ -273,4 +261,4 @@ export const memberOperations = [
   removeMember,
   transferLeadership,
   getSnapshot,
-];
+};

@@ -7,7 +7,7 @@ import { knownMetaEndpoints } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { Services } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { conflict, notFound, unavailable } from './operation-error.js';
 import { checkLeader, isElecting, type Refusal } from './quorum-checks.js';
 
 const ELECTION_MS_MAX = 10_000;
@@ -25,7 +25,7 @@ export interface Membership {
 /** Errors: CONFLICT with an external etcd; UNAVAILABLE if no member responds. */
 export async function readMembership({ config, clock }: Services<'metadata'>): Promise<Membership> {
   const { meta, grpc } = config();
-  if (meta.backend === 'etcd') throw new OperationError('CONFLICT', IN_ETCD);
+  if (meta.backend === 'etcd') throw conflict(IN_ETCD);
   const { secret } = grpc;
   const credentials = (await loadRpcTls(grpc.tls))?.client;
   const endpoints = await knownMetaEndpoints(config());
@@ -57,12 +57,13 @@ export async function membershipWithLeader(
 export function memberIn({ members }: MembershipStatus, nodeId: number): MemberStatus {
   const found = members.find(({ id }) => id === nodeId);
   if (found) return found;
-  throw new OperationError('NOT_FOUND', `Node ${nodeId} is not a metadata member.`, {
-    hint: `The members are ${members.map(({ id }) => id).join(', ')}.`,
-  });
+  throw notFound(
+    `Node ${nodeId} is not a metadata member.`,
+    `The members are ${members.map(({ id }) => id).join(', ')}.`,
+  );
 }
 
 /** Errors: CONFLICT. */
 export function assertAllowed(refusal: Refusal | undefined): void {
-  if (refusal) throw new OperationError('CONFLICT', refusal.reason, { hint: refusal.advice });
+  if (refusal) throw conflict(refusal.reason, refusal.advice);
 }

@@ -12,7 +12,6 @@ const SIDE_MAX = 8;
 const GROUPS_MAX = 8;
 
 export const getMessageFlow = defineOperation({
-  name: 'getMessageFlow',
   summary: 'Returns the busiest publishers, topics and subscribers, and the rates between them',
   method: 'GET',
   path: '/message-flow',

@@ -5,17 +5,15 @@ import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { ReloadResult, ShutdownResult } from '../api-schemas/v2/index.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
+import { conflict, OperationError, unavailable } from './operation-error.js';
 import { findObstacle, STOP_LEASE } from './safe-stop.js';
 
 export const reloadConfiguration = defineOperation({
-  name: 'reloadConfiguration',
   summary: 'Reloads the configuration of this node',
   method: 'POST',
   path: '/configs/reload',
   role: 'admin',
   needs: 'node',
-  input: z.strictObject({}),
   output: ReloadResult,
   run: async (_input, { node: { facts, config }, audit }) => {
     if (facts.reload === undefined) throw unavailable('This node is still starting.');
@@ -27,11 +25,9 @@ export const reloadConfiguration = defineOperation({
     if (failures.length > 0) throw new OperationError('INVALID_CONFIG', message);
     return { message, applied: [...applied], pending: [...pending], restartRequired: [...waiting] };
   },
-  audit: () => undefined,
 });
 
 export const stopNode = defineOperation({
-  name: 'stopNode',
   summary: 'Shuts this node down gracefully',
   method: 'POST',
   path: '/nodes/{nodeId}/stop',
@@ -59,7 +55,6 @@ export const stopNode = defineOperation({
     if (!context.node.context.stopSignal.aborted) process.kill(process.pid, 'SIGTERM');
     return { message: `Node ${here} is stopping.`, nodeId: here, deadlineSeconds: config.shutdown.deadline_ms / 1000 };
   },
-  audit: () => undefined,
 });
 
 /** Holds the lock until this process ends. Errors: CONFLICT; MetaError. */
@@ -67,11 +62,11 @@ async function lockStop({ meta, clock }: Context<'metadata'>): Promise<void> {
   const lease = new LeaseRenewer(STOP_LEASE, { meta: await meta(), clock });
   try {
     const obstacle = await findObstacle(await meta(), lease, clock);
-    if (obstacle !== undefined) throw new OperationError('CONFLICT', obstacle);
+    if (obstacle !== undefined) throw conflict(obstacle);
   } catch (error) {
     lease.stop();
     throw error;
   }
 }
 
-export const nodeLifecycleOperations = [reloadConfiguration, stopNode];
+export const nodeLifecycleOperations = { reloadConfiguration, stopNode };

@@ -11,11 +11,10 @@ import { plural } from '../peer-queries/status-descriptions.js';
 import { assertAllowed, membershipWithLeader } from './membership.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError } from './operation-error.js';
+import { conflict, notFound } from './operation-error.js';
 import { checkRemoval } from './quorum-checks.js';
 
 export const removeNode = defineOperation({
-  name: 'removeNode',
   summary: 'Removes a permanently lost node from the cluster, and re-creates its replicas',
   method: 'DELETE',
   path: '/nodes/{nodeId}',
@@ -55,9 +54,9 @@ export const removeNode = defineOperation({
       return { message, done: false, removedFromMetadata, replicasLeftToMove };
     }
     if ((await forgetJournalNode(meta, node)) === 'is live')
-      throw new OperationError('CONFLICT', `Node ${node} is running in the journal: stop it first.`);
+      throw conflict(`Node ${node} is running in the journal: stop it first.`);
     if (!(await forgetNode(meta, node)) && !leader && !journal)
-      throw new OperationError('NOT_FOUND', `Node ${node} not found; see \`brokers list\`.`);
+      throw notFound(`Node ${node} not found; see \`brokers list\`.`);
     const message = `Node ${node} is removed. Its id cannot be reused.`;
     return { message, done: true, removedFromMetadata, replicasLeftToMove };
   },
@@ -70,7 +69,7 @@ async function planRemoval(node: number, context: Context<'metadata'>) {
   const running = `Node ${node} is running: stop it before you remove it.`;
   await assertOffline(node, context, running);
   const member = membership?.status.members.find(({ id }) => id === node);
-  if (member?.progress !== undefined) throw new OperationError('CONFLICT', running); // it has not registered yet
+  if (member?.progress !== undefined) throw conflict(running); // it has not registered yet
   if (membership && member) assertAllowed(checkRemoval(membership.status, member));
   const meta = await context.meta();
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);

@@ -5,20 +5,19 @@ import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { forgetNode as untrackNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
-import { NodeList, NodeSummary, Rebalancing, Result, SettingList } from '../api-schemas/v2/index.js';
+import { NodeList, NodeSummary, Rebalancing, SettingList } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { aboveAverage } from './client-balance.js';
 import { removeNode } from './node-removal.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError, requireItem } from './operation-error.js';
+import { conflict, notFound, requireItem } from './operation-error.js';
 import { listNodeSummaries } from './overview.js';
 import { pageOf } from './paging.js';
 
 const OfNode = z.strictObject({ nodeId });
 
 export const listNodes = defineOperation({
-  name: 'listNodes',
   summary: 'Lists the nodes of the cluster',
   method: 'GET',
   path: '/nodes',
@@ -33,7 +32,6 @@ export const listNodes = defineOperation({
 });
 
 const getNode = defineOperation({
-  name: 'getNode',
   summary: 'Returns one node',
   method: 'GET',
   path: '/nodes/{nodeId}',
@@ -51,14 +49,12 @@ const getNode = defineOperation({
 });
 
 export const drainNode = defineOperation({
-  name: 'drainNode',
   summary: 'Moves the clients of a node to its peers, and refuses new connections',
   method: 'POST',
   path: '/nodes/{nodeId}/drain',
   role: 'operate',
   needs: 'cluster',
   input: OfNode,
-  output: Result,
   run: async ({ nodeId: node }, context) => {
     await sendOrder(node, { kind: 'drain' }, context);
     return { message: `Node ${node} is draining.` };
@@ -67,14 +63,12 @@ export const drainNode = defineOperation({
 });
 
 export const resumeNode = defineOperation({
-  name: 'resumeNode',
   summary: 'Lets a drained node accept clients again',
   method: 'POST',
   path: '/nodes/{nodeId}/resume',
   role: 'operate',
   needs: 'cluster',
   input: OfNode,
-  output: Result,
   run: async ({ nodeId: node }, context) => {
     await sendOrder(node, { kind: 'serve' }, context);
     return { message: `Node ${node} accepts clients.` };
@@ -83,13 +77,11 @@ export const resumeNode = defineOperation({
 });
 
 export const rebalanceClients = defineOperation({
-  name: 'rebalanceClients',
   summary: 'Disconnects clients from the nodes that have more than the average; the clients choose where to reconnect',
   method: 'POST',
   path: '/nodes/rebalance',
   role: 'operate',
   needs: 'cluster',
-  input: z.strictObject({}),
   output: Rebalancing,
   run: async (_, context) => {
     const excess = aboveAverage((await context.cluster.query('broker', {})).answers);
@@ -107,37 +99,33 @@ const describe = (nodes: Rebalancing['nodes']): string =>
 async function sendOrder(node: number, order: BrokerOrder, { cluster }: Context<'cluster'>): Promise<void> {
   await cluster.change(node, order).catch((error: unknown) => {
     if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
-    if (error.message.endsWith('not found')) throw new OperationError('NOT_FOUND', `Node ${node} not found.`);
-    throw new OperationError('CONFLICT', `Node ${node}: ${error.message}.`);
+    if (error.message.endsWith('not found')) throw notFound(`Node ${node} not found.`);
+    throw conflict(`Node ${node}: ${error.message}.`);
   });
 }
 
 export const forgetNode = defineOperation({
-  name: 'forgetNode',
   summary: 'Stops reporting an unreachable node; it is listed again if it restarts',
   method: 'POST',
   path: '/nodes/{nodeId}/forget',
   role: 'operate',
   needs: 'metadata',
   input: OfNode,
-  output: Result,
   run: async ({ nodeId: node }, context) => {
     await assertOffline(node, context, `Node ${node} is running: it is removed from the list when it shuts down.`);
     if (!(await untrackNode(await context.meta(), node)))
-      throw new OperationError('NOT_FOUND', `Node ${node} is not listed as unreachable; see \`brokers list\`.`);
+      throw notFound(`Node ${node} is not listed as unreachable; see \`brokers list\`.`);
     return { message: `Node ${node} is no longer on the list.` };
   },
   audit: (input) => `forgot the unreachable node ${input.nodeId}`,
 });
 
 export const listSettings = defineOperation({
-  name: 'listSettings',
   summary: 'Lists the settings of the responding node',
   method: 'GET',
   path: '/configs',
   role: 'admin',
   needs: 'node',
-  input: z.strictObject({}),
   output: SettingList,
   run: async (_, { node: { config, loaded } }) => ({
     respondingNodeId: config.node_id,
@@ -145,7 +133,7 @@ export const listSettings = defineOperation({
   }),
 });
 
-export const nodeOperations = [
+export const nodeOperations = {
   listNodes,
   getNode,
   drainNode,
@@ -154,4 +142,4 @@ export const nodeOperations = [
   forgetNode,
   removeNode,
   listSettings,
-];
+};

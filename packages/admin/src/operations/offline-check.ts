@@ -5,7 +5,7 @@ import { listNodes } from '@robustmq/node-runtime';
 import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import type { Services } from './operation.js';
-import { OperationError } from './operation-error.js';
+import { conflict, OperationError } from './operation-error.js';
 
 /** `ifRunning` is the error message for a node that responds. Errors: CONFLICT, NODE_STILL_REGISTERED; MetaError. */
 export async function assertOffline(node: number, services: Services<'metadata'>, ifRunning: string): Promise<void> {
@@ -14,8 +14,7 @@ export async function assertOffline(node: number, services: Services<'metadata'>
   const isInJournal = (await listJournalNodes(meta)).some((one) => one.node === node && one.standing === 'live');
   if (registered === undefined && !isInJournal) return;
   const address = registered?.addresses['grpc'];
-  if (address !== undefined && (await responds(address, node, services)))
-    throw new OperationError('CONFLICT', ifRunning);
+  if (address !== undefined && (await responds(address, node, services))) throw conflict(ifRunning);
   throw new OperationError('NODE_STILL_REGISTERED', `Node ${node} does not respond, but is still registered.`, {
     hint: 'If it is down, its registration expires within about 10 seconds. If it is running, stop it first.',
     retryAfterSeconds: 2,

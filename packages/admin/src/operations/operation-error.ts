@@ -7,7 +7,7 @@ import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } fro
 
 interface Details {
   /** One sentence of advice. */
-  readonly hint?: string;
+  readonly hint?: string | undefined;
   readonly fields?: ProblemDetails['errors'];
   /** Seconds after which another attempt may succeed. */
   readonly retryAfterSeconds?: number;
@@ -26,12 +26,8 @@ export class OperationError extends Error {
 
   /** Returns the error with `program` in place of robust-server in its hint. */
   withProgramName(program: string): OperationError {
-    const { hint } = this.details;
-    if (hint === undefined) return this;
-    return new OperationError(this.code, this.message, {
-      ...this.details,
-      hint: hint.replace(/: robust-server (?=[a-z]+)/, `: ${program} `),
-    });
+    const hint = this.details.hint?.replace(/: robust-server (?=[a-z]+)/, `: ${program} `);
+    return new OperationError(this.code, this.message, { ...this.details, hint });
   }
 
   get status(): number {
@@ -57,7 +53,11 @@ export const asInvalidField =
   };
 
 export const unavailable = (detail: string, hint?: string): OperationError =>
-  new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, ...(hint === undefined ? {} : { hint }) });
+  new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, hint });
+
+export const notFound = (detail: string, hint?: string) => new OperationError('NOT_FOUND', detail, { hint });
+
+export const conflict = (detail: string, hint?: string) => new OperationError('CONFLICT', detail, { hint });
 
 /** Returns an item that was looked up by its id. Errors: NOT_FOUND; UNAVAILABLE if an unreachable node may have it. */
 export function requireItem<Item>(
@@ -66,7 +66,7 @@ export function requireItem<Item>(
   unreachableNodes: readonly UnreachableNode[] = [],
 ): Item {
   if (item !== undefined) return item;
-  if (unreachableNodes.length === 0) throw new OperationError('NOT_FOUND', `There is no ${shortText(description)}.`);
+  if (unreachableNodes.length === 0) throw notFound(`There is no ${shortText(description)}.`);
   const nodes = unreachableNodes.map(({ nodeId }) => `node ${nodeId}`).join(', ');
   throw unavailable(`No responding node has the ${shortText(description)}; no response from ${nodes}.`);
 }

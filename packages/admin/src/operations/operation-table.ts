@@ -1,4 +1,4 @@
-// All operations. Each is a route of /api/v2, and needs a sample in test/operation-samples.ts.
+// All operations, by their id in OpenAPI. Each is a route of /api/v2, and needs a sample in test/operation-samples.ts.
 
 import { accessRuleOperations } from './access-rules.js';
 import { listAuditEntries } from './audit-entries.js';
@@ -29,7 +29,7 @@ import { traceOperations } from './traces.js';
 import { userOperations } from './users.js';
 import { watchedTopicOperations } from './watched-topics.js';
 
-export const OPERATIONS: readonly Operation[] = [
+export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...overviewOperations,
   ...clientOperations,
   rewindSession,
@@ -57,4 +57,4 @@ export const OPERATIONS: readonly Operation[] = [
   ...journalOperations,
   ...backupOperations,
   ...tokenOperations,
-];
+};

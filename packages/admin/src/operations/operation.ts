@@ -7,7 +7,7 @@ import type { Config } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
-import { type Method, Preview, type Role } from '../api-schemas/v2/index.js';
+import { type Method, Preview, Result, type Role } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { AuditKind } from './audit-log.js';
 
@@ -67,8 +67,6 @@ export interface Operation<
   Output extends z.ZodType<object> = z.ZodType<object>,
   PreviewOutput extends z.ZodType<Preview> = z.ZodType<Preview>,
 > {
-  /** Unique, such as `listClients`. It is the operation id in OpenAPI. */
-  readonly name: string;
   readonly summary: string;
   readonly method: Method;
   /** The path under /api/v2. A segment such as `{clientId}` is a field of the input. */
@@ -84,24 +82,29 @@ export interface Operation<
   readonly previewOutput: PreviewOutput;
   run(input: z.output<Input>, context: Context<Level>): Promise<z.output<NoInfer<Output>>>;
   /**
-   * Required for every change. Returns the audit entry, a sentence without a subject, or undefined if nothing changed
-   * or `run` has written the entry.
+   * Returns the audit entry, a sentence without a subject, or undefined if nothing changed. Required for every change,
+   * unless `run` writes the entry.
    */
   audit?(input: z.output<Input>, output: z.output<Output>): string | undefined;
   /** Required if the operation can destroy data. It changes nothing, and fails where `run` would refuse. */
   preview?(input: z.output<Input>, context: Context<Level>): Promise<Omit<z.output<NoInfer<PreviewOutput>>, 'dryRun'>>;
 }
 
+export const NO_INPUT = z.strictObject({});
+
+/** By default, an operation takes no fields and returns a Result. */
 export function defineOperation<
   Level extends Needs,
-  Input extends z.ZodType,
-  Output extends z.ZodType<object>,
+  Input extends z.ZodType = typeof NO_INPUT,
+  Output extends z.ZodType<object> = typeof Result,
   PreviewOutput extends z.ZodType<Preview> = typeof Preview,
 >(
-  definition: Omit<Operation<Level, Input, Output, PreviewOutput>, 'previewOutput'> & {
+  definition: Omit<Operation<Level, Input, Output, PreviewOutput>, 'input' | 'output' | 'previewOutput'> & {
+    readonly input?: Input;
+    readonly output?: Output;
     readonly previewOutput?: PreviewOutput;
   },
-): Operation<Level, Input, Output, PreviewOutput> {
-  const fallback: z.ZodType<Preview> = Preview;
-  return { previewOutput: fallback as PreviewOutput, ...definition }; // the default of the type parameter
+) {
+  const operation: object = { input: NO_INPUT, output: Result, previewOutput: Preview, ...definition };
+  return operation as Operation<Level, Input, Output, PreviewOutput>; // the defaults of the type parameters
 }

@@ -35,19 +35,16 @@ import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
 
 export const getOverview = defineOperation({
-  name: 'getOverview',
   summary: 'Returns the alarms, metrics and nodes of the cluster',
   method: 'GET',
   path: '/overview',
   role: 'view',
   needs: 'node',
-  input: z.strictObject({}),
   output: Overview,
   run: (_, context) => currentOverview(context),
 });
 
 const listAlarms = defineOperation({
-  name: 'listAlarms',
   summary: 'Lists the active alarms, critical ones first',
   method: 'GET',
   path: '/alarms',
@@ -62,13 +59,11 @@ const listAlarms = defineOperation({
 });
 
 const getMetrics = defineOperation({
-  name: 'getMetrics',
   summary: 'Returns the number of clients and the message rates of the cluster',
   method: 'GET',
   path: '/metrics',
   role: 'view',
   needs: 'node',
-  input: z.strictObject({}),
   output: CurrentMetrics,
   run: async (_, context) => {
     const { metrics, unreachableNodes } = await currentOverview(context);
@@ -77,13 +72,11 @@ const getMetrics = defineOperation({
 });
 
 const getStats = defineOperation({
-  name: 'getStats',
   summary: 'Counts the clients, sessions, retained messages and nodes of the cluster',
   method: 'GET',
   path: '/stats',
   role: 'view',
   needs: 'node',
-  input: z.strictObject({}),
   output: Stats,
   run: async (_, context) => {
     const { metrics, offlineSessions, nodes, unreachableNodes } = await currentOverview(context);
@@ -100,13 +93,11 @@ const getStats = defineOperation({
 });
 
 const listListeners = defineOperation({
-  name: 'listListeners',
   summary: 'Lists the MQTT listeners of the responding node',
   method: 'GET',
   path: '/listeners',
   role: 'view',
   needs: 'node',
-  input: z.strictObject({}),
   output: ListenerList,
   run: async (_, { node }) => ({ respondingNodeId: node.config.node_id, items: mqttListeners(node) }),
 });
@@ -125,7 +116,6 @@ const UNKNOWN: Metrics = {
 };
 
 export const getMetricsHistory = defineOperation({
-  name: 'getMetricsHistory',
   summary: 'Returns past metrics of the cluster',
   method: 'GET',
   path: '/metrics/history',
@@ -162,7 +152,7 @@ export const getMetricsHistory = defineOperation({
   },
 });
 
-export const overviewOperations = [getOverview, listAlarms, getStats, listListeners, getMetrics, getMetricsHistory];
+export const overviewOperations = { getOverview, listAlarms, getStats, listListeners, getMetrics, getMetricsHistory };
 
 type NodeResponse = QueryResult<'node'> & { readonly node: number };
 

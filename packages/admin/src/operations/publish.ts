@@ -30,7 +30,6 @@ type PublishRequest = z.output<typeof PublishRequest>;
 const bytesOf = ({ payload, payloadEncoding }: PublishRequest): Buffer => Buffer.from(payload, payloadEncoding);
 
 export const publish = defineOperation({
-  name: 'publish',
   summary: 'Publishes a message and reports its deliveries',
   method: 'POST',
   path: '/publish',

@@ -6,7 +6,7 @@ import { PAGE, topicFilter, topicName, toTimestamp } from '../api-schemas/v2/com
 import { DeletedMessages, RetainedMessage, RetainedMessageList } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
-import { OperationError } from './operation-error.js';
+import { notFound, OperationError } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 import { toPayload } from './payloads.js';
 
@@ -23,7 +23,6 @@ const toRetainedMessage = (message: Stored, bytesMax?: number): RetainedMessage 
 });
 
 export const listRetainedMessages = defineOperation({
-  name: 'listRetainedMessages',
   summary: 'Lists retained messages',
   method: 'GET',
   path: '/retained-messages',
@@ -41,7 +40,6 @@ export const listRetainedMessages = defineOperation({
 });
 
 const getRetainedMessage = defineOperation({
-  name: 'getRetainedMessage',
   summary: 'Returns the retained message of a topic',
   method: 'GET',
   path: '/retained-messages/{topic}',
@@ -53,7 +51,6 @@ const getRetainedMessage = defineOperation({
 });
 
 const deleteRetainedMessage = defineOperation({
-  name: 'deleteRetainedMessage',
   summary: 'Deletes the retained message of a topic',
   method: 'DELETE',
   path: '/retained-messages/{topic}',
@@ -84,7 +81,6 @@ const DeleteRequest = z.strictObject({
 });
 
 export const deleteRetainedMessages = defineOperation({
-  name: 'deleteRetainedMessages',
   summary: 'Deletes the retained messages that match a topic filter',
   method: 'DELETE',
   path: '/retained-messages',
@@ -112,7 +108,7 @@ export const deleteRetainedMessages = defineOperation({
 /** Errors: NOT_FOUND. */
 async function findRetained(topic: string, { broker }: Context<'node'>): Promise<Stored> {
   const [message] = (await broker().insight.retained.list({ filter: topic, limit: 1 })).messages;
-  if (message === undefined) throw new OperationError('NOT_FOUND', `${topic} has no retained message.`);
+  if (message === undefined) throw notFound(`${topic} has no retained message.`);
   return message;
 }
 
@@ -130,9 +126,9 @@ async function countMatches(
   });
 }
 
-export const retainedMessageOperations = [
+export const retainedMessageOperations = {
   listRetainedMessages,
   getRetainedMessage,
   deleteRetainedMessage,
   deleteRetainedMessages,
-];
+};

@@ -32,7 +32,6 @@ const RewindRequest = z.strictObject({
 });
 
 export const rewindSession = defineOperation({
-  name: 'rewindSession',
   summary: 'Delivers past messages to a client again',
   method: 'POST',
   path: '/sessions/{clientId}/rewind',
@@ -52,7 +51,6 @@ export const rewindSession = defineOperation({
     await context.audit(`requested a rewind of the client ${request.id} from ${request.from}${scope}`);
     return await rewindAtOwner({ ...request, dryRun: false }, context);
   },
-  audit: () => undefined,
 });
 
 const dryRunOf = (input: z.output<typeof RewindRequest>, { clock }: Context<'cluster'>): Input<'rewind client'> => ({

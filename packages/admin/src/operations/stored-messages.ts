@@ -23,7 +23,7 @@ import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
-import { invalidField, OperationError, unavailable } from './operation-error.js';
+import { invalidField, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor, pageOf } from './paging.js';
 import { toMessage } from './topics.js';
 
@@ -54,7 +54,6 @@ function numbersIn(cursor: string, pattern: RegExp): number[] {
 }
 
 const listQueuedMessages = defineOperation({
-  name: 'listQueuedMessages',
   summary: 'Lists the queued and in-flight messages of a session, without consuming them',
   method: 'GET',
   path: '/sessions/{clientId}/messages',
@@ -101,12 +100,9 @@ async function askOneBroker<Name extends 'streams' | 'stream messages'>(
 }
 
 const streamNotFound = (name: string) =>
-  new OperationError('NOT_FOUND', `There is no stream ${JSON.stringify(name)}.`, {
-    hint: 'Streams are configured in mqtt.topics.streams.',
-  });
+  notFound(`There is no stream ${JSON.stringify(name)}.`, 'Streams are configured in mqtt.topics.streams.');
 
 const listStreams = defineOperation({
-  name: 'listStreams',
   summary: 'Lists the streams with their size and retention, and the pending changes',
   method: 'GET',
   path: '/streams',
@@ -127,7 +123,6 @@ const listStreams = defineOperation({
 });
 
 const getStream = defineOperation({
-  name: 'getStream',
   summary: 'Returns a stream',
   method: 'GET',
   path: '/streams/{name}',
@@ -143,7 +138,6 @@ const getStream = defineOperation({
 });
 
 const listStreamMessages = defineOperation({
-  name: 'listStreamMessages',
   summary: 'Lists the messages of a stream, from an offset or a time',
   method: 'GET',
   path: '/streams/{name}/messages',
@@ -181,4 +175,4 @@ const listStreamMessages = defineOperation({
   },
 });
 
-export const storedMessageOperations = [listQueuedMessages, listStreams, getStream, listStreamMessages];
+export const storedMessageOperations = { listQueuedMessages, listStreams, getStream, listStreamMessages };

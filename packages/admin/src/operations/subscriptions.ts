@@ -9,7 +9,6 @@ import { decodeCursor, pageOf } from './paging.js';
 const keyOf = (subscription: Subscription): string => `${subscription.clientId}\0${subscription.topicFilter}`;
 
 const listSubscriptions = defineOperation({
-  name: 'listSubscriptions',
   summary: 'Lists the subscriptions of all clients',
   method: 'GET',
   path: '/subscriptions',
@@ -33,7 +32,6 @@ const listSubscriptions = defineOperation({
 });
 
 const listClientSubscriptions = defineOperation({
-  name: 'listClientSubscriptions',
   summary: 'Lists the subscriptions of a client',
   method: 'GET',
   path: '/clients/{clientId}/subscriptions',
@@ -54,4 +52,4 @@ const listClientSubscriptions = defineOperation({
   },
 });
 
-export const subscriptionOperations = [listSubscriptions, listClientSubscriptions];
+export const subscriptionOperations = { listSubscriptions, listClientSubscriptions };

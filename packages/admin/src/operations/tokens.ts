@@ -1,10 +1,10 @@
 import * as z from 'zod';
 import { HALF_CHARACTER, isWellFormed, timeInput, toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { ApiToken, ApiTokenList, CreatedApiToken, Result, Role } from '../api-schemas/v2/index.js';
+import { ApiToken, ApiTokenList, CreatedApiToken, Role } from '../api-schemas/v2/index.js';
 import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
 import { defineOperation } from './operation.js';
-import { invalidField, OperationError } from './operation-error.js';
+import { conflict, invalidField, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const name = z
@@ -27,7 +27,6 @@ const toApiToken = (token: Omit<StoredToken, 'hash'>, nowMs: number): ApiToken =
 });
 
 export const listTokens = defineOperation({
-  name: 'listTokens',
   summary: 'Lists API tokens, without their secrets',
   method: 'GET',
   path: '/api-tokens',
@@ -41,10 +40,9 @@ export const listTokens = defineOperation({
   },
 });
 
-const getToken = itemOperation(listTokens, { name: 'getToken', noun: 'API token', input: ById, output: ApiToken });
+const getToken = itemOperation(listTokens, { noun: 'API token', input: ById, output: ApiToken });
 
 export const createToken = defineOperation({
-  name: 'createToken',
   summary: 'Creates an API token, and returns its secret once',
   method: 'POST',
   path: '/api-tokens',
@@ -64,40 +62,35 @@ export const createToken = defineOperation({
     if (isExpired(token, createdMs)) throw invalidField('expiresAt', 'must be in the future');
     const created = await new ApiTokenStore(await meta()).create(token);
     if (created === 'exists')
-      throw new OperationError('CONFLICT', `The token ${input.name} already exists.`, {
-        hint: 'Choose another name, or revoke that token first.',
-      });
+      throw conflict(`The token ${input.name} already exists.`, 'Choose another name, or revoke that token first.');
     if (created === 'too many')
-      throw new OperationError('CONFLICT', `The cluster has reached its limit of ${TOKENS_MAX} tokens.`, {
-        hint: 'Revoke the tokens that are expired or unused.',
-      });
+      throw conflict(
+        `The cluster has reached its limit of ${TOKENS_MAX} tokens.`,
+        'Revoke the tokens that are expired or unused.',
+      );
     return { ...toApiToken(token, createdMs), token: created.secret };
   },
   audit: (_, token) =>
     `created the API token ${token.name} with the role ${token.role}${token.expiresAt ? `, until ${token.expiresAt}` : ''}`,
 });
 
-const notFound = (token: string) => new OperationError('NOT_FOUND', `There is no token ${token}.`);
-
 export const revokeToken = defineOperation({
-  name: 'revokeToken',
   summary: 'Revokes an API token',
   method: 'DELETE',
   path: '/api-tokens/{id}',
   role: 'admin',
   needs: 'metadata',
   input: ById,
-  output: Result,
   preview: async (input, context) => {
     await getToken.run(input, context);
     const message = `The token ${input.id} would be revoked, and programs that use it would lose their access.`;
     return { message, wouldDelete: { tokens: 1 } };
   },
   run: async (input, { meta }) => {
-    if (!(await new ApiTokenStore(await meta()).revoke(input.id))) throw notFound(input.id);
+    if (!(await new ApiTokenStore(await meta()).revoke(input.id))) throw notFound(`There is no token ${input.id}.`);
     return { message: `The token ${input.id} is revoked.` };
   },
   audit: (input) => `revoked the API token ${input.id}`,
 });
 
-export const tokenOperations = [listTokens, getToken, createToken, revokeToken];
+export const tokenOperations = { listTokens, getToken, createToken, revokeToken };

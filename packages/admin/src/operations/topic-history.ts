@@ -22,7 +22,6 @@ interface HistoryRequest {
 }
 
 export const getTopicHistory = defineOperation({
-  name: 'getTopicHistory',
   summary: 'Returns the history of a numeric value in a topic',
   method: 'GET',
   path: '/topics/{topic}/history',

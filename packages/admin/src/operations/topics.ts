@@ -27,7 +27,6 @@ const TopicPage = z.strictObject({
 });
 
 export const listTopics = defineOperation({
-  name: 'listTopics',
   summary:
     'Lists topics. Counting lasts from the first request, which lists only retained topics, until a minute after the last',
   method: 'GET',
@@ -40,7 +39,6 @@ export const listTopics = defineOperation({
 });
 
 export const listSubtopics = defineOperation({
-  name: 'listSubtopics',
   summary: 'Lists one level of the topic tree',
   method: 'GET',
   path: '/topic-tree',
@@ -52,7 +50,6 @@ export const listSubtopics = defineOperation({
 });
 
 export const getTopic = defineOperation({
-  name: 'getTopic',
   summary: 'Returns the last message and the retained message of a topic',
   method: 'GET',
   path: '/topics/{topic}',
@@ -64,7 +61,6 @@ export const getTopic = defineOperation({
 });
 
 export const listLiveMessages = defineOperation({
-  name: 'listLiveMessages',
   summary: 'Returns the messages published since the previous request. The first request starts listening',
   method: 'GET',
   path: '/live-messages',
@@ -86,7 +82,7 @@ export const listLiveMessages = defineOperation({
   },
 });
 
-export const topicOperations = [listTopics, listSubtopics, getTopic, listLiveMessages];
+export const topicOperations = { listTopics, listSubtopics, getTopic, listLiveMessages };
 
 async function queryTopics(
   selection: Pick<Input<'topics'>, 'open' | 'matching'>,

@@ -7,7 +7,7 @@ import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../ap
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import { describeMissing } from '../peer-queries/status-descriptions.js';
 import { Download, defineOperation } from './operation.js';
-import { OperationError, requireItem, unavailable } from './operation-error.js';
+import { conflict, notFound, OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodePositions, encodePositions, pageOf } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
 
@@ -33,7 +33,6 @@ export const renameOutcomes = (message: string, names: ReadonlyMap<string, strin
 const traceId = z.string().describe('The `id` of the trace.');
 
 export const listTraces = defineOperation({
-  name: 'listTraces',
   summary: 'Lists the running packet traces',
   method: 'GET',
   path: '/traces',
@@ -51,7 +50,6 @@ export const listTraces = defineOperation({
 });
 
 const getTrace = defineOperation({
-  name: 'getTrace',
   summary: 'Returns a running packet trace',
   method: 'GET',
   path: '/traces/{traceId}',
@@ -69,7 +67,6 @@ const getTrace = defineOperation({
 });
 
 export const startTrace = defineOperation({
-  name: 'startTrace',
   summary: 'Starts a packet trace, possibly before its client connects',
   method: 'POST',
   path: '/traces',
@@ -95,7 +92,7 @@ export const startTrace = defineOperation({
   output: Trace,
   run: async ({ name, type, value, durationSeconds, includePayloads }, { cluster, clock }) => {
     if (name !== undefined && (await exists(name, cluster)))
-      throw new OperationError('CONFLICT', `The trace ${name} exists.`, { hint: 'Delete it, or choose another name.' });
+      throw conflict(`The trace ${name} exists.`, 'Delete it, or choose another name.');
     const id = name ?? randomBytes(6).toString('hex');
     const forMs = durationSeconds * 1000;
     const { answers } = await cluster.query('begin trace', { id, of: type, value, payloads: includePayloads, forMs });
@@ -112,7 +109,6 @@ export const startTrace = defineOperation({
 });
 
 export const stopTrace = defineOperation({
-  name: 'stopTrace',
   summary: 'Stops a packet trace. Its entries remain readable',
   method: 'PUT',
   path: '/traces/{traceId}/stop',
@@ -122,7 +118,7 @@ export const stopTrace = defineOperation({
   output: Result.extend({ trace: Trace }),
   run: async ({ traceId: id }, { cluster }) => {
     const trace = (await runningTraces(cluster)).traces.find((one) => one.id === id);
-    if (trace === undefined) throw new OperationError('NOT_FOUND', `The trace ${JSON.stringify(id)} is not running.`);
+    if (trace === undefined) throw notFound(`The trace ${JSON.stringify(id)} is not running.`);
     await cluster.query('end trace', { id });
     return { message: 'The trace is stopped.', trace };
   },
@@ -130,14 +126,12 @@ export const stopTrace = defineOperation({
 });
 
 const deleteTrace = defineOperation({
-  name: 'deleteTrace',
   summary: 'Stops a packet trace, and deletes its entries',
   method: 'DELETE',
   path: '/traces/{traceId}',
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ traceId }),
-  output: Result,
   preview: async ({ traceId: id }, { cluster }) => {
     await requireTrace(id, cluster);
     return { message: `The trace ${id} would be deleted, with its entries.`, wouldDelete: { traces: 1 } };
@@ -151,7 +145,6 @@ const deleteTrace = defineOperation({
 });
 
 export const listTraceEntries = defineOperation({
-  name: 'listTraceEntries',
   summary: 'Lists the packets of a trace',
   method: 'GET',
   path: '/traces/{traceId}/log',
@@ -195,7 +188,6 @@ export const listTraceEntries = defineOperation({
 const DOWNLOAD_PAGES_MAX = 200;
 
 const downloadTrace = defineOperation({
-  name: 'downloadTrace',
   summary: 'Downloads the entries of a trace as JSON Lines',
   method: 'GET',
   path: '/traces/{traceId}/download',
@@ -219,7 +211,7 @@ const downloadTrace = defineOperation({
   },
 });
 
-export const traceOperations = [
+export const traceOperations = {
   listTraces,
   getTrace,
   startTrace,
@@ -227,7 +219,7 @@ export const traceOperations = [
   deleteTrace,
   listTraceEntries,
   downloadTrace,
-];
+};
 
 /** A stopped trace exists for as long as a node has its entries. */
 async function exists(id: string, cluster: ClusterQueries): Promise<boolean> {

@@ -1,22 +1,15 @@
 import { AccessStore, type User as StoredUser } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { DeletedUser, Result, Role, User, UserList } from '../api-schemas/v2/index.js';
+import { DeletedUser, type Result, Role, User, UserList } from '../api-schemas/v2/index.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
-import { asInvalidField, OperationError } from './operation-error.js';
+import { asInvalidField, conflict, notFound, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
 import { configuredUserWarning, firstUserWarning, nameWarning, presentWarnings } from './user-name-warnings.js';
 
 const username = z.string().describe('The name of the user.');
 const password = z.string().max(65_535);
-const SETTINGS = {
-  role: z
-    .enum([...Role.options, 'none'])
-    .optional()
-    .describe('If omitted, the role is unchanged.'),
-  scram: z.boolean().default(true).describe('False stores only the scrypt hash, which disables SCRAM-SHA-256.'),
-};
 
 const SCRAM_STATUS = { kept: 'enabled', none: 'disabled', 'not yet': 'enabledAfterNextLogin' } as const;
 const toUser = ({ name, role, scram }: StoredUser): User => ({
@@ -31,7 +24,6 @@ const findUser = async (name: string, context: Context<'metadata'>) =>
   (await (await storeOf(context)).users()).find((user) => user.name === name);
 
 export const listUsers = defineOperation({
-  name: 'listUsers',
   summary: 'Lists users',
   method: 'GET',
   path: '/users',
@@ -43,23 +35,20 @@ export const listUsers = defineOperation({
     pageOf((await (await storeOf(context)).users()).map(toUser), page, (user) => user.username),
 });
 
-const getUser = itemOperation(listUsers, {
-  name: 'getUser',
-  noun: 'user',
-  input: z.strictObject({ username }),
-  output: User,
-});
+const getUser = itemOperation(listUsers, { noun: 'user', input: z.strictObject({ username }), output: User });
 
 const UserSettings = z.strictObject({
   username,
   password: password.optional().describe('Required for a new user. If omitted, the password is unchanged.'),
-  role: SETTINGS.role,
-  scram: SETTINGS.scram,
+  role: z
+    .enum([...Role.options, 'none'])
+    .optional()
+    .describe('If omitted, the role is unchanged.'),
+  scram: z.boolean().default(true).describe('False stores only the scrypt hash, which disables SCRAM-SHA-256.'),
 });
 type UserSettings = z.output<typeof UserSettings>;
 
 const createUser = defineOperation({
-  name: 'createUser',
   summary: 'Adds a user',
   method: 'POST',
   path: '/users',
@@ -67,23 +56,20 @@ const createUser = defineOperation({
   role: 'admin',
   needs: 'metadata',
   input: UserSettings.extend({ password }),
-  output: Result,
   run: async (input, context) => {
     if ((await findUser(input.username, context)) === undefined) return saveUser(input, context);
-    throw new OperationError('CONFLICT', `User ${input.username} exists.`, { hint: 'To change it, use PUT.' });
+    throw conflict(`User ${input.username} exists.`, 'To change it, use PUT.');
   },
   audit: describeChange,
 });
 
 export const setUser = defineOperation({
-  name: 'setUser',
   summary: 'Adds a user, or changes its password or role',
   method: 'PUT',
   path: '/users/{username}',
   role: 'admin',
   needs: 'metadata',
   input: UserSettings,
-  output: Result,
   run: saveUser,
   audit: describeChange,
 });
@@ -94,7 +80,7 @@ async function saveUser(settings: UserSettings, context: Context<'metadata'>): P
   const store = await storeOf(context);
   if (password === undefined) {
     if (role === undefined) throw new OperationError('INVALID_REQUEST', 'Specify a password or a role.');
-    if (!(await store.setRole(name, role))) throwNoUser(name);
+    if (!(await store.setRole(name, role))) throw noUser(name);
     return { message: role === 'none' ? `${name} no longer has a role.` : `${name} has the role ${role}.` };
   }
   const firstUser = await firstUserWarning(mqtt, store);
@@ -113,7 +99,6 @@ function describeChange({ username: name, password, role }: UserSettings): strin
 }
 
 export const deleteUser = defineOperation({
-  name: 'deleteUser',
   summary: 'Removes a user and closes its connections',
   method: 'DELETE',
   path: '/users/{username}',
@@ -122,7 +107,7 @@ export const deleteUser = defineOperation({
   input: z.strictObject({ username, keepConnections: z.boolean().default(false) }),
   output: DeletedUser,
   preview: async ({ username: name, keepConnections }, context) => {
-    if ((await findUser(name, context)) === undefined) throwNoUser(name);
+    if ((await findUser(name, context)) === undefined) throw noUser(name);
     const warnings = presentWarnings([await configuredUserWarning(context.config().mqtt.auth, name)]);
     const closed = keepConnections || warnings ? '' : ', and its connections would be closed';
     return {
@@ -136,7 +121,7 @@ export const deleteUser = defineOperation({
       connections: keepConnections ? 'keep' : 'close',
     });
     const warning = await configuredUserWarning(context.config().mqtt.auth, name);
-    if (outcome === 'unknown') throwNoUser(name, warning);
+    if (outcome === 'unknown') throw noUser(name, warning);
     if (warning !== undefined)
       return { message: `${name} is removed from the metadata.`, connectionsClosed: false, warnings: [warning] };
     const message = `User ${name} removed. Its connections ${keepConnections ? 'stay open' : 'are closed on all nodes'}.`;
@@ -145,8 +130,6 @@ export const deleteUser = defineOperation({
   audit: ({ username: name }) => `removed the user ${name}`,
 });
 
-function throwNoUser(name: string, hint?: string): never {
-  throw new OperationError('NOT_FOUND', `User ${name} not found.`, hint === undefined ? {} : { hint });
-}
+const noUser = (name: string, hint?: string) => notFound(`User ${name} not found.`, hint);
 
-export const userOperations = [listUsers, createUser, getUser, setUser, deleteUser];
+export const userOperations = { listUsers, createUser, getUser, setUser, deleteUser };

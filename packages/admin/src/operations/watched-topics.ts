@@ -3,20 +3,19 @@
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
 import { PAGE, topicFilter, topicName, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
-import { Result, SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
+import { SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
-import { OperationError, requireItem, unavailable } from './operation-error.js';
+import { notFound, OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, pageOf } from './paging.js';
 
 const AFTERWARDS =
   'A topic with a configured limit is watched again from its next message, and any other once it is resumed.';
 
 export const listSilentTopics = defineOperation({
-  name: 'listSilentTopics',
   summary: 'Lists silent topics, grouped by client',
   method: 'GET',
   path: '/silent-topics',
@@ -63,7 +62,6 @@ async function findWatched(cluster: ClusterQueries, query: Input<'watched topics
 }
 
 const listWatchedTopics = defineOperation({
-  name: 'listWatchedTopics',
   summary: 'Lists the topics that are watched for silence, with their limits',
   method: 'GET',
   path: '/watched-topics',
@@ -86,7 +84,6 @@ const listWatchedTopics = defineOperation({
 });
 
 const getWatchedTopic = defineOperation({
-  name: 'getWatchedTopic',
   summary: 'Returns a topic that is watched for silence',
   method: 'GET',
   path: '/watched-topics/{topic}',
@@ -103,17 +100,15 @@ const getWatchedTopic = defineOperation({
 const TopicSelection = z.strictObject({ topicFilter: topicFilter.describe('A topic, or a filter with + or #.') });
 
 const noMatch = (kind: string, filter: string) =>
-  new OperationError('NOT_FOUND', `No ${kind} topic matches ${JSON.stringify(shortText(filter))}.`);
+  notFound(`No ${kind} topic matches ${JSON.stringify(shortText(filter))}.`);
 
 export const forgetWatchedTopics = defineOperation({
-  name: 'forgetWatchedTopics',
   summary: 'Forgets topics: clears their alarms, and deletes what was learned about them',
   method: 'DELETE',
   path: '/watched-topics',
   role: 'operate',
   needs: 'cluster',
   input: TopicSelection,
-  output: Result,
   preview: async (input, { cluster }) => {
     const [all, forgotten] = await Promise.all([
       findWatched(cluster, { ...input, limit: 1 }),
@@ -141,14 +136,12 @@ export const forgetWatchedTopics = defineOperation({
 });
 
 export const resumeWatchedTopics = defineOperation({
-  name: 'resumeWatchedTopics',
   summary: 'Watches forgotten topics again',
   method: 'POST',
   path: '/watched-topics/resume',
   role: 'operate',
   needs: 'cluster',
   input: TopicSelection,
-  output: Result,
   run: async ({ topicFilter: filter }, { cluster }) => {
     const { answers, missing } = await cluster.query('resume topics', { filter });
     const count = answers.reduce((sum, { resumed }) => sum + resumed, 0);
@@ -162,10 +155,10 @@ export const resumeWatchedTopics = defineOperation({
   audit: ({ topicFilter: filter }) => `resumed watching the topics of ${filter}`,
 });
 
-export const watchedTopicOperations = [
+export const watchedTopicOperations = {
   listSilentTopics,
   listWatchedTopics,
   getWatchedTopic,
   forgetWatchedTopics,
   resumeWatchedTopics,
-];
+};
