@@ -25,6 +25,7 @@ export const reloadConfiguration = defineOperation({
     if (failures.length > 0) throw new OperationError('INVALID_CONFIG', message);
     return { message, applied: [...applied], pending: [...pending], restartRequired: [...waiting] };
   },
+  audit: () => undefined,
 });
 
 export const stopNode = defineOperation({
@@ -55,6 +56,7 @@ export const stopNode = defineOperation({
     if (!context.node.context.stopSignal.aborted) process.kill(process.pid, 'SIGTERM');
     return { message: `Node ${here} is stopping.`, nodeId: here, deadlineSeconds: config.shutdown.deadline_ms / 1000 };
   },
+  audit: () => undefined,
 });
 
 /** Holds the lock until this process ends. Errors: CONFLICT; MetaError. */

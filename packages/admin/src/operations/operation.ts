@@ -82,8 +82,8 @@ export interface Operation<
   readonly previewOutput: PreviewOutput;
   run(input: z.output<Input>, context: Context<Level>): Promise<z.output<NoInfer<Output>>>;
   /**
-   * Returns the audit entry, a sentence without a subject, or undefined if nothing changed. Required for every change,
-   * unless `run` writes the entry.
+   * Required for every change. Returns the audit entry, a sentence without a subject, or undefined if nothing changed
+   * or `run` has written the entry.
    */
   audit?(input: z.output<Input>, output: z.output<Output>): string | undefined;
   /** Required if the operation can destroy data. It changes nothing, and fails where `run` would refuse. */

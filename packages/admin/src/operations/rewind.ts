@@ -51,6 +51,7 @@ export const rewindSession = defineOperation({
     await context.audit(`requested a rewind of the client ${request.id} from ${request.from}${scope}`);
     return await rewindAtOwner({ ...request, dryRun: false }, context);
   },
+  audit: () => undefined,
 });
 
 const dryRunOf = (input: z.output<typeof RewindRequest>, { clock }: Context<'cluster'>): Input<'rewind client'> => ({
