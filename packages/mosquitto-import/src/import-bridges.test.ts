@@ -5,7 +5,7 @@ import { expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
 import { importBridges } from './import-bridges.js';
 
-it('prints valid settings from all files of a mosquitto.conf', async () => {
+it('returns valid settings from all files of a mosquitto.conf', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'robustmq-import-'));
   try {
     const included = join(directory, 'conf.d');
@@ -22,12 +22,9 @@ topic sensors/# out 2 "" plant7/
 topic commands/# in 1 "" plant7/
 `;
     await writeFile(join(included, 'cloud.conf'), bridge);
-    const printed: string[] = [];
-    const remarks: string[] = [];
-    const terminal = { print: (line: string) => printed.push(line), remark: (line: string) => remarks.push(line) };
-    await importBridges(join(directory, 'mosquitto.conf'), terminal);
+    const { settings, note } = await importBridges(join(directory, 'mosquitto.conf'));
     const file = join(directory, 'robust-server.toml');
-    await writeFile(file, printed.join('\n'));
+    await writeFile(file, settings);
     const { config } = loadConfig({ file });
     expect(config.bridges).toMatchObject({
       cloud: {
@@ -40,8 +37,8 @@ topic commands/# in 1 "" plant7/
         in: [`plant7/commands/# -> commands/\${1}`],
       },
     });
-    expect(printed.join('\n')).not.toContain('secret');
-    expect(remarks).toEqual(['2 lines need review: see the comments']);
+    expect(settings).not.toContain('secret');
+    expect(note).toBe('2 lines need review: see the comments');
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

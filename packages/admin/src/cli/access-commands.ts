@@ -6,23 +6,11 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import type { Ban } from '../api-schemas/v2/index.js';
 import { hasCode } from '../client/admin-client.js';
-import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import type { CommandContext } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { readPassword } from './password-input.js';
-
-export const ACCESS_GROUPS = {
-  users: 'manage the users of a running cluster',
-  acl: 'manage the access rules of a running cluster',
-  bans: 'manage the bans of a running cluster',
-};
-
-export const accessCommands = (open: Open): AdminCommand[] => [
-  ...userCommands(open),
-  ...ruleCommands(open),
-  tryRulesCommand(open),
-  ...banCommands(open),
-];
 
 const ALL = { limit: 1_000_000 };
 const ROLES = [...USER_ROLES, 'none'] as const;
@@ -36,66 +24,76 @@ const SCRAM = {
   },
 } as const;
 
-function userCommands(open: Open): AdminCommand[] {
-  const args = { name: { type: 'string', demandOption: true, describe: 'the user name' } } as const;
-  return [
-    serverCommand(open, {
-      typed: 'users add <name>',
-      about: 'add a user or change its password; prompts for the password, or reads it from standard input',
-      args,
-      flags: {
-        'without-scram': {
-          type: 'boolean',
-          describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
-        },
-        role: {
-          type: 'string',
-          choices: ROLES,
-          describe: "the user's dashboard role; unchanged if omitted",
-        },
-      },
-      examples: [
-        { typed: 'users add ann', does: 'prompt for the password twice' },
-        { typed: 'users add ann < password.txt', does: 'read the password from the first line of a file' },
-        { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
-      ],
-      run: async (given, { client, input, result, warn }) => {
-        const { setUser } = await import('../operations/users.js');
-        const { name: username, role, withoutScram } = given;
-        const user = { username, password: await readPassword(input), role, scram: !withoutScram };
-        const output = await client.call(setUser, user).catch(asInvalidSetting);
-        result(output, `user ${username} saved on all nodes`);
-        return warn(output);
-      },
-    }),
-    serverCommand(open, {
-      typed: 'users remove <name>',
-      about: 'remove a user and close its connections on all nodes',
-      args,
-      flags: {
-        ...PREVIEW_FLAGS,
-        'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
-      },
-      examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
-      run: async (given, context) => {
-        const { deleteUser } = await import('../operations/users.js');
-        const { name: username, keepConnections } = given;
-        return context.client.call(deleteUser, { username, keepConnections }).then(
-          (output) => {
-            const connections = output.connectionsClosed ? 'are closed on all nodes' : 'stay open';
-            context.result(output, `user ${username} removed; its connections ${connections}`);
-            return context.warn(output);
-          },
-          (error) => notFound(error, `user "${username}" not found`, context),
-        );
-      },
-    }),
-    listUsersCommand(open),
-  ];
-}
+const USER_ARG = { name: { type: 'string', demandOption: true, describe: 'the user name' } } as const;
 
-const listUsersCommand = (open: Open): AdminCommand =>
-  serverCommand(open, {
+const RULE_SET = {
+  type: 'string',
+  demandOption: true,
+  describe: 'the name of the rule set; sets are evaluated in name order',
+} as const;
+
+const BAN_ARGS = {
+  kind: { choices: BAN_KINDS, demandOption: true, describe: 'the kind of value to ban' },
+  value: {
+    type: 'string',
+    demandOption: true,
+    describe: 'a client id, a user name, or an address or network such as 10.0.0.0/8',
+  },
+} as const;
+
+export const accessCommands: readonly AdminCommand[] = [
+  serverCommand({
+    typed: 'users add <name>',
+    about: 'add a user or change its password; prompts for the password, or reads it from standard input',
+    args: USER_ARG,
+    flags: {
+      'without-scram': {
+        type: 'boolean',
+        describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
+      },
+      role: {
+        type: 'string',
+        choices: ROLES,
+        describe: "the user's dashboard role; unchanged if omitted",
+      },
+    },
+    examples: [
+      { typed: 'users add ann', does: 'prompt for the password twice' },
+      { typed: 'users add ann < password.txt', does: 'read the password from the first line of a file' },
+      { typed: 'users add ann --role operate', does: 'also allow ann to operate the broker from the dashboard' },
+    ],
+    run: async (given, { client, input, result, warn }) => {
+      const { setUser } = await import('../operations/users.js');
+      const { name: username, role, withoutScram } = given;
+      const user = { username, password: await readPassword(input), role, scram: !withoutScram };
+      const output = await client.call(setUser, user).catch(asInvalidSetting);
+      result(output, `user ${username} saved on all nodes`);
+      return warn(output);
+    },
+  }),
+  serverCommand({
+    typed: 'users remove <name>',
+    about: 'remove a user and close its connections on all nodes',
+    args: USER_ARG,
+    flags: {
+      ...PREVIEW_FLAGS,
+      'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
+    },
+    examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
+    run: async (given, context) => {
+      const { deleteUser } = await import('../operations/users.js');
+      const { name: username, keepConnections } = given;
+      return context.client.call(deleteUser, { username, keepConnections }).then(
+        (output) => {
+          const connections = output.connectionsClosed ? 'are closed on all nodes' : 'stay open';
+          context.result(output, `user ${username} removed; its connections ${connections}`);
+          return context.warn(output);
+        },
+        (error) => notFound(error, `user "${username}" not found`, context),
+      );
+    },
+  }),
+  serverCommand({
     typed: 'users list',
     about: 'list users',
     examples: [{ typed: 'users list', does: 'print one name per line' }],
@@ -110,63 +108,50 @@ const listUsersCommand = (open: Open): AdminCommand =>
       );
       if (items.length === 0) remark('no users; add one with `users add NAME`');
     },
-  });
-
-function ruleCommands(open: Open): AdminCommand[] {
-  const name = {
-    type: 'string',
-    demandOption: true,
-    describe: 'the name of the rule set; sets are evaluated in name order',
-  } as const;
-  return [
-    serverCommand(open, {
-      typed: 'acl set <name> <rules..>',
-      about: 'create or replace a rule set',
-      args: {
-        name,
-        rules: {
-          type: 'string',
-          array: true,
-          demandOption: true,
-          describe: 'each "allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER"',
-        },
+  }),
+  serverCommand({
+    typed: 'acl set <name> <rules..>',
+    about: 'create or replace a rule set',
+    args: {
+      name: RULE_SET,
+      rules: {
+        type: 'string',
+        array: true,
+        demandOption: true,
+        describe: 'each "allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER"',
       },
-      examples: [
-        { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
-        {
-          typed: "acl set 20-rest 'allow subscribe news/#' 'deny all #'",
-          does: 'allow all other clients to read only news/#',
-        },
-      ],
-      run: async (given, { client, result, warn }) => {
-        const { setRuleSet } = await import('../operations/access-rules.js');
-        const output = await client
-          .callConfirmed(setRuleSet, { name: given.name, rules: given.rules })
-          .catch(asInvalidSetting);
-        result(output, output.message.replace(/\.$/, ''));
-        return warn(output);
+    },
+    examples: [
+      { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
+      {
+        typed: "acl set 20-rest 'allow subscribe news/#' 'deny all #'",
+        does: 'allow all other clients to read only news/#',
       },
-    }),
-    serverCommand(open, {
-      typed: 'acl remove <name>',
-      about: 'remove a rule set',
-      args: { name },
-      flags: PREVIEW_FLAGS,
-      examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
-      run: async (given, context) => {
-        const { deleteRuleSet } = await import('../operations/access-rules.js');
-        return context.client.call(deleteRuleSet, { name: given.name }).then(
-          (output) => context.result(output, `rule set ${given.name} removed`) ?? context.warn(output),
-          (error) => notFound(error, `rule set "${given.name}" not found`, context),
-        );
-      },
-    }),
-    listRulesCommand(open),
-  ];
-}
-
-const listRulesCommand = (open: Open): AdminCommand =>
-  serverCommand(open, {
+    ],
+    run: async (given, { client, result, warn }) => {
+      const { setRuleSet } = await import('../operations/access-rules.js');
+      const output = await client
+        .callConfirmed(setRuleSet, { name: given.name, rules: given.rules })
+        .catch(asInvalidSetting);
+      result(output, output.message.replace(/\.$/, ''));
+      return warn(output);
+    },
+  }),
+  serverCommand({
+    typed: 'acl remove <name>',
+    about: 'remove a rule set',
+    args: { name: RULE_SET },
+    flags: PREVIEW_FLAGS,
+    examples: [{ typed: 'acl remove 10-ann', does: 'remove only this set' }],
+    run: async (given, context) => {
+      const { deleteRuleSet } = await import('../operations/access-rules.js');
+      return context.client.call(deleteRuleSet, { name: given.name }).then(
+        (output) => context.result(output, `rule set ${given.name} removed`) ?? context.warn(output),
+        (error) => notFound(error, `rule set "${given.name}" not found`, context),
+      );
+    },
+  }),
+  serverCommand({
     typed: 'acl list',
     about: 'list rules in evaluation order',
     examples: [{ typed: 'acl list', does: 'list all rules; the first match applies' }],
@@ -181,10 +166,8 @@ const listRulesCommand = (open: Open): AdminCommand =>
       );
       if (all.length === 0) remark('no rules in the metadata; see mqtt.acl.rules for rules in the configuration');
     },
-  });
-
-function tryRulesCommand(open: Open): AdminCommand {
-  return serverCommand(open, {
+  }),
+  serverCommand({
     typed: 'acl try <name> [rules..]',
     about: 'dry run: show which clients `acl set` would deny or allow; without rules, show the effect of `acl remove`',
     args: {
@@ -203,70 +186,57 @@ function tryRulesCommand(open: Open): AdminCommand {
       if (omittedChangeCount > 0) remark(`and ${omittedChangeCount} more`);
       return warn({ warnings: warnings?.slice(1), unreachableNodes });
     },
-  });
-}
-
-function banCommands(open: Open): AdminCommand[] {
-  const args = {
-    kind: { choices: BAN_KINDS, demandOption: true, describe: 'the kind of value to ban' },
-    value: {
-      type: 'string',
-      demandOption: true,
-      describe: 'a client id, a user name, or an address or network such as 10.0.0.0/8',
+  }),
+  serverCommand({
+    typed: 'bans add <kind> <value>',
+    about: 'add a ban and disconnect matching clients',
+    args: BAN_ARGS,
+    flags: {
+      for: { type: 'string', describe: 'the duration, such as 90s, 10m, 12h or 30d; permanent if omitted' },
+      reason: { type: 'string', describe: 'the reason, shown in the log and in the list' },
     },
-  } as const;
-  return [
-    serverCommand(open, {
-      typed: 'bans add <kind> <value>',
-      about: 'add a ban and disconnect matching clients',
-      args,
-      flags: {
-        for: { type: 'string', describe: 'the duration, such as 90s, 10m, 12h or 30d; permanent if omitted' },
-        reason: { type: 'string', describe: 'the reason, shown in the log and in the list' },
-      },
-      examples: [
-        { typed: 'bans add client press-4 --for 12h', does: 'ban a client id for 12 hours' },
-        { typed: 'bans add address 10.0.0.0/8 --reason scanner', does: 'ban a network permanently' },
-      ],
-      run: async (given, { client, result, warn }) => {
-        const { BAN_SECONDS_MAX, createBan } = await import('../operations/bans.js');
-        const { kind, value, reason } = given;
-        const durationSeconds = secondsOf(given.for, BAN_SECONDS_MAX);
-        const ban = await client.call(createBan, { kind, value, reason, durationSeconds }).catch(asInvalidSetting);
-        result(ban, `${describeBan(ban)}, on all nodes; matching clients are disconnected`);
-        return warn(ban);
-      },
-    }),
-    serverCommand(open, {
-      typed: 'bans remove <kind> <value>',
-      about: 'remove a ban',
-      args,
-      examples: [{ typed: 'bans remove client press-4', does: 'allow the client to connect again' }],
-      run: async (given, context) => {
-        const { deleteBan } = await import('../operations/bans.js');
-        const { kind, value } = given;
-        return context.client.call(deleteBan, { kind, value }).then(
-          (output) => context.result(output, `${kind} ${value} may connect again`),
-          (error) => notFound(error, `${kind} ${value} is not banned`, context),
-        );
-      },
-    }),
-    serverCommand(open, {
-      typed: 'bans list',
-      about: 'list bans',
-      examples: [{ typed: 'bans list', does: 'show each ban with its expiry and reason' }],
-      run: async (_, { client, result, remark }) => {
-        const { listBans } = await import('../operations/bans.js');
-        const { items } = await client.call(listBans, { includeExpired: true, limit: ALL.limit });
-        result(
-          items.map((ban) => ({ ...ban, untilMs: ban.expiresAt && Date.parse(ban.expiresAt) })),
-          items.map((ban) => formatBan(ban, systemClock.wallTime())),
-        );
-        if (items.length === 0) remark('no bans');
-      },
-    }),
-  ];
-}
+    examples: [
+      { typed: 'bans add client press-4 --for 12h', does: 'ban a client id for 12 hours' },
+      { typed: 'bans add address 10.0.0.0/8 --reason scanner', does: 'ban a network permanently' },
+    ],
+    run: async (given, { client, result, warn }) => {
+      const { BAN_SECONDS_MAX, createBan } = await import('../operations/bans.js');
+      const { kind, value, reason } = given;
+      const durationSeconds = secondsOf(given.for, BAN_SECONDS_MAX);
+      const ban = await client.call(createBan, { kind, value, reason, durationSeconds }).catch(asInvalidSetting);
+      result(ban, `${describeBan(ban)}, on all nodes; matching clients are disconnected`);
+      return warn(ban);
+    },
+  }),
+  serverCommand({
+    typed: 'bans remove <kind> <value>',
+    about: 'remove a ban',
+    args: BAN_ARGS,
+    examples: [{ typed: 'bans remove client press-4', does: 'allow the client to connect again' }],
+    run: async (given, context) => {
+      const { deleteBan } = await import('../operations/bans.js');
+      const { kind, value } = given;
+      return context.client.call(deleteBan, { kind, value }).then(
+        (output) => context.result(output, `${kind} ${value} may connect again`),
+        (error) => notFound(error, `${kind} ${value} is not banned`, context),
+      );
+    },
+  }),
+  serverCommand({
+    typed: 'bans list',
+    about: 'list bans',
+    examples: [{ typed: 'bans list', does: 'show each ban with its expiry and reason' }],
+    run: async (_, { client, result, remark }) => {
+      const { listBans } = await import('../operations/bans.js');
+      const { items } = await client.call(listBans, { includeExpired: true, limit: ALL.limit });
+      result(
+        items.map((ban) => ({ ...ban, untilMs: ban.expiresAt && Date.parse(ban.expiresAt) })),
+        items.map((ban) => formatBan(ban, systemClock.wallTime())),
+      );
+      if (items.length === 0) remark('no bans');
+    },
+  }),
+];
 
 /** `nowMs` is local time, which may differ from the nodes' clocks. */
 export function formatBan(ban: Ban, nowMs: number): string {

@@ -1,12 +1,12 @@
 // The `audit` and `reload` commands.
 
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { withV1Fields } from './json-output.js';
 
 const LISTED_MAX = 200;
 
-export const auditReloadCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const auditReloadCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'audit',
     about: `show the audit log: the last ${LISTED_MAX} changes made with the dashboard, the API or a command`,
     flags: {
@@ -27,7 +27,7 @@ export const auditReloadCommands = (open: Open): AdminCommand[] => [
       if (items.length === 0) remark('the audit log is empty');
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'reload',
     about: 'reload the configuration, and report which changes were applied and which require a restart',
     examples: [{ typed: 'reload', does: 'exits with 78 if a setting or a file that it names is invalid' }],

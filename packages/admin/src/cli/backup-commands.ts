@@ -1,11 +1,7 @@
 // Defines the backup commands. Their code is loaded on demand.
 
-import { command } from '../cli-parser/command-table-parser.js';
-import type { Creator } from './backup-handlers.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, localCommand, serverCommand } from './command-definition.js';
 import { CONFIG_FLAGS, JSON_FLAG, YES_FLAG } from './config-flags.js';
-
-export const BACKUP_GROUP = { backup: 'create, list and verify backups' };
 
 const FROM_FLAG = {
   from: {
@@ -14,52 +10,49 @@ const FROM_FLAG = {
   },
 } as const;
 
-export function backupCommands(creator: Creator, open: Open): AdminCommand[] {
-  return [
-    serverCommand(open, {
-      typed: 'backup create',
-      about: 'back up the messages, sessions, users and rules of a running cluster',
-      flags: {
-        ...YES_FLAG,
-        to: {
-          type: 'string',
-          describe: 'a directory or s3://BUCKET/PREFIX, whose backups share unchanged files; default: backup.location',
-        },
-        keep: {
-          type: 'number',
-          describe: 'delete all but this many backups of this cluster; default without --to: backup.keep',
-        },
+export const backupCommands: readonly AdminCommand[] = [
+  serverCommand({
+    typed: 'backup create',
+    about: 'back up the messages, sessions, users and rules of a running cluster',
+    flags: {
+      ...YES_FLAG,
+      to: {
+        type: 'string',
+        describe: 'a directory or s3://BUCKET/PREFIX, whose backups share unchanged files; default: backup.location',
       },
-      examples: [
-        { typed: 'backup create --to /backup', does: 'add a backup to the directory' },
-        { typed: 'backup create --to /backup --keep 7', does: 'and retain the newest seven' },
-        { typed: 'backup create --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
-        { typed: 'backup create --url https://node1:8080', does: 'let that node write to its backup.location' },
-      ],
-      run: async (flags, context) => (await import('./backup-handlers.js')).createBackup(creator, flags, context),
-    }),
-    serverCommand(open, {
-      typed: 'backup list',
-      about: 'list the backups in a directory or bucket, newest first',
-      flags: FROM_FLAG,
-      examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
-      run: async (flags, context) => (await import('./backup-handlers.js')).showBackups(flags, context),
-    }),
-    command({
-      typed: 'backup check',
-      about: 'read a backup completely, and verify it',
-      args: {},
-      flags: {
-        ...CONFIG_FLAGS,
-        ...FROM_FLAG,
-        ...JSON_FLAG,
-        restore: {
-          type: 'boolean',
-          describe: 'also restore it into a temporary directory (TMPDIR), and count the restored sessions and messages',
-        },
+      keep: {
+        type: 'number',
+        describe: 'delete all but this many backups of this cluster; default without --to: backup.keep',
       },
-      examples: [{ typed: 'backup check --from /backup', does: 'verify the newest backup' }],
-      run: async (flags) => (await import('@robustmq/backup')).checkCommand(open(flags).load(), flags, open(flags)),
-    }),
-  ];
-}
+    },
+    examples: [
+      { typed: 'backup create --to /backup', does: 'add a backup to the directory' },
+      { typed: 'backup create --to /backup --keep 7', does: 'and retain the newest seven' },
+      { typed: 'backup create --to s3://my-bucket/robustmq', does: 'use a bucket, with the settings in [backup.s3]' },
+      { typed: 'backup create --url https://node1:8080', does: 'let that node write to its backup.location' },
+    ],
+    run: async (flags, context) => (await import('./backup-handlers.js')).createBackup(flags, context),
+  }),
+  serverCommand({
+    typed: 'backup list',
+    about: 'list the backups in a directory or bucket, newest first',
+    flags: FROM_FLAG,
+    examples: [{ typed: 'backup list --from /backup', does: 'show what each backup contains' }],
+    run: async (flags, context) => (await import('./backup-handlers.js')).showBackups(flags, context),
+  }),
+  localCommand({
+    typed: 'backup check',
+    about: 'read a backup completely, and verify it',
+    flags: {
+      ...CONFIG_FLAGS,
+      ...FROM_FLAG,
+      ...JSON_FLAG,
+      restore: {
+        type: 'boolean',
+        describe: 'also restore it into a temporary directory (TMPDIR), and count the restored sessions and messages',
+      },
+    },
+    examples: [{ typed: 'backup check --from /backup', does: 'verify the newest backup' }],
+    run: async (flags, context) => (await import('@robustmq/backup')).checkCommand(context.load(), flags, context),
+  }),
+];

@@ -18,13 +18,8 @@ import { pause } from '@robustmq/stdx/pause';
 import type { BackupRun } from '../api-schemas/v2/index.js';
 import { AuditLog } from '../operations/audit-log.js';
 import { describeBackupPlan, getBackupStatus, listBackups, startBackup } from '../operations/backups.js';
-import type { CommandContext, LocalUser } from './command-context.js';
+import type { CommandContext } from './command-context.js';
 import type { RemoteFlags } from './config-flags.js';
-
-export interface Creator {
-  readonly version: string;
-  readonly user: LocalUser;
-}
 
 interface CreateFlags extends RemoteFlags {
   readonly to?: string | undefined;
@@ -41,12 +36,8 @@ const POLL_INTERVAL_MS = 500;
 const notWithUrl = (flags: string) =>
   new RuntimeError('USAGE', `--url cannot be combined with ${flags}: the server uses its own [backup] settings`);
 
-export async function createBackup(
-  { version, user }: Creator,
-  flags: CreateFlags,
-  context: CommandContext,
-): Promise<undefined> {
-  const { stop } = context;
+export async function createBackup(flags: CreateFlags, context: CommandContext): Promise<undefined> {
+  const { app, user, stop } = context;
   if (flags.url !== undefined) {
     if ((flags.to ?? flags.keep) !== undefined) throw notWithUrl('--to or --keep');
     return await unlessInterrupted(stop, 'a backup that has started continues', () => createOnServer(context));
@@ -63,7 +54,7 @@ export async function createBackup(
     const report = progressReporter(clock, context.remark);
     const onProgress = (shard: string, bytes: number) => report(() => `copying ${shard}: ${formatBytes(bytes)} so far`);
     const audit = (what: string) => new AuditLog(meta, clock).add({ who: user.who, from: user.from, what });
-    const result = await runBackup(target, { loaded, config, version, meta, stop, audit, onProgress });
+    const result = await runBackup(target, { loaded, config, version: app.version, meta, stop, audit, onProgress });
     return context.result(result, formatResult(result, clock.now() - startMs));
   });
 }

@@ -1,11 +1,8 @@
 // The `bridges` commands.
 
-import { command } from '../cli-parser/command-table-parser.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, localCommand, serverCommand } from './command-definition.js';
 import { CONFIG_FLAGS, JSON_FLAG, PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';
-
-export const BRIDGE_GROUP = { bridges: 'manage bridges, which forward messages to other systems' };
 
 const FORMER_NAME = { type: 'string', demandOption: true, describe: 'the former name of the bridge' } as const;
 
@@ -15,14 +12,14 @@ const NAME_ARG = {
 
 const operations = () => import('../operations/bridges.js');
 
-export const bridgeCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const bridgeCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'bridges list',
     about: 'show the state, node and lag of each bridge',
     examples: [{ typed: 'bridges list', does: 'list the bridges of the whole cluster' }],
     run: async (flags, context) => (await import('./bridge-status-commands.js')).listBridges(flags, context),
   }),
-  command({
+  localCommand({
     typed: 'bridges check <name>',
     about: 'test the connection and the permissions on the target, without sending messages',
     args: NAME_ARG,
@@ -30,16 +27,16 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
     examples: [
       { typed: 'bridges check cloud --config robust-server.toml', does: 'test a bridge before starting the server' },
     ],
-    run: async ({ name, ...flags }) => (await import('./bridge-status-commands.js')).testBridge(name, open(flags)),
+    run: async ({ name }, context) => (await import('./bridge-status-commands.js')).testBridge(name, context),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'bridges retry <name>',
     about: 'retry a failing bridge immediately',
     args: NAME_ARG,
     examples: [{ typed: 'bridges retry history', does: 'retry after fixing the target' }],
     run: async ({ name }, { client, report }) => report(await client.call((await operations()).retryBridge, { name })),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'bridges resend <name>',
     about: 'resend the dead letters of a bridge to its target',
     args: NAME_ARG,
@@ -47,7 +44,7 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
     run: async ({ name }, { client, report }) =>
       report(await client.call((await operations()).resendDeadLetters, { name })),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'bridges deliver <name>',
     about: 'assign the queue and dead letters of a renamed or removed bridge to another bridge',
     args: { name: FORMER_NAME },
@@ -63,7 +60,7 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
       return result(output, output.message.replace(/\.$/, ''));
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'bridges discard <name>',
     about: 'delete the queue of a renamed or removed bridge',
     args: { name: FORMER_NAME },
@@ -72,7 +69,7 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
     run: async ({ name }, { client, report }) =>
       report(await client.call((await operations()).deleteBridgeQueue, { name }), asLine),
   }),
-  command({
+  localCommand({
     typed: 'bridges import <file>',
     about: 'convert the bridges of a mosquitto.conf to settings, and print them',
     args: {
@@ -89,18 +86,11 @@ export const bridgeCommands = (open: Open): AdminCommand[] => [
         does: 'append the settings; unsupported options become comments',
       },
     ],
-    run: async ({ file, ...flags }) => {
-      const { remark, result } = open(flags);
-      const lines: string[] = [];
-      const remarks: string[] = [];
+    run: async ({ file }, { result, remark }) => {
       const { importBridges } = await import('@robustmq/mosquitto-import');
-      const exitCode = await importBridges(file, {
-        print: (line) => lines.push(line),
-        remark: (line) => remarks.push(line),
-      });
-      result({ settings: lines.join('\n') }, lines);
-      for (const line of remarks) remark(line); // they refer to the settings above
-      return exitCode;
+      const { settings, note } = await importBridges(file);
+      result({ settings }, settings === '' ? [] : settings);
+      if (note !== undefined) remark(note);
     },
   }),
 ];

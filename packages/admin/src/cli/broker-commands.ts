@@ -6,12 +6,11 @@ import { describeUnreachable, type TerminalFlags } from '@robustmq/roles';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { hasCode } from '../client/admin-client.js';
-import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import type { CommandContext } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
-import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
+import { asLine, asUnreachable, NODE_ARG, onceOffline } from './node-commands.js';
 import { balanceClients } from './rebalance-clients.js';
-
-export const BROKER_GROUP = { brokers: 'manage the nodes that serve MQTT clients' };
 
 /** `brokers remove` fails if re-replication makes no progress for this long. */
 const STUCK_MS = 120_000;
@@ -19,14 +18,14 @@ const POLL_INTERVAL_MS = 2_000;
 
 const operations = () => import('../operations/nodes.js');
 
-export const brokerCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const brokerCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'brokers list',
     about: 'list brokers with their client and session counts and unreachable peers',
     examples: [{ typed: 'brokers list', does: 'list the brokers of the whole cluster' }],
     run: list,
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'brokers drain <node>',
     about: 'move the clients of a node to its peers, and refuse new connections',
     args: NODE_ARG,
@@ -36,7 +35,7 @@ export const brokerCommands = (open: Open): AdminCommand[] => [
       return result(output, `${asLine(output.message)}. \`brokers list\` shows the remaining clients`);
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'brokers serve <node>',
     about: 'let a drained node accept clients again',
     args: NODE_ARG,
@@ -44,13 +43,13 @@ export const brokerCommands = (open: Open): AdminCommand[] => [
     run: async ({ node: nodeId }, { client, report }) =>
       report(await client.call((await operations()).resumeNode, { nodeId }), asLine),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'brokers balance',
     about: 'disconnect clients from nodes above the average until the distribution is even',
     examples: [{ typed: 'brokers balance', does: 'rebalance after a node has joined or restarted' }],
     run: (_, context) => balance(context),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'brokers remove <node>',
     about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
     args: NODE_ARG,
@@ -58,7 +57,7 @@ export const brokerCommands = (open: Open): AdminCommand[] => [
     examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
     run: ({ node }, context) => remove(node, context),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'brokers forget <node>',
     about: 'stop reporting an unreachable node that will not return',
     args: NODE_ARG,
@@ -83,10 +82,6 @@ async function list({ json }: TerminalFlags, { client, result, warn }: CommandCo
   ]);
   return warn(asUnreachable(missing.filter(({ node }) => !silentNodes.some((silent) => silent.node === node))));
 }
-
-const asUnreachable = (missing: readonly { readonly node: number; readonly reason: string }[]) => ({
-  unreachableNodes: missing.map(({ node, reason }) => ({ nodeId: node, reason })),
-});
 
 async function balance({ client, load, print, result, warn }: CommandContext): Promise<ExitCode> {
   const { rebalanceClients } = await operations();

@@ -1,23 +1,22 @@
 // The `clients` commands.
 
 import { RuntimeError } from '@robustmq/node-runtime';
-import { systemClock } from '@robustmq/stdx/clock';
-import { formatTime, parseTime } from '@robustmq/stdx/time-parser';
+import { formatTime } from '@robustmq/stdx/time-parser';
 import type { Client, ClientSummary } from '../api-schemas/v2/index.js';
 import { hasCode } from '../client/admin-client.js';
 import type { Reports } from '../http-api/node-reports.js';
 import { KICK_MS } from '../operations/temporary-kick-ban.js';
-import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import type { CommandContext } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
+import { asUnreachable } from './node-commands.js';
 import { eventLine } from './text-output.js';
-
-export const CLIENT_GROUP = { clients: 'list, inspect, disconnect and rewind clients' };
 
 const args = { client: { type: 'string', demandOption: true, describe: 'the client id' } } as const;
 
-export const clientCommands = (open: Open, zoneProblem: string | undefined): AdminCommand[] => [
-  serverCommand(open, {
+export const clientCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'clients list',
     about: 'list the connected clients of all nodes',
     flags: {
@@ -26,7 +25,7 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
     examples: [{ typed: 'clients list --matching press', does: 'list the clients that match "press"' }],
     run: listClients,
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'clients kick <client>',
     about: `disconnect a client; it can reconnect after ${KICK_MS / 1000} seconds`,
     args,
@@ -36,7 +35,7 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
     ],
     run: async (flags, context) => kick(flags.client, context),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'clients show <client>',
     about: 'show the subscriptions, queued messages and events of a client',
     args,
@@ -50,7 +49,7 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
       warn(found);
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'clients forget <client>',
     about: 'delete the session of a client, with its subscriptions and queued messages',
     args,
@@ -59,11 +58,7 @@ export const clientCommands = (open: Open, zoneProblem: string | undefined): Adm
     run: async ({ client: clientId }, { client, report }) =>
       report(await client.call((await import('../operations/clients.js')).deleteSession, { clientId })),
   }),
-  rewindCommand(open, zoneProblem),
-];
-
-const rewindCommand = (open: Open, zoneProblem: string | undefined): AdminCommand =>
-  serverCommand(open, {
+  serverCommand({
     typed: 'clients rewind <client>',
     about: 'deliver past messages of streams to a client again',
     args,
@@ -80,12 +75,11 @@ const rewindCommand = (open: Open, zoneProblem: string | undefined): AdminComman
       { typed: 'clients rewind billing --from 14:00 --dry-run', does: 'show what it would receive' },
       { typed: 'clients rewind billing --from 14:00', does: 'deliver the messages since 14:00 again' },
     ],
-    run: async (flags, { client, print, result }) => {
+    run: async (flags, { client, print, result, parseTime }) => {
       const { client: clientId, stream, dryRun } = flags;
       const { rewindSession } = await import('../operations/rewind.js');
       const { toV1Rewind } = await import('../http-api/v1/clients.js');
-      // Resolve the time here, because the server may be in another time zone.
-      const start = parseTime(flags.from, { nowMs: systemClock.wallTime(), zoneProblem });
+      const start = parseTime(flags.from);
       if (start.kind === 'invalid') throw new RuntimeError('USAGE', `--from ${start.why}`);
       const from = start.kind === 'time' ? formatTime(start.timestampMs) : flags.from.trim();
       print(`${dryRun ? 'Dry run: rewinding' : 'Rewinding'} ${JSON.stringify(clientId)} from ${from}`);
@@ -94,7 +88,8 @@ const rewindCommand = (open: Open, zoneProblem: string | undefined): AdminComman
       const unchanged = output.rewound ? [] : ['Nothing was changed.'];
       result(withV1Fields(output, toV1Rewind(output)), [output.message, ...output.warnings, ...unchanged]);
     },
-  });
+  }),
+];
 
 /** The list is a report, so that it works without the metadata and without the cluster's secret. */
 async function listClients(
@@ -114,7 +109,7 @@ async function listClients(
   );
   if (total === 0) remark(`no client is connected${missing.length > 0 ? ' to the nodes that responded' : ''}`);
   else if (total > clients.length) remark(`and ${total - clients.length} more: see --matching`);
-  warn({ unreachableNodes: missing.map(({ node, reason }) => ({ nodeId: node, reason })) });
+  warn(asUnreachable(missing));
 }
 
 /** Returns the fields of the API for the first `count` connected clients. */

@@ -5,70 +5,37 @@ import { hostname, userInfo } from 'node:os';
 import { join } from 'node:path';
 import {
   type Config,
-  type ExitCode,
   type LoadedConfig,
   limitedSignal,
   parseAddress,
   type RunContext,
   RuntimeError,
 } from '@robustmq/node-runtime';
-import { readRunningServer, type Terminal, type TerminalFlags, unlessInterrupted, withMetadata } from '@robustmq/roles';
+import { readRunningServer, type Terminal, unlessInterrupted, withMetadata } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { parseTime } from '@robustmq/stdx/time-parser';
 import type { Result } from '../api-schemas/v2/index.js';
-import type { Args, Command, Flags, Given } from '../cli-parser/command-table-parser.js';
-import { AdminClient, DryRunEnded } from '../client/admin-client.js';
-import { type ConfigFlags, type RemoteFlags, SERVER_FLAGS } from './config-flags.js';
+import { AdminClient } from '../client/admin-client.js';
+import type { ConfigFlags, RemoteFlags } from './config-flags.js';
+import type { App } from './server-app-interface.js';
 
 export interface CommandContext extends Terminal {
+  readonly app: App;
+  readonly runContext: Required<RunContext>;
   readonly client: AdminClient;
   /** The system user, for the audit log. */
-  readonly userName: string;
+  readonly user: LocalUser;
   /** Prints warnings, and the nodes that did not respond. */
   readonly warn: (output: Warnings) => undefined;
   /** Prints the message of a change, as `format` words it, and its warnings. */
   readonly report: (output: Result, format?: (message: string) => string) => undefined;
-  /** Loads the configuration. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
-  readonly load: () => LoadedConfig;
+  /** Reads a time in the user's time zone, which may differ from the server's. */
+  readonly parseTime: (text: string) => ReturnType<typeof parseTime>;
+  /** Loads the configuration, by default with the flags of the command. Errors: CONFIG_UNREADABLE, CONFIG_INVALID. */
+  readonly load: (flags?: ConfigFlags) => LoadedConfig;
   /** Audits a change that the command made to the files of a node. `what` is a sentence without a subject. */
   readonly auditOffline: (config: Config, what: string) => Promise<void>;
-}
-
-/** Returns the context of a command that was given these flags. */
-export type Open = (flags: ConfigFlags & RemoteFlags & TerminalFlags) => CommandContext;
-
-/** The exit code is 0 unless the command returns another. */
-// biome-ignore lint/suspicious/noConfusingVoidType: a function without a return statement returns void
-export type AdminCommand = Command<Promise<ExitCode | undefined | void>>;
-
-interface ServerCommand<A extends Args, F extends Flags> extends Pick<AdminCommand, 'typed' | 'about' | 'examples'> {
-  readonly args?: A;
-  /** In addition to SERVER_FLAGS. */
-  readonly flags?: F;
-  readonly run: (given: Given<A, F & typeof SERVER_FLAGS>, context: CommandContext) => ReturnType<AdminCommand['run']>;
-}
-
-/** Defines a command that runs operations, on the local node or on another machine. */
-export function serverCommand<A extends Args = Record<never, never>, F extends Flags = Record<never, never>>(
-  open: Open,
-  { typed, about, args, flags, examples, run }: ServerCommand<A, F>,
-): AdminCommand {
-  return {
-    typed,
-    about,
-    args: args ?? {},
-    flags: { ...SERVER_FLAGS, ...flags },
-    examples,
-    run: async (given) => {
-      const context = open(given);
-      try {
-        return await run(given as Parameters<typeof run>[0], context); // yargs parses what is declared
-      } catch (error) {
-        if (!(error instanceof DryRunEnded)) throw error;
-        return context.report(error.preview);
-      }
-    },
-  };
 }
 
 interface Warnings {
@@ -76,24 +43,18 @@ interface Warnings {
   readonly unreachableNodes?: readonly { readonly nodeId: number; readonly reason: string }[];
 }
 
-export interface LocalUser {
+interface LocalUser {
   readonly who: string;
   readonly from: string;
-}
-
-interface ContextParts {
-  readonly program: string;
-  readonly environment: RunContext['environment'];
-  readonly terminal: Terminal;
-  readonly load: () => LoadedConfig;
 }
 
 /** Errors: USAGE if the flags name both a local and a remote server. */
 export function commandContext(
   flags: ConfigFlags & RemoteFlags & { readonly dryRun?: boolean },
-  parts: ContextParts,
+  terminal: Terminal,
+  { app, runContext, load }: Pick<CommandContext, 'app' | 'runContext' | 'load'>,
 ): CommandContext {
-  const { program, environment, terminal, load } = parts;
+  const { environment } = runContext;
   const { url, token = environment.token, tokenFile, caFile } = flags;
   checkTarget(flags);
   const user = localUser(environment);
@@ -103,7 +64,8 @@ export function commandContext(
       return httpTransport({ url, token, tokenFile, caFile }, terminal.remark);
     }
     const { localTransport } = await import('../client/local-transport.js');
-    return localTransport({ loaded: load(), program, caller: { name: user.who, role: 'admin', address: user.from } });
+    const caller = { name: user.who, role: 'admin', address: user.from } as const;
+    return localTransport({ loaded: load(), program: app.name, caller });
   };
   const warn: CommandContext['warn'] = ({ warnings = [], unreachableNodes = [] }) => {
     for (const warning of warnings) terminal.remark(`warning: ${warning}`);
@@ -111,10 +73,13 @@ export function commandContext(
   };
   return {
     ...terminal,
+    app,
+    runContext,
     client: new AdminClient(connect, terminal, flags.dryRun === true),
-    userName: user.who,
+    user,
     warn,
     report: (output, format) => terminal.result(output, format?.(output.message) ?? output.message) ?? warn(output),
+    parseTime: (text) => parseTime(text, { nowMs: systemClock.wallTime(), zoneProblem: environment.zoneProblem }),
     load,
     auditOffline: offlineAuditor(user, terminal.remark),
   };
@@ -134,7 +99,7 @@ function checkTarget({ url, token, tokenFile, caFile, config, dataPath, set }: C
 }
 
 /** Under sudo, `from` also names the account that runs the command, because anyone can set SUDO_USER. */
-export function localUser({ sudoUser }: RunContext['environment']): LocalUser {
+function localUser({ sudoUser }: RunContext['environment']): LocalUser {
   const account = systemUser();
   return sudoUser === undefined || sudoUser === account
     ? { who: account, from: hostname() }

@@ -13,36 +13,36 @@ import {
   runMain,
   withVisibleMarks,
 } from '@robustmq/node-runtime';
-import { commandOf, createTerminal } from '@robustmq/roles';
-import { command, type Program, parseCommand } from '../cli-parser/command-table-parser.js';
-import { ACCESS_GROUPS, accessCommands } from './access-commands.js';
+import { commandOf, createTerminal, type TerminalFlags } from '@robustmq/roles';
+import { type Program, parseCommand } from '../cli-parser/command-table-parser.js';
+import { DryRunEnded } from '../client/admin-client.js';
+import { accessCommands } from './access-commands.js';
 import { auditReloadCommands } from './audit-reload-commands.js';
-import { BACKUP_GROUP, backupCommands } from './backup-commands.js';
-import { BRIDGE_GROUP, bridgeCommands } from './bridge-commands.js';
-import { BROKER_GROUP, brokerCommands } from './broker-commands.js';
+import { backupCommands } from './backup-commands.js';
+import { bridgeCommands } from './bridge-commands.js';
+import { brokerCommands } from './broker-commands.js';
 import { cancellable } from './cancellation.js';
-import { CLIENT_GROUP, clientCommands } from './client-commands.js';
-import { type AdminCommand, commandContext, localUser, type Open } from './command-context.js';
-import { sectionsOf } from './command-sections.js';
-import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, SERVER_FLAGS, START_FLAGS } from './config-flags.js';
+import { clientCommands } from './client-commands.js';
+import { commandContext } from './command-context.js';
+import { type AdminCommand, localCommand, type Outcome, serverCommand } from './command-definition.js';
+import { GROUPS, sectionsOf } from './command-sections.js';
+import { CONFIG_FLAGS, type ConfigFlags, JSON_FLAG, START_FLAGS } from './config-flags.js';
 import { dashboardCommand } from './dashboard-login-command.js';
-import { LOSS_GROUP, lossCommands } from './data-loss-commands.js';
+import { lossCommands } from './data-loss-commands.js';
 import { diagnosticCommands } from './diagnostic-commands.js';
 import { importCommand } from './import-command-line.js';
-import { JOURNAL_GROUP, journalCommands } from './journal-commands.js';
-import { KAFKA_GROUP, kafkaCommand } from './kafka-commands.js';
+import { journalCommands } from './journal-commands.js';
+import { kafkaCommand } from './kafka-commands.js';
 import { watchCommands } from './live-traffic-commands.js';
 import { localNode } from './local-cluster-config.js';
-import { MEMBER_GROUP, memberCommands } from './member-commands.js';
+import { memberCommands } from './member-commands.js';
 import { withErrorLines } from './node-commands.js';
-import { META_GROUP, recoveryCommands } from './recovery-commands.js';
-import { RETAINED_GROUP, retainedCommands } from './retained-commands.js';
+import { recoveryCommands } from './recovery-commands.js';
+import { retainedCommands } from './retained-commands.js';
 import type { App } from './server-app-interface.js';
-import { SILENT_GROUP, silentCommands } from './silent-commands.js';
+import { silentCommands } from './silent-commands.js';
 import { showStatus } from './status-command.js';
-import { TOKEN_GROUP, tokenCommands } from './token-commands.js';
-
-type Outcome = ReturnType<AdminCommand['run']>;
+import { tokenCommands } from './token-commands.js';
 
 export type CommandStreams = Omit<Parameters<typeof createTerminal>[1], 'stop'>;
 
@@ -66,54 +66,17 @@ export async function runApp(app: App, argv: readonly string[]): Promise<void> {
   );
 }
 
-const GROUPS = {
-  config: 'check or print the configuration',
-  ...CLIENT_GROUP,
-  ...RETAINED_GROUP,
-  ...SILENT_GROUP,
-  ...BROKER_GROUP,
-  ...BRIDGE_GROUP,
-  ...KAFKA_GROUP,
-  ...ACCESS_GROUPS,
-  ...LOSS_GROUP,
-  ...TOKEN_GROUP,
-  ...MEMBER_GROUP,
-  ...JOURNAL_GROUP,
-  ...BACKUP_GROUP,
-  ...META_GROUP,
-};
-
 export function programOf(app: App, context: Required<RunContext>, streams = processStreams()): Program<Outcome> {
-  const open = opener(app, context, streams);
   return {
     name: app.name,
     about: app.summary,
     version: app.version,
     groups: GROUPS,
     sections: sectionsOf(app),
-    commands: [
-      ...serverCommands(app, context, open),
-      ...statusCommands(opener(app, context, streams, loadToFind)),
-      dashboardCommand(open),
-      ...auditReloadCommands(open),
-      ...diagnosticCommands(open),
-      ...watchCommands(open),
-      ...retainedCommands(open),
-      ...silentCommands(open),
-      ...configCommands(app, context, open),
-      ...clientCommands(open, context.environment.zoneProblem),
-      ...withErrorLines(brokerCommands(open)),
-      ...memberCommands(open),
-      ...bridgeCommands(open),
-      kafkaCommand(open, context.environment.zoneProblem),
-      importCommand(app, open),
-      ...accessCommands(open),
-      ...tokenCommands(open),
-      ...lossCommands(open),
-      ...withErrorLines(journalCommands(open)),
-      ...backupCommands({ version: app.version, user: localUser(context.environment) }, open),
-      ...recoveryCommands(open),
-    ],
+    commands: COMMANDS.map((command) => ({
+      ...command,
+      run: (given) => run(command, given, { app, context, streams }),
+    })),
     examples: [
       { typed: 'start', does: 'start with data in ./data' },
       { typed: 'start --config robust-server.toml', does: 'start with a configuration file' },
@@ -125,125 +88,144 @@ export function programOf(app: App, context: Required<RunContext>, streams = pro
   };
 }
 
-function opener(app: App, context: Required<RunContext>, streams: CommandStreams, load = loadFor): Open {
-  return (flags) => {
-    const terminal = createTerminal(flags, {
-      writeOutput: (line) => streams.writeOutput(asText(commandOf(app.name, line))),
-      writeError: (line) => streams.writeError(asText(line)),
-      isOutputTerminal: streams.isOutputTerminal,
-      input: streams.input,
-      stop: context.stopSignal,
-    });
-    return commandContext(flags, {
-      program: app.name,
-      environment: context.environment,
-      terminal,
-      load: () => load(app, context, flags),
-    });
-  };
+interface Invocation {
+  readonly app: App;
+  readonly context: Required<RunContext>;
+  readonly streams: CommandStreams;
 }
 
-function serverCommands(app: App, context: Required<RunContext>, open: Open): AdminCommand[] {
-  return [
-    command({
-      typed: 'start',
-      about: 'start the server in the foreground',
-      args: {},
-      flags: START_FLAGS,
-      examples: [
-        { typed: 'start --data-path /var/lib/robustmq', does: 'store all data in this directory' },
-        { typed: 'start --local 1/3', does: 'start the first of three nodes on this machine' },
-        { typed: "start --set 'mqtt.listeners.tcp.bind=[::]:1884'", does: 'listen on another port' },
-      ],
-      run: async (flags) => {
-        const { load } = open(flags);
-        const loaded = load();
-        const { runNode } = await import('@robustmq/roles');
-        return runNode({ app, context, loaded, load });
-      },
-    }),
-    command({
-      typed: 'version',
-      about: 'print the version',
-      args: {},
-      flags: JSON_FLAG,
-      examples: [],
-      run: async (flags) =>
-        open(flags).result({ program: app.name, version: app.version }, `${app.name} ${app.version}`),
-    }),
-  ];
+async function run(
+  command: AdminCommand,
+  given: TerminalFlags & ConfigFlags,
+  { app, context: runContext, streams }: Invocation,
+): Outcome {
+  const flags = command.prefersJson ? { ...given, json: given.json ?? !streams.isOutputTerminal } : given;
+  const terminal = createTerminal(flags, {
+    writeOutput: (line) => streams.writeOutput(asText(commandOf(app.name, line))),
+    writeError: (line) => streams.writeError(asText(line)),
+    isOutputTerminal: streams.isOutputTerminal,
+    input: streams.input,
+    stop: runContext.stopSignal,
+  });
+  const load = (named: ConfigFlags = flags) =>
+    (command.onlyLocatesServer ? loadToFind : loadFor)(app, runContext, named);
+  const context = commandContext(flags, terminal, { app, runContext, load });
+  try {
+    return await command.run(flags, context);
+  } catch (error) {
+    if (!(error instanceof DryRunEnded)) throw error;
+    return context.report(error.preview);
+  }
 }
 
-function statusCommands(open: Open): AdminCommand[] {
-  return [
-    command({
-      typed: 'stop',
-      about: 'shut down the server gracefully',
-      args: {},
-      flags: {
-        ...SERVER_FLAGS,
-        'when-safe': {
-          type: 'boolean',
-          describe: 'wait until all messages are fully replicated, for up to 10 minutes',
-        },
+const serverCommands = [
+  localCommand({
+    typed: 'start',
+    about: 'start the server in the foreground',
+    flags: START_FLAGS,
+    examples: [
+      { typed: 'start --data-path /var/lib/robustmq', does: 'store all data in this directory' },
+      { typed: 'start --local 1/3', does: 'start the first of three nodes on this machine' },
+      { typed: "start --set 'mqtt.listeners.tcp.bind=[::]:1884'", does: 'listen on another port' },
+    ],
+    run: async (_, { app, runContext: context, load }) => {
+      const loaded = load();
+      const { runNode } = await import('@robustmq/roles');
+      return runNode({ app, context, loaded, load });
+    },
+  }),
+  localCommand({
+    typed: 'version',
+    about: 'print the version',
+    flags: JSON_FLAG,
+    examples: [],
+    run: async (_, { app, result }) =>
+      result({ program: app.name, version: app.version }, `${app.name} ${app.version}`),
+  }),
+  serverCommand({
+    typed: 'stop',
+    about: 'shut down the server gracefully',
+    flags: {
+      'when-safe': {
+        type: 'boolean',
+        describe: 'wait until all messages are fully replicated, for up to 10 minutes',
       },
-      examples: [
-        { typed: 'stop --data-path /var/lib/robustmq', does: 'stop the server that uses this data directory' },
-        { typed: 'stop --when-safe', does: 'stop a node during a rolling restart' },
-      ],
-      run: async (flags) => (await import('./stop-command.js')).stopCommand(flags, open(flags)),
-    }),
-    command({
-      typed: 'status',
-      about: 'show the server status; exit code 0 if it is ready or on standby',
-      args: {},
-      flags: SERVER_FLAGS,
-      examples: [
-        { typed: 'status --data-path /var/lib/robustmq', does: 'query the server that uses this data directory' },
-        { typed: 'status --no-json', does: 'print text even if the output is not a terminal' },
-      ],
-      run: async (flags) => showStatus(open({ ...flags, json: flags.json ?? process.stdout.isTTY !== true })),
-    }),
-  ];
-}
+    },
+    examples: [
+      { typed: 'stop --data-path /var/lib/robustmq', does: 'stop the server that uses this data directory' },
+      { typed: 'stop --when-safe', does: 'stop a node during a rolling restart' },
+    ],
+    onlyLocatesServer: true,
+    run: async (flags, context) => (await import('./stop-command.js')).stopCommand(flags, context),
+  }),
+  serverCommand({
+    typed: 'status',
+    about: 'show the server status; exit code 0 if it is ready or on standby',
+    examples: [
+      { typed: 'status --data-path /var/lib/robustmq', does: 'query the server that uses this data directory' },
+      { typed: 'status --no-json', does: 'print text even if the output is not a terminal' },
+    ],
+    prefersJson: true,
+    onlyLocatesServer: true,
+    run: (_, context) => showStatus(context),
+  }),
+];
 
-function configCommands(app: App, context: RunContext, open: Open): AdminCommand[] {
-  return [
-    command({
-      typed: 'config check',
-      about: 'validate the configuration without starting the server',
-      args: {},
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [{ typed: 'config check --config robust-server.toml', does: 'report all errors in the file' }],
-      run: async (flags) => {
-        const { load, print: report, result } = open(flags);
-        const loaded = load();
-        const { checkConfig } = await import('@robustmq/roles');
-        const warnings: string[] = [];
-        await checkConfig({ app, loaded, context }, (line) => (flags.json ? warnings.push(line) : report(line)));
-        return result({ valid: true, warnings }, 'the configuration is valid');
+const configCommands = [
+  localCommand({
+    typed: 'config check',
+    about: 'validate the configuration without starting the server',
+    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+    examples: [{ typed: 'config check --config robust-server.toml', does: 'report all errors in the file' }],
+    run: async (flags, { app, runContext: context, load, print: report, result }) => {
+      const loaded = load();
+      const { checkConfig } = await import('@robustmq/roles');
+      const warnings: string[] = [];
+      await checkConfig({ app, loaded, context }, (line) => (flags.json ? warnings.push(line) : report(line)));
+      return result({ valid: true, warnings }, 'the configuration is valid');
+    },
+  }),
+  localCommand({
+    typed: 'config print',
+    about: 'print every setting and its source',
+    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+    examples: [
+      {
+        typed: 'config print > robust-server.toml',
+        does: 'create a configuration file with the defaults as comments',
       },
-    }),
-    command({
-      typed: 'config print',
-      about: 'print every setting and its source',
-      args: {},
-      flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-      examples: [
-        {
-          typed: 'config print > robust-server.toml',
-          does: 'create a configuration file with the defaults as comments',
-        },
-      ],
-      run: async (flags) => {
-        const loaded = open(flags).load();
-        if (flags.json) return print(JSON.stringify({ items: allSettings(loaded) }, undefined, 2));
-        const isNewFile = fstatSync(process.stdout.fd).isFile();
-        return print(printConfig(loaded, isNewFile ? 'comments' : 'settings').trimEnd());
-      },
-    }),
-  ];
-}
+    ],
+    run: async (flags, { load }) => {
+      const loaded = load();
+      if (flags.json) return print(JSON.stringify({ items: allSettings(loaded) }, undefined, 2));
+      const isNewFile = fstatSync(process.stdout.fd).isFile();
+      return print(printConfig(loaded, isNewFile ? 'comments' : 'settings').trimEnd());
+    },
+  }),
+];
+
+const COMMANDS: readonly AdminCommand[] = [
+  ...serverCommands,
+  dashboardCommand,
+  ...auditReloadCommands,
+  ...diagnosticCommands,
+  ...watchCommands,
+  ...retainedCommands,
+  ...silentCommands,
+  ...configCommands,
+  ...clientCommands,
+  ...withErrorLines(brokerCommands),
+  ...memberCommands,
+  ...bridgeCommands,
+  kafkaCommand,
+  importCommand,
+  ...accessCommands,
+  ...tokenCommands,
+  ...lossCommands,
+  ...withErrorLines(journalCommands),
+  ...backupCommands,
+  ...recoveryCommands,
+];
 
 function loadFor(app: App, context: Required<RunContext>, flags: ConfigFlags): LoadedConfig {
   const local = flags.local === undefined ? undefined : localNode(flags.local);

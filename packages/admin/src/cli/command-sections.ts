@@ -3,6 +3,26 @@
 import type { Section } from '../cli-parser/help-sections.js';
 import type { App } from './server-app-interface.js';
 
+/** The descriptions of command groups, by the first word of their commands. */
+export const GROUPS = {
+  config: 'check or print the configuration',
+  users: 'manage the users of a running cluster',
+  acl: 'manage the access rules of a running cluster',
+  bans: 'manage the bans of a running cluster',
+  backup: 'create, list and verify backups',
+  bridges: 'manage bridges, which forward messages to other systems',
+  brokers: 'manage the nodes that serve MQTT clients',
+  clients: 'list, inspect, disconnect and rewind clients',
+  losses: 'list and confirm data losses that the broker has detected',
+  journal: 'manage the journal nodes of a running cluster',
+  kafka: 'list, reset or delete Kafka consumer groups',
+  members: 'manage the members of the metadata service',
+  meta: 'save, repair or restore the metadata',
+  retained: 'list or remove retained messages',
+  silent: 'list, forget or resume topics that are no longer published',
+  tokens: 'manage API tokens, for scripts and for commands with --url',
+};
+
 const SERVER = {
   title: 'Run the server',
   words: ['start', 'status', 'stop', 'dashboard', 'config', 'reload', 'import'],

@@ -1,26 +1,21 @@
 import { formatAddress, RuntimeError } from '@robustmq/node-runtime';
 import { httpAddress, withMetadata, withRunningAddresses } from '@robustmq/roles';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
+import { localCommand } from './command-definition.js';
 import { CONFIG_FLAGS, JSON_FLAG } from './config-flags.js';
 
-export function dashboardCommand(open: Open): AdminCommand {
-  return command({
-    typed: 'dashboard',
-    about: 'print a dashboard login URL, valid for one login within an hour',
-    args: {},
-    flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
-    examples: [{ typed: 'dashboard --data-path /var/lib/robustmq', does: 'use the server with this data directory' }],
-    run: async (flags) => {
-      const { load, result, userName } = open(flags);
-      const loaded = load();
-      if (loaded.config.http.login === 'off')
-        throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');
-      const address = await httpAddress(loaded);
-      const { loginUrl, newCode } = await import('../http-api/login-sessions.js');
-      const code = await withMetadata(await withRunningAddresses(loaded), (meta) => newCode(meta, userName));
-      const url = loginUrl(formatAddress(address), code);
-      return result({ url }, url);
-    },
-  });
-}
+export const dashboardCommand = localCommand({
+  typed: 'dashboard',
+  about: 'print a dashboard login URL, valid for one login within an hour',
+  flags: { ...CONFIG_FLAGS, ...JSON_FLAG },
+  examples: [{ typed: 'dashboard --data-path /var/lib/robustmq', does: 'use the server with this data directory' }],
+  run: async (_, { load, result, user }) => {
+    const loaded = load();
+    if (loaded.config.http.login === 'off')
+      throw new RuntimeError('USAGE', 'http.login is "off": this server has no dashboard');
+    const address = await httpAddress(loaded);
+    const { loginUrl, newCode } = await import('../http-api/login-sessions.js');
+    const code = await withMetadata(await withRunningAddresses(loaded), (meta) => newCode(meta, user.who));
+    const url = loginUrl(formatAddress(address), code);
+    return result({ url }, url);
+  },
+});

@@ -1,13 +1,11 @@
 // The `losses` commands.
 
 import type { DataLoss } from '../api-schemas/v2/index.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 
-export const LOSS_GROUP = { losses: 'list and confirm data losses that the broker has detected' };
-
-export const lossCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const lossCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'losses list',
     about: 'list unconfirmed losses',
     examples: [{ typed: 'losses list', does: 'show lost messages and sessions' }],
@@ -20,7 +18,7 @@ export const lossCommands = (open: Open): AdminCommand[] => [
       );
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'losses confirm',
     about: 'confirm all losses, which clears the health warning and the metric',
     flags: PREVIEW_FLAGS,

@@ -1,68 +1,43 @@
 // The `why`, `publish` and `events` commands. They print the same explanations as the dashboard.
 
 import type { Diagnosis } from '../api-schemas/v2/index.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { YES_FLAG } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { eventLine, timeOf } from './text-output.js';
 
 const EVENTS_MAX = 100;
 
-export function diagnosticCommands(open: Open): AdminCommand[] {
-  return [
-    serverCommand(open, {
-      typed: 'why <client> <does> [topic]',
-      about: 'explain why a client cannot connect, publish, subscribe or receive a message',
-      args: {
-        client: { type: 'string', demandOption: true, describe: 'the client id' },
-        does: {
-          choices: ['receive', 'get', 'publish', 'subscribe', 'connect'] as const,
-          demandOption: true,
-          describe: 'the action that fails; get is the same as receive',
-        },
-        topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
+export const diagnosticCommands: readonly AdminCommand[] = [
+  serverCommand({
+    typed: 'why <client> <does> [topic]',
+    about: 'explain why a client cannot connect, publish, subscribe or receive a message',
+    args: {
+      client: { type: 'string', demandOption: true, describe: 'the client id' },
+      does: {
+        choices: ['receive', 'get', 'publish', 'subscribe', 'connect'] as const,
+        demandOption: true,
+        describe: 'the action that fails; get is the same as receive',
       },
-      examples: [
-        { typed: 'why app-9 get garden/valve', does: 'show why app-9 does not receive these messages' },
-        { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
-      ],
-      run: async ({ client: clientId, does, topic }, { client, result, warn }) => {
-        const { getDiagnosis } = await import('../operations/diagnosis.js');
-        const { toV1Why } = await import('../http-api/v1/clients.js');
-        const diagnosis = await client.call(getDiagnosis, {
-          clientId,
-          action: does === 'get' ? 'receive' : does,
-          topic,
-        });
-        result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis));
-        warn(diagnosis);
-      },
-    }),
-    publishCommand(open),
-    serverCommand(open, {
-      typed: 'events [client]',
-      about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
-      args: { client: { type: 'string', describe: 'only events of this client id' } },
-      examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
-      run: async ({ client: clientId }, { client, result, remark, warn }) => {
-        const { listEvents } = await import('../operations/events.js');
-        const { toV1Event } = await import('../http-api/v1/events.js');
-        const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
-        const { items, historyCompleteSince } = page;
-        result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
-        const since =
-          historyCompleteSince === undefined ? '' : ` since ${new Date(historyCompleteSince).toLocaleString('en-GB')}`;
-        if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
-        for (const { nodeId, startedAt } of page.recentlyStartedNodes)
-          remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);
-        warn(page);
-      },
-    }),
-  ];
-}
-
-const publishCommand = (open: Open): AdminCommand =>
-  serverCommand(open, {
+      topic: { type: 'string', describe: 'the topic or filter; omit for connect' },
+    },
+    examples: [
+      { typed: 'why app-9 get garden/valve', does: 'show why app-9 does not receive these messages' },
+      { typed: 'why sensor-8 publish plant/recipe', does: 'show the rule that denies the publish' },
+    ],
+    run: async ({ client: clientId, does, topic }, { client, result, warn }) => {
+      const { getDiagnosis } = await import('../operations/diagnosis.js');
+      const { toV1Why } = await import('../http-api/v1/clients.js');
+      const diagnosis = await client.call(getDiagnosis, {
+        clientId,
+        action: does === 'get' ? 'receive' : does,
+        topic,
+      });
+      result(withV1Fields(diagnosis, toV1Why(diagnosis)), formatDiagnosis(diagnosis));
+      warn(diagnosis);
+    },
+  }),
+  serverCommand({
     typed: 'publish <topic> [text]',
     about: 'publish a message, and report for each subscriber whether it was delivered, queued or dropped',
     args: {
@@ -90,7 +65,27 @@ const publishCommand = (open: Open): AdminCommand =>
       result(withV1Fields(output, toV1Published(output)), [output.message, ...lines]);
       warn(output);
     },
-  });
+  }),
+  serverCommand({
+    typed: 'events [client]',
+    about: 'show recent events: connects, disconnects, rejections and dropped messages, with reasons',
+    args: { client: { type: 'string', describe: 'only events of this client id' } },
+    examples: [{ typed: 'events press-4', does: 'show the events of one client, oldest first' }],
+    run: async ({ client: clientId }, { client, result, remark, warn }) => {
+      const { listEvents } = await import('../operations/events.js');
+      const { toV1Event } = await import('../http-api/v1/events.js');
+      const page = await client.call(listEvents, { clientId, limit: EVENTS_MAX });
+      const { items, historyCompleteSince } = page;
+      result(withV1Fields(items, items.map(toV1Event)), items.toReversed().map(eventLine));
+      const since =
+        historyCompleteSince === undefined ? '' : ` since ${new Date(historyCompleteSince).toLocaleString('en-GB')}`;
+      if (items.length === 0) remark(`no events${since}; the nodes do not retain earlier events`);
+      for (const { nodeId, startedAt } of page.recentlyStartedNodes)
+        remark(`node ${nodeId} started at ${timeOf(startedAt)}: its earlier events are not available`);
+      warn(page);
+    },
+  }),
+];
 
 const MARKS = { passed: '+', pending: '~', failed: '-' } as const;
 const OUTCOMES = { delivered: 'delivered', queued: 'queued', dropped: 'not delivered' } as const;

@@ -1,41 +1,36 @@
 // Defines the `import` command.
 
-import type { AppIdentity } from '@robustmq/roles';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, Open } from './command-context.js';
+import { localCommand } from './command-definition.js';
 import { CONFIG_FLAGS, JSON_FLAG } from './config-flags.js';
 
-export function importCommand(app: AppIdentity, open: Open): AdminCommand {
-  return command({
-    typed: 'import <file>',
-    about: 'import the settings, users, sessions and messages of a Mosquitto broker',
-    args: { file: { type: 'string', demandOption: true, describe: 'mosquitto.conf' } },
-    flags: {
-      config: { ...CONFIG_FLAGS.config, describe: 'the settings file to write (default: robust-server.toml)' },
-      'data-path': { type: 'string', describe: 'the empty data directory to fill (data_path)' },
-      map: { type: 'string', array: true, nargs: 1, describe: 'where a container path is on this machine, as FROM=TO' },
-      accept: { type: 'string', array: true, nargs: 1, describe: 'import although this option cannot be enforced' },
-      'mosquitto-version': { type: 'string', describe: 'the version that used these files: 1.6, 2.0 or 2.1' },
-      hostname: { type: 'string', describe: 'the host name that Mosquitto had, for the client ids of its bridges' },
-      ...JSON_FLAG,
-      'dry-run': { type: 'boolean', describe: 'print the report and change nothing' },
-    },
-    examples: [
-      { typed: 'import /etc/mosquitto/mosquitto.conf --dry-run', does: 'shows what would differ' },
-      { typed: 'import mosquitto.conf --map /mosquitto/data=./volume', does: 'for a Mosquitto in a container' },
-    ],
-    run: async (flags) => {
-      const { checkConfig } = await import('@robustmq/roles');
-      const { importMosquitto } = await import('@robustmq/mosquitto-import');
-      const { print, result, stop, auditOffline } = open(flags);
-      return importMosquitto(flags, {
-        load: (given) => open(given).load(),
-        print,
-        result,
-        stop,
-        auditOffline,
-        check: (loaded, warn) => checkConfig({ app, loaded }, warn),
-      });
-    },
-  });
-}
+export const importCommand = localCommand({
+  typed: 'import <file>',
+  about: 'import the settings, users, sessions and messages of a Mosquitto broker',
+  args: { file: { type: 'string', demandOption: true, describe: 'mosquitto.conf' } },
+  flags: {
+    config: { ...CONFIG_FLAGS.config, describe: 'the settings file to write (default: robust-server.toml)' },
+    'data-path': { type: 'string', describe: 'the empty data directory to fill (data_path)' },
+    map: { type: 'string', array: true, nargs: 1, describe: 'where a container path is on this machine, as FROM=TO' },
+    accept: { type: 'string', array: true, nargs: 1, describe: 'import although this option cannot be enforced' },
+    'mosquitto-version': { type: 'string', describe: 'the version that used these files: 1.6, 2.0 or 2.1' },
+    hostname: { type: 'string', describe: 'the host name that Mosquitto had, for the client ids of its bridges' },
+    ...JSON_FLAG,
+    'dry-run': { type: 'boolean', describe: 'print the report and change nothing' },
+  },
+  examples: [
+    { typed: 'import /etc/mosquitto/mosquitto.conf --dry-run', does: 'shows what would differ' },
+    { typed: 'import mosquitto.conf --map /mosquitto/data=./volume', does: 'for a Mosquitto in a container' },
+  ],
+  run: async (flags, { app, load, print, result, stop, auditOffline }) => {
+    const { checkConfig } = await import('@robustmq/roles');
+    const { importMosquitto } = await import('@robustmq/mosquitto-import');
+    return importMosquitto(flags, {
+      load,
+      print,
+      result,
+      stop,
+      auditOffline,
+      check: (loaded, warn) => checkConfig({ app, loaded }, warn),
+    });
+  },
+});

@@ -2,16 +2,14 @@
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { JournalNode } from '../api-schemas/v2/index.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 
-export const JOURNAL_GROUP = { journal: 'manage the journal nodes of a running cluster' };
-
 const operations = () => import('../operations/journal.js');
 
-export const journalCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const journalCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'journal nodes',
     about: 'list journal nodes with their segment and shard counts',
     examples: [{ typed: 'journal nodes', does: 'show the progress of a drain' }],
@@ -20,7 +18,7 @@ export const journalCommands = (open: Open): AdminCommand[] => [
       return result(items.map(withAliases), items.map(describeNode));
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'journal drain <node>',
     about: 'move all data off a node, to decommission it; exit code 1 if the data cannot move yet',
     args: NODE_ARG,
@@ -35,7 +33,7 @@ export const journalCommands = (open: Open): AdminCommand[] => [
       return output.blockedBy === undefined || isExpected ? EXIT_CODES.ok : EXIT_CODES.runtime;
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'journal serve <node>',
     about: 'return a drained node to service',
     args: NODE_ARG,
@@ -43,7 +41,7 @@ export const journalCommands = (open: Open): AdminCommand[] => [
     run: async ({ node: nodeId }, { client, report }) =>
       report(await client.call((await operations()).resumeJournalNode, { nodeId }), asLine),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'journal forget <node>',
     about: 'remove a stopped, fully drained node from the list',
     args: NODE_ARG,

@@ -2,15 +2,11 @@
 
 import { RuntimeError } from '@robustmq/node-runtime';
 import { formatDuration } from '@robustmq/roles';
-import { systemClock } from '@robustmq/stdx/clock';
-import { parseTime } from '@robustmq/stdx/time-parser';
 import type { KafkaGroup } from '../api-schemas/v2/index.js';
-import { command } from '../cli-parser/command-table-parser.js';
-import type { AdminCommand, CommandContext, Open } from './command-context.js';
-import { SERVER_FLAGS, YES_FLAG } from './config-flags.js';
+import type { CommandContext } from './command-context.js';
+import { serverCommand } from './command-definition.js';
+import { YES_FLAG } from './config-flags.js';
 import { columns } from './text-output.js';
-
-export const KAFKA_GROUP = { kafka: 'list, reset or delete Kafka consumer groups' };
 
 const RESET_FLAGS = {
   to: {
@@ -21,54 +17,46 @@ const RESET_FLAGS = {
   partition: { type: 'number', describe: 'reset: only this partition' },
 } as const;
 
-export const kafkaCommand = (open: Open, zoneProblem: string | undefined): AdminCommand =>
-  command({
-    typed: 'kafka groups [action] [group]',
-    about: 'list consumer groups with their lag, or describe, reset or delete one',
-    args: {
-      action: { type: 'string', choices: ['list', 'describe', 'reset', 'delete'], describe: 'default: list' },
-      group: { type: 'string', describe: 'the group.id of the consumers' },
-    },
-    flags: {
-      ...SERVER_FLAGS,
-      ...YES_FLAG,
-      ...RESET_FLAGS,
-      'dry-run': { type: 'boolean', describe: 'reset and delete: show the effect, and change nothing' },
-    },
-    examples: [
-      { typed: 'kafka groups describe lake', does: 'show the member and lag of each partition' },
-      { typed: 'kafka groups reset lake --to 2h', does: 'read the last two hours again' },
-      { typed: 'kafka groups delete lake', does: 'forget the group and its offsets' },
-    ],
-    run: async ({ action = 'list', group: groupId, to, stream, partition, dryRun, ...flags }) => {
-      if (action !== 'reset' && (to ?? stream ?? partition) !== undefined)
-        throw usage('--to, --stream and --partition apply only to kafka groups reset');
-      if (action === 'list' && groupId !== undefined) throw usage('to show one group, use kafka groups describe');
-      if (action === 'list') return await listGroups(open(flags));
-      if (groupId === undefined) throw usage(`name the group: kafka groups ${action} GROUP`);
-      const { client, result, warn } = open(flags);
-      const { deleteKafkaGroup, getKafkaGroup, resetKafkaGroup } = await import('../operations/kafka-groups.js');
-      if (action === 'describe') {
-        const group = await client.call(getKafkaGroup, { groupId });
-        return result(group, formatGroup(group));
-      }
-      const [operation, input] =
-        action === 'reset'
-          ? [resetKafkaGroup, { groupId, stream, partition, to: parseTarget(to, zoneProblem) }]
-          : [deleteKafkaGroup, { groupId }];
-      const output = await (dryRun ? client.preview(operation, input) : client.call(operation, input));
-      result(output, output.message);
-      return warn(output);
-    },
-  });
+export const kafkaCommand = serverCommand({
+  typed: 'kafka groups [action] [group]',
+  about: 'list consumer groups with their lag, or describe, reset or delete one',
+  args: {
+    action: { type: 'string', choices: ['list', 'describe', 'reset', 'delete'], describe: 'default: list' },
+    group: { type: 'string', describe: 'the group.id of the consumers' },
+  },
+  flags: {
+    ...YES_FLAG,
+    ...RESET_FLAGS,
+    'dry-run': { type: 'boolean', describe: 'reset and delete: show the effect, and change nothing' },
+  },
+  examples: [
+    { typed: 'kafka groups describe lake', does: 'show the member and lag of each partition' },
+    { typed: 'kafka groups reset lake --to 2h', does: 'read the last two hours again' },
+    { typed: 'kafka groups delete lake', does: 'forget the group and its offsets' },
+  ],
+  run: async ({ action = 'list', group: groupId, to, stream, partition }, context) => {
+    if (action !== 'reset' && (to ?? stream ?? partition) !== undefined)
+      throw usage('--to, --stream and --partition apply only to kafka groups reset');
+    if (action === 'list' && groupId !== undefined) throw usage('to show one group, use kafka groups describe');
+    if (action === 'list') return await listGroups(context);
+    if (groupId === undefined) throw usage(`name the group: kafka groups ${action} GROUP`);
+    const { client, result, report, parseTime } = context;
+    const { deleteKafkaGroup, getKafkaGroup, resetKafkaGroup } = await import('../operations/kafka-groups.js');
+    if (action === 'describe') {
+      const group = await client.call(getKafkaGroup, { groupId });
+      return result(group, formatGroup(group));
+    }
+    if (action === 'delete') return report(await client.call(deleteKafkaGroup, { groupId }));
+    return report(await client.call(resetKafkaGroup, { groupId, stream, partition, to: parseTarget(to, parseTime) }));
+  },
+});
 
 const usage = (message: string): RuntimeError => new RuntimeError('USAGE', message);
 
-/** Resolves a time here, because the server may be in another time zone. */
-function parseTarget(text: string | undefined, zoneProblem: string | undefined): string | number {
+function parseTarget(text: string | undefined, parseTime: CommandContext['parseTime']): string | number {
   if (text === undefined) throw usage('give the new position: --to earliest, latest, offset-4711 or a time');
   if (text === 'latest') return text;
-  const target = parseTime(text, { nowMs: systemClock.wallTime(), zoneProblem });
+  const target = parseTime(text);
   if (target.kind === 'invalid') throw usage(`--to ${target.why.replace('earliest or', 'earliest, latest or')}`);
   if (target.kind === 'time') return new Date(target.timestampMs).toISOString();
   return target.kind === 'offset' ? target.offset : target.kind;

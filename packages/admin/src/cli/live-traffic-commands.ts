@@ -5,7 +5,8 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { Trace, TraceEntry } from '../api-schemas/v2/index.js';
 import { hasCode } from '../client/admin-client.js';
-import { type AdminCommand, type CommandContext, type Open, serverCommand } from './command-context.js';
+import type { CommandContext } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { withV1Fields } from './json-output.js';
 import { payloadText, timeOf } from './text-output.js';
 
@@ -14,45 +15,43 @@ const TRACE_PAGE_ITEMS = 1000;
 /** How long the nodes count messages before the busiest topics are listed. */
 const COUNT_MS = 3_000;
 
-export function watchCommands(open: Open): AdminCommand[] {
-  return [
-    serverCommand(open, {
-      typed: 'subscribe <filter>',
-      about: 'print the messages published to a topic filter on any node, until Ctrl-C',
-      args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
-      flags: { count: { type: 'number', describe: 'exit after this many messages' } },
-      examples: [
-        { typed: "subscribe 'hello/#'", does: 'subscribe, then run `publish hello/world hi` in another terminal' },
-      ],
-      run: subscribe,
-    }),
-    serverCommand(open, {
-      typed: 'topics [filter]',
-      about: `print the busiest topics, sampled for ${COUNT_MS / 1000} seconds`,
-      args: { filter: { type: 'string', describe: 'a topic filter or search words' } },
-      flags: { limit: { type: 'number', default: 20, describe: 'the maximum number of topics' } },
-      examples: [{ typed: "topics 'garden/#'", does: 'show the message rate and last value of each topic' }],
-      run: listTopics,
-    }),
-    serverCommand(open, {
-      typed: 'trace <value>',
-      about: 'print the packets and deliveries of a client or topic, until Ctrl-C',
-      args: { value: { type: 'string', demandOption: true, describe: 'a client id, or a filter with a wildcard' } },
-      flags: {
-        of: {
-          choices: ['client', 'user', 'address', 'topic'] as const,
-          describe: 'the kind of <value>, if it is neither a client id nor a filter',
-        },
-        payloads: { type: 'boolean', default: false, describe: 'also print the start of each payload' },
+export const watchCommands: readonly AdminCommand[] = [
+  serverCommand({
+    typed: 'subscribe <filter>',
+    about: 'print the messages published to a topic filter on any node, until Ctrl-C',
+    args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
+    flags: { count: { type: 'number', describe: 'exit after this many messages' } },
+    examples: [
+      { typed: "subscribe 'hello/#'", does: 'subscribe, then run `publish hello/world hi` in another terminal' },
+    ],
+    run: subscribe,
+  }),
+  serverCommand({
+    typed: 'topics [filter]',
+    about: `print the busiest topics, sampled for ${COUNT_MS / 1000} seconds`,
+    args: { filter: { type: 'string', describe: 'a topic filter or search words' } },
+    flags: { limit: { type: 'number', default: 20, describe: 'the maximum number of topics' } },
+    examples: [{ typed: "topics 'garden/#'", does: 'show the message rate and last value of each topic' }],
+    run: listTopics,
+  }),
+  serverCommand({
+    typed: 'trace <value>',
+    about: 'print the packets and deliveries of a client or topic, until Ctrl-C',
+    args: { value: { type: 'string', demandOption: true, describe: 'a client id, or a filter with a wildcard' } },
+    flags: {
+      of: {
+        choices: ['client', 'user', 'address', 'topic'] as const,
+        describe: 'the kind of <value>, if it is neither a client id nor a filter',
       },
-      examples: [
-        { typed: 'trace press-4', does: 'trace a client, even before it connects' },
-        { typed: "trace 'garden/#'", does: 'trace the publishes and deliveries on these topics' },
-      ],
-      run: trace,
-    }),
-  ];
-}
+      payloads: { type: 'boolean', default: false, describe: 'also print the start of each payload' },
+    },
+    examples: [
+      { typed: 'trace press-4', does: 'trace a client, even before it connects' },
+      { typed: "trace 'garden/#'", does: 'trace the publishes and deliveries on these topics' },
+    ],
+    run: trace,
+  }),
+];
 
 /** Resolves with undefined after Ctrl-C. */
 const untilStopped = <Result>(stop: AbortSignal, work: () => Promise<Result>): Promise<Result | undefined> =>

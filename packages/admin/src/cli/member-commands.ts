@@ -2,12 +2,10 @@
 
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { Member } from '../api-schemas/v2/index.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS, YES_FLAG } from './config-flags.js';
 import { asLine, NODE_ARG } from './node-commands.js';
 import { columns } from './text-output.js';
-
-export const MEMBER_GROUP = { members: 'manage the members of the metadata service' };
 
 const ADDRESS_ARGS = {
   ...NODE_ARG,
@@ -16,8 +14,8 @@ const ADDRESS_ARGS = {
 
 const operations = () => import('../operations/members.js');
 
-export const memberCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const memberCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'members list',
     about: 'list the metadata members with the leader, the quorum and their lag; exit code 0 if there is a quorum',
     examples: [{ typed: 'members list', does: 'also works while the quorum is lost' }],
@@ -29,7 +27,7 @@ export const memberCommands = (open: Open): AdminCommand[] => [
       return output.quorum.available ? EXIT_CODES.ok : EXIT_CODES.unavailable;
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'members add <node> <address>',
     about: 'add a learner, which becomes a voter once it runs with meta.join and has caught up',
     args: ADDRESS_ARGS,
@@ -37,7 +35,7 @@ export const memberCommands = (open: Open): AdminCommand[] => [
     run: async ({ node: nodeId, address }, { client, report }) =>
       report(await client.call((await operations()).addMember, { nodeId, address }), asLine),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'members update <node> <address>',
     about: 'change the address of a member',
     args: ADDRESS_ARGS,
@@ -45,7 +43,7 @@ export const memberCommands = (open: Open): AdminCommand[] => [
     run: async ({ node: nodeId, address }, { client, report }) =>
       report(await client.call((await operations()).updateMember, { nodeId, address }), asLine),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'members remove <node>',
     about: 'remove a member for good, which also stops its process',
     args: NODE_ARG,
@@ -54,7 +52,7 @@ export const memberCommands = (open: Open): AdminCommand[] => [
     run: async ({ node: nodeId }, { client, report }) =>
       report(await client.call((await operations()).removeMember, { nodeId }), asLine),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'members transfer-leadership [node]',
     about: 'make another voter the leader',
     args: { node: { type: 'number', describe: 'the new leader; by default, the healthy voter with the least lag' } },
@@ -62,7 +60,7 @@ export const memberCommands = (open: Open): AdminCommand[] => [
     run: async ({ node: nodeId }, { client, report }) =>
       report(await client.call((await operations()).transferLeadership, { nodeId }), asLine),
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'meta snapshot',
     about: 'save the metadata of a running cluster to a file; unlike a backup, it has no messages',
     flags: { ...YES_FLAG, to: { type: 'string', demandOption: true, describe: 'the file to write' } },

@@ -4,7 +4,7 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { hasCode, OperationFailed } from '../client/admin-client.js';
-import type { AdminCommand } from './command-context.js';
+import type { AdminCommand } from './command-definition.js';
 
 export const NODE_ARG = { node: { type: 'number', demandOption: true, describe: 'the node_id of the node' } } as const;
 
@@ -16,12 +16,16 @@ const POLL_MS = 1_000;
 export const asLine = (sentence: string): string =>
   sentence.charAt(0).toLowerCase() + sentence.slice(1).replace(/\.$/, '');
 
+export const asUnreachable = (missing: readonly { readonly node: number; readonly reason: string }[]) => ({
+  unreachableNodes: missing.map(({ node, reason }) => ({ nodeId: node, reason })),
+});
+
 /** Gives the errors about a node the form of asLine(). */
 export const withErrorLines = (commands: readonly AdminCommand[]): AdminCommand[] =>
   commands.map((command) => ({
     ...command,
-    run: (given) =>
-      command.run(given).catch((error: unknown) => {
+    run: (given, context) =>
+      command.run(given, context).catch((error: unknown) => {
         if (!(error instanceof OperationFailed) || !error.message.startsWith('Node ')) throw error;
         throw new RuntimeError(error.code, asLine(error.message), { cause: error });
       }),

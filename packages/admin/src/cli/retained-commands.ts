@@ -1,14 +1,12 @@
 // The `retained` commands.
 
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 import { payloadText } from './text-output.js';
 
-export const RETAINED_GROUP = { retained: 'list or remove retained messages' };
-
-export const retainedCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const retainedCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'retained list [filter]',
     about: 'list up to 1,000 retained messages, sorted by topic',
     args: { filter: { type: 'string', describe: "a topic filter, such as 'garden/#'" } },
@@ -23,7 +21,7 @@ export const retainedCommands = (open: Open): AdminCommand[] => [
       if (total === 0) remark(`no retained messages match ${topicFilter}`);
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'retained remove <filter>',
     about: 'remove the matching retained messages; without a terminal, --yes or --confirm, only count them',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic filter, such as 'garden/#'" } },

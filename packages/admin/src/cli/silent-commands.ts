@@ -3,14 +3,12 @@
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { SilentTopics } from '../api-schemas/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 
-export const SILENT_GROUP = { silent: 'list, forget or resume topics that are no longer published' };
-
-export const silentCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const silentCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'silent list',
     about: 'list up to 1,000 silent topics, grouped by client',
     examples: [{ typed: 'silent', does: 'show which topics have stopped, and for how long' }],
@@ -23,7 +21,7 @@ export const silentCommands = (open: Open): AdminCommand[] => [
       warn(list);
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'silent forget <filter>',
     about: 'clear the alarms of topics, and stop watching those without a configured limit',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },
@@ -34,7 +32,7 @@ export const silentCommands = (open: Open): AdminCommand[] => [
       return report(await client.call(forgetWatchedTopics, { topicFilter: filter }));
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'silent resume <filter>',
     about: 'watch forgotten topics again',
     args: { filter: { type: 'string', demandOption: true, describe: "a topic, or a filter such as 'garden/#'" } },

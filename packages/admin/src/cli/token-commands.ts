@@ -4,20 +4,18 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseDuration } from '@robustmq/stdx/duration';
 import type { ApiToken } from '../api-schemas/v2/index.js';
-import { type AdminCommand, type Open, serverCommand } from './command-context.js';
+import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine } from './node-commands.js';
 import { columns } from './text-output.js';
-
-export const TOKEN_GROUP = { tokens: 'manage API tokens, for scripts and for commands with --url' };
 
 const NAME_ARG = { name: { type: 'string', demandOption: true, describe: 'the name of the token' } } as const;
 const LIFETIME_MS_MAX = 100 * 365 * 86_400_000;
 
 const operations = () => import('../operations/tokens.js');
 
-export const tokenCommands = (open: Open): AdminCommand[] => [
-  serverCommand(open, {
+export const tokenCommands: readonly AdminCommand[] = [
+  serverCommand({
     typed: 'tokens create <name>',
     about: 'create an API token, and print its secret once',
     args: NAME_ARG,
@@ -41,7 +39,7 @@ export const tokenCommands = (open: Open): AdminCommand[] => [
       remark('store this token now: it cannot be shown again');
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'tokens list',
     about: 'list the API tokens, without their secrets',
     examples: [{ typed: 'tokens list', does: 'show the role and the expiry of each token' }],
@@ -52,7 +50,7 @@ export const tokenCommands = (open: Open): AdminCommand[] => [
       if (rows.length === 0) remark('no tokens');
     },
   }),
-  serverCommand(open, {
+  serverCommand({
     typed: 'tokens revoke <name>',
     about: 'revoke an API token on all nodes',
     args: NAME_ARG,
