@@ -4,7 +4,7 @@ import { hasRole } from '../data/login-state.js';
 import { keyOf, type PinnedChart, pinnedCharts, unpin } from '../data/pinned-charts.js';
 import { link } from '../data/router.js';
 import { type Span, TimeChart, TimeRangeControl } from './payload-field-chart.js';
-import { Name } from './truncated-name.js';
+import { NameLink } from './truncated-name.js';
 
 /** The pinned charts, except those of the selected topic. */
 export function PinnedCharts({ besides }: { besides?: string }): JSX.Element | null {
@@ -23,9 +23,7 @@ export function PinnedCharts({ besides }: { besides?: string }): JSX.Element | n
         {charts.map((chart) => (
           <li key={keyOf(chart)}>
             <div class="title">
-              <a href={link('topics', { name: chart.topic })}>
-                <Name text={[chart.topic, ...chart.field].join(' › ')} />
-              </a>
+              <NameLink text={[chart.topic, ...chart.field].join(' › ')} href={link('topics', { name: chart.topic })} />
               <button type="button" class="plain push" onClick={(event) => remove(event, chart)}>
                 Remove<span class="unseen"> the chart of {chart.topic}</span>
               </button>

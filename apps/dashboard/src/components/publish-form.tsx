@@ -2,6 +2,7 @@ import type { JSX, TargetedSubmitEvent } from 'preact';
 import { post } from '../data/api-client.js';
 import type { PublishResult } from '../data/api-types.js';
 import { link } from '../data/router.js';
+import { Input } from './submit-form.js';
 import { useResult } from './use-action-result.js';
 
 interface PublishFormProps {
@@ -35,10 +36,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
   };
   return (
     <form class="form" onSubmit={publish}>
-      <label>
-        Topic
-        <input name="topic" defaultValue={topic} dir="auto" spellcheck={false} required />
-      </label>
+      <Input label="Topic" name="topic" defaultValue={topic} dir="auto" spellcheck={false} required />
       <label>
         Message
         <textarea name="text" defaultValue={text} dir="auto" spellcheck={false} />

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { dryRun, post } from '../data/api-client.js';
 import type { Rewind } from '../data/api-types.js';
 import { Confirm } from './confirm-button.js';
-import { ChangeForm, fieldValue } from './submit-form.js';
+import { ChangeForm, fieldValue, Input } from './submit-form.js';
 
 const PATH = '/sessions/{clientId}/rewind';
 
@@ -26,14 +26,14 @@ export function RewindForm({ id }: { id: string }): JSX.Element {
   return (
     <div class="after" onInput={() => setShown(undefined)}>
       <ChangeForm verb="Preview" act={preview}>
-        <label>
-          From ({timeZone})
-          <input name="from" placeholder="14:00, 2h or yesterday" required autocomplete="off" />
-        </label>
-        <label>
-          Stream (optional)
-          <input name="stream" autocomplete="off" />
-        </label>
+        <Input
+          label={`From (${timeZone})`}
+          name="from"
+          placeholder="14:00, 2h or yesterday"
+          required
+          autocomplete="off"
+        />
+        <Input label="Stream (optional)" name="stream" autocomplete="off" />
       </ChangeForm>
       <div role="status">
         {shown && (

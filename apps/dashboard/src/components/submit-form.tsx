@@ -1,4 +1,4 @@
-import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact';
+import type { ComponentChildren, ComponentProps, JSX, TargetedSubmitEvent } from 'preact';
 import { useResult } from './use-action-result.js';
 
 interface ChangeFormProps {
@@ -38,6 +38,36 @@ export function ChangeForm({ verb, act, children }: ChangeFormProps): JSX.Elemen
     </form>
   );
 }
+
+/** An input with its label. */
+export const Input = ({ label, ...input }: { label: string } & ComponentProps<'input'>): JSX.Element => (
+  <label>
+    {label}
+    <input {...input} />
+  </label>
+);
+
+interface SelectProps {
+  readonly label: string;
+  readonly name: string;
+  /** The value and the text of each option. */
+  readonly choices: readonly (readonly [string | number, string])[];
+  readonly value?: string;
+  readonly onPick?: (value: string) => void;
+}
+
+export const Select = ({ label, name, choices, value, onPick }: SelectProps): JSX.Element => (
+  <label>
+    {label}
+    <select name={name} value={value} onChange={({ currentTarget }) => onPick?.(currentTarget.value)}>
+      {choices.map(([choice, text]) => (
+        <option key={choice} value={choice}>
+          {text}
+        </option>
+      ))}
+    </select>
+  </label>
+);
 
 /** Returns the trimmed value of a form field, or undefined if it is empty. */
 export const fieldValue = (form: FormData, name: string): string | undefined =>

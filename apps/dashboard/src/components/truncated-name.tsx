@@ -22,3 +22,9 @@ export function Name({ text }: { text: string }): JSX.Element {
     </bdi>
   );
 }
+
+export const NameLink = ({ text, href }: { text: string; href: string }): JSX.Element => (
+  <a href={href}>
+    <Name text={text} />
+  </a>
+);

@@ -1,5 +1,7 @@
 // Charts that the user has pinned to the Topics page. They are stored in the browser's localStorage.
+
 import { signal } from '@preact/signals';
+import { readStored, writeStored } from './browser-storage.js';
 
 /** A numeric field of a topic. */
 export interface PinnedChart {
@@ -12,7 +14,7 @@ export interface PinnedChart {
 export const PINNED_MAX = 12;
 const KEY = 'robustmq.charts';
 
-export const pinnedCharts = signal<readonly PinnedChart[]>(chartsIn(stored()));
+export const pinnedCharts = signal<readonly PinnedChart[]>(chartsIn(readStored(KEY)));
 
 export const keyOf = ({ topic, field }: PinnedChart): string => JSON.stringify([topic, ...field]);
 
@@ -27,19 +29,7 @@ export const unpin = (chart: PinnedChart): void =>
 
 function store(charts: readonly PinnedChart[]): void {
   pinnedCharts.value = charts;
-  try {
-    localStorage.setItem(KEY, JSON.stringify(charts));
-  } catch {
-    // If the browser blocks storage, the charts last until the page is closed.
-  }
-}
-
-function stored(): string {
-  try {
-    return localStorage.getItem(KEY) ?? '';
-  } catch {
-    return '';
-  }
+  writeStored(KEY, JSON.stringify(charts));
 }
 
 /** Parses stored charts defensively, because a later version or another application may have written the text. */

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { RulePreview, ruleSetRequest } from '../components/acl-change-preview.js';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
-import { ChangeForm, fieldValue } from '../components/submit-form.js';
+import { ChangeForm, fieldValue, Input } from '../components/submit-form.js';
 import { change } from '../data/api-client.js';
 import type { RuleSet, RuleSetList } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
@@ -66,16 +66,14 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
             onInput={() => setPreviewed(undefined)}
           />
         </label>
-        <label>
-          Append to rule set
-          <input
-            name="name"
-            list="rule-sets"
-            defaultValue={sets.at(-1)?.name ?? NEW_SET}
-            required
-            onInput={() => setPreviewed(undefined)}
-          />
-        </label>
+        <Input
+          label="Append to rule set"
+          name="name"
+          list="rule-sets"
+          defaultValue={sets.at(-1)?.name ?? NEW_SET}
+          required
+          onInput={() => setPreviewed(undefined)}
+        />
         <datalist id="rule-sets">
           {sets.map(({ name }) => (
             <option key={name} value={name} />

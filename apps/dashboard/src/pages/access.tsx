@@ -1,8 +1,5 @@
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
-import { Problems } from '../components/problem-banner.js';
 import type { Role } from '../data/api-types.js';
-import { subscribe } from '../data/live-stream.js';
 import { hasRole, login } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { Rules } from './access-rules.js';
@@ -27,12 +24,10 @@ const TABS: readonly Tab[] = [
 ];
 
 export function Access(): JSX.Element {
-  useEffect(() => subscribe({ parts: [] }), []);
   const allowed = TABS.filter(({ role }) => hasRole(role));
   const shown = allowed.find(({ of }) => of === route.value.query.get('of')) ?? allowed[0];
   return (
     <>
-      <Problems />
       <h1 class="unseen">Access</h1>
       {shown ? (
         <>

@@ -5,7 +5,7 @@ import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { ChangeForm, fieldValue } from '../components/submit-form.js';
+import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun, post } from '../data/api-client.js';
 import type { ApiToken, ApiTokenList, CreatedApiToken } from '../data/api-types.js';
 import { ROLES } from '../data/login-state.js';
@@ -15,9 +15,9 @@ import { RoleField } from './users.js';
 
 const DAY_MS = 86_400_000;
 const LIFETIMES = [
-  ['90 days', 90],
-  ['1 year', 365],
-  ['never', 0],
+  [90, '90 days'],
+  [365, '1 year'],
+  [0, 'never'],
 ] as const;
 
 function Expiry({ token: { expiresAt, expired } }: { token: ApiToken }): JSX.Element {
@@ -63,21 +63,9 @@ export function ApiTokens(): JSX.Element {
       <section>
         <h2>Create a token</h2>
         <ChangeForm verb="Create" act={create}>
-          <label>
-            Name
-            <input name="name" autocomplete="off" required />
-          </label>
+          <Input label="Name" name="name" autocomplete="off" required />
           <RoleField roles={ROLES} initial="view" />
-          <label>
-            Expires
-            <select name="days">
-              {LIFETIMES.map(([text, days]) => (
-                <option key={text} value={days}>
-                  {text}
-                </option>
-              ))}
-            </select>
-          </label>
+          <Select label="Expires" name="days" choices={LIFETIMES} />
         </ChangeForm>
         {created && <Command text={created.token} />}
       </section>

@@ -2,12 +2,10 @@ import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { State } from '../components/client-state-badge.js';
 import { closest } from '../components/closest-ancestor.js';
-import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
-import { Name } from '../components/truncated-name.js';
+import { NameLink } from '../components/truncated-name.js';
 import { useVirtualList } from '../components/use-virtual-list.js';
 import type { ClientList, ClientState, ClientSummary } from '../data/api-types.js';
-import { subscribe } from '../data/live-stream.js';
 import { type OverviewState, overview } from '../data/overview.js';
 import { enumParam, link, navigate, route, searchText } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
@@ -39,7 +37,6 @@ export function Clients(): JSX.Element {
     'queuedMessages',
   ]);
   const matching = searchText().trim();
-  useEffect(() => subscribe({ parts: [] }), []);
   const list = useClients({ matching, shown, sorted });
   const state = overview.value;
   if (
@@ -53,7 +50,6 @@ export function Clients(): JSX.Element {
     return <NoClient state={state} />;
   return (
     <>
-      <Problems />
       <h1 class="unseen">Clients</h1>
       <div class={`split wide${id === undefined ? '' : ' open'}`}>
         <div class="list">
@@ -235,9 +231,7 @@ function Row({ client, classes, index, isChosen }: RowProps): JSX.Element {
   return (
     <tr data-row={index} class={isChosen ? 'on' : ''} onClick={() => navigate('clients', { id })}>
       <td>
-        <a href={link('clients', { id })}>
-          <Name text={id} />
-        </a>
+        <NameLink text={id} href={link('clients', { id })} />
       </td>
       <td>
         {/* The number of queued messages has its own column. */}
@@ -265,12 +259,9 @@ function Rate({ value }: { value: number | undefined }): JSX.Element {
 
 function NoClient({ state }: { state: OverviewState }): JSX.Element {
   return (
-    <>
-      <Problems />
-      <div class="first">
-        <h1>No client is connected</h1>
-        <FirstSteps state={state} />
-      </div>
-    </>
+    <div class="first">
+      <h1>No client is connected</h1>
+      <FirstSteps state={state} />
+    </div>
   );
 }

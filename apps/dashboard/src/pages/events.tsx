@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { type Column, DataTable } from '../components/data-table.js';
 import { EventsSince } from '../components/event-log.js';
-import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
-import { Name } from '../components/truncated-name.js';
+import { NameLink } from '../components/truncated-name.js';
 import { get } from '../data/api-client.js';
 import type { BrokerEvent, EventList, EventType } from '../data/api-types.js';
 import { outage, subscribe } from '../data/live-stream.js';
@@ -60,14 +60,13 @@ export function Events(): JSX.Element {
   };
   return (
     <>
-      <Problems />
       <div class="title">
         <h1>Events</h1>
         <a href={link('clients')}>Back to clients</a>
       </div>
       <SegmentedControl label="Kind" choices={KINDS} chosen={kind} onPick={setKind} />
       {error && <p class="lost-t">{error}</p>}
-      {data && data.items.length > 0 && <EventTable events={data.items} />}
+      {data && <EventTable events={data.items} />}
       <div class="row after">
         {data?.nextCursor && (
           <button type="button" onClick={more}>
@@ -80,43 +79,27 @@ export function Events(): JSX.Element {
   );
 }
 
-export function EventTable({ events }: { events: readonly BrokerEvent[] }): JSX.Element {
-  return (
-    <table class="stack brief">
-      <thead>
-        <tr>
-          <th scope="col">Time</th>
-          <th scope="col">Kind</th>
-          <th scope="col">Client</th>
-          <th scope="col">Description</th>
-        </tr>
-      </thead>
-      <tbody>
-        {events.map((event) => (
-          <tr key={event.id}>
-            <td class="dim" data-t="Time">
-              {clockSeconds(event.lastOccurredAt)}
-            </td>
-            <td data-t="Kind">{LABELS[event.type] ?? event.type}</td>
-            <td data-t="Client" class="who">
-              {event.clientId !== undefined && (
-                <a href={link('clients', { id: event.clientId })}>
-                  <Name text={event.clientId} />
-                </a>
-              )}
-            </td>
-            <td>
-              {event.message} {event.type === 'topicSilent' && <a href={link('watch')}>Show topics</a>}
-              {event.type !== 'topicSilent' && event.topic !== undefined && (
-                <a href={troubleshootLink(event)}>Troubleshoot</a>
-              )}
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  );
-}
+const COLUMNS: readonly Column<BrokerEvent>[] = [
+  { name: 'Time', class: 'dim', isLabelled: true, cell: ({ lastOccurredAt }) => clockSeconds(lastOccurredAt) },
+  { name: 'Kind', cell: ({ type }) => LABELS[type] ?? type },
+  {
+    name: 'Client',
+    class: 'who',
+    cell: ({ clientId: id }) => id !== undefined && <NameLink text={id} href={link('clients', { id })} />,
+  },
+  { name: 'Description', isLabelled: false, cell: (event) => <Description event={event} /> },
+];
+
+export const EventTable = ({ events }: { events: readonly BrokerEvent[] }): JSX.Element => (
+  <DataTable class="stack brief" columns={COLUMNS} items={events} keyOf={({ id }) => id} />
+);
+
+const Description = ({ event }: { event: BrokerEvent }): JSX.Element => (
+  <>
+    {event.message} {event.type === 'topicSilent' && <a href={link('watch')}>Show topics</a>}
+    {event.type !== 'topicSilent' && event.topic !== undefined && <a href={troubleshootLink(event)}>Troubleshoot</a>}
+  </>
+);
 
 const troubleshootLink = ({ clientId, type, topic }: BrokerEvent): string =>
   link('why', {

@@ -1,5 +1,6 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { Command } from '../components/copyable-command.js';
+import { Input } from '../components/submit-form.js';
 import { logIn, loginError } from '../data/login-state.js';
 import { LogoSymbol } from '../shell/logo.js';
 
@@ -23,14 +24,8 @@ export function LoginPage(): JSX.Element {
         <p class="lost-t" role="alert">
           {loginError.value}
         </p>
-        <label>
-          Name
-          <input name="name" autocomplete="username" required />
-        </label>
-        <label>
-          Password
-          <input name="password" type="password" autocomplete="current-password" required />
-        </label>
+        <Input label="Name" name="name" autocomplete="username" required />
+        <Input label="Password" name="password" type="password" autocomplete="current-password" required />
         <div>
           <button type="submit" class="main">
             Log in

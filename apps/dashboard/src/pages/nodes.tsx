@@ -1,11 +1,9 @@
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
+import { type Column, DataTable } from '../components/data-table.js';
 import { NodeState } from '../components/node-state-badge.js';
-import { Problems } from '../components/problem-banner.js';
 import { change } from '../data/api-client.js';
 import type { NodeSummary } from '../data/api-types.js';
-import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { overview } from '../data/overview.js';
 import { formatInteger, plural } from '../format.js';
@@ -15,38 +13,17 @@ import { Members, Replication } from './cluster-status.js';
 import { Settings } from './settings.js';
 
 export function Nodes(): JSX.Element {
-  useEffect(() => subscribe({ parts: [] }), []);
   const nodes = overview.value?.nodes ?? [];
   return (
     <>
-      <Problems />
       <h1 class="unseen">Nodes</h1>
-      <table class="nodes stack">
-        <thead>
-          <tr>
-            <th scope="col">Node</th>
-            <th scope="col">State</th>
-            <th scope="col">Roles</th>
-            <th scope="col" class="num">
-              Clients
-            </th>
-            <th scope="col" class="num">
-              Disk used
-            </th>
-            <th scope="col">Version</th>
-            {hasRole('operate') && nodes.length > 1 && (
-              <th scope="col">
-                <span class="unseen">Actions</span>
-              </th>
-            )}
-          </tr>
-        </thead>
-        <tbody>
-          {nodes.map((row) => (
-            <NodeLine key={row.nodeId} row={row} canDrain={hasRole('operate') && nodes.length > 1} />
-          ))}
-        </tbody>
-      </table>
+      <DataTable
+        class="nodes stack"
+        columns={hasRole('operate') && nodes.length > 1 ? [...COLUMNS, DRAIN] : COLUMNS}
+        items={nodes}
+        keyOf={({ nodeId }) => nodeId}
+        rowClass={({ status }) => (status === 'ready' || status === 'drained' ? '' : 'gone')}
+      />
       <Members />
       <Replication />
       <Bridges />
@@ -56,32 +33,21 @@ export function Nodes(): JSX.Element {
   );
 }
 
-function NodeLine({ row, canDrain }: { row: NodeSummary; canDrain: boolean }): JSX.Element {
-  const { nodeId, status, roles, connectedClients: clients, fullestDiskUsageRatio: diskUsed, version } = row;
-  return (
-    <tr class={status === 'ready' || status === 'drained' ? '' : 'gone'}>
-      <td>
-        <b>node {nodeId}</b>
-      </td>
-      <td data-t="State">
-        <NodeState node={row} />
-      </td>
-      <td data-t="Roles">
-        {roles.map((role) => (role === 'meta' && row.metadataRole ? `meta (${row.metadataRole})` : role)).join(', ')}
-      </td>
-      <td class="num" data-t="Clients">
-        {clients === undefined ? '–' : formatInteger(clients)}
-      </td>
-      <td class="num" data-t="Disk used">
-        {diskUsed === undefined ? '–' : <DiskUsed part={diskUsed} />}
-      </td>
-      <td data-t="Version">{version ?? '–'}</td>
-      {canDrain && (
-        <td class="num">{roles.includes('broker') && clients !== undefined && <DrainButton row={row} />}</td>
-      )}
-    </tr>
-  );
-}
+const describeRoles = ({ roles, metadataRole }: NodeSummary): string =>
+  roles.map((role) => (role === 'meta' && metadataRole ? `meta (${metadataRole})` : role)).join(', ');
+
+const COLUMNS: readonly Column<NodeSummary>[] = [
+  { name: 'Node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
+  { name: 'State', cell: (node) => <NodeState node={node} /> },
+  { name: 'Roles', cell: describeRoles },
+  { name: 'Clients', isNumeric: true, cell: ({ connectedClients: n }) => (n === undefined ? '–' : formatInteger(n)) },
+  { name: 'Disk used', isNumeric: true, cell: (node) => <DiskUsed part={node.fullestDiskUsageRatio} /> },
+  { name: 'Version', cell: ({ version }) => version ?? '–' },
+];
+
+const DRAIN: Column<NodeSummary> = {
+  cell: (row) => row.roles.includes('broker') && row.connectedClients !== undefined && <DrainButton row={row} />,
+};
 
 /** The button that drains a node or returns it to service. */
 function DrainButton({ row: { nodeId, connectedClients: clients = 0, status } }: { row: NodeSummary }): JSX.Element {
@@ -105,7 +71,8 @@ function DrainButton({ row: { nodeId, connectedClients: clients = 0, status } }:
   );
 }
 
-function DiskUsed({ part }: { part: number }): JSX.Element {
+function DiskUsed({ part }: { part: number | undefined }): JSX.Element {
+  if (part === undefined) return <>–</>;
   const percent = Math.round(part * 100);
   return (
     <span>

@@ -4,10 +4,10 @@ import { linePath } from '../charts/line-geometry.js';
 import { closest } from '../components/closest-ancestor.js';
 import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
+import { type Column, DataTable } from '../components/data-table.js';
 import { EventLog } from '../components/event-log.js';
 import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
 import { NodeState } from '../components/node-state-badge.js';
-import { Problems } from '../components/problem-banner.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import type { BrokerEvent, Metrics, MetricsHistory } from '../data/api-types.js';
 import { demo, startDemo, stopDemo } from '../data/demo-publisher.js';
@@ -21,14 +21,14 @@ import { link, type Page } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
 import { ago, clockTime, formatCompact, formatInteger, plural } from '../format.js';
 
-export function Overview(): JSX.Element {
+export function Overview(): JSX.Element | null {
   const state = overview.value;
   const isDemo = demo.value.isRunning;
   useEffect(() => {
     flow.value = undefined; // discard stale data from another page
     subscribe({ parts: ['events', 'flow'], topicFilter: isDemo ? 'demo/#' : '#', groupPublishers: true });
   }, [isDemo]);
-  if (!state) return <Problems />;
+  if (!state) return null;
   const wasUsed = [...state.history.points, state.metrics].some(
     (point) => point.connectedClients || point.publishedPerSecond,
   );
@@ -39,18 +39,15 @@ export function Overview(): JSX.Element {
 /** The overview of a broker that has not been used yet. */
 function Welcome({ state }: { state: State }): JSX.Element {
   return (
-    <>
-      <Problems all />
-      <div class="first">
-        <h1>
-          {state.nodes.some(({ status }) => status === 'ready') && 'The broker is running. '}No client is connected.
-        </h1>
-        <FirstSteps state={state} />
-        {state.backup?.lastSuccess && <LastBackup backup={state.backup} />}
-        <h2>What you will see here</h2>
-        <FlowDiagram flow={EXAMPLE} label="Example of publishers and subscribers" />
-      </div>
-    </>
+    <div class="first">
+      <h1>
+        {state.nodes.some(({ status }) => status === 'ready') && 'The broker is running. '}No client is connected.
+      </h1>
+      <FirstSteps state={state} />
+      {state.backup?.lastSuccess && <LastBackup backup={state.backup} />}
+      <h2>What you will see here</h2>
+      <FlowDiagram flow={EXAMPLE} label="Example of publishers and subscribers" />
+    </div>
   );
 }
 
@@ -109,7 +106,6 @@ function ActiveOverview({ state }: { state: State }): JSX.Element {
   const hasFlow = shown !== undefined && shown.topics.length > 0;
   return (
     <>
-      <Problems all />
       <h1 class="unseen">Overview</h1>
       <FigureRow state={state} />
       <section>
@@ -294,40 +290,22 @@ function Figure({ kind, state, lengthMs, read }: FigureProps): JSX.Element {
   );
 }
 
+const NODE_COLUMNS: readonly Column<State['nodes'][number]>[] = [
+  { name: 'Node', cell: ({ nodeId }) => <a href={link('nodes')}>node {nodeId}</a> },
+  { name: 'State', cell: (node) => <NodeState node={node} /> },
+  { name: 'Clients', isNumeric: true, cell: ({ connectedClients: n }) => (n === undefined ? '–' : formatInteger(n)) },
+  {
+    name: 'Disk used',
+    isNumeric: true,
+    cell: ({ fullestDiskUsageRatio: part }) => (part === undefined ? '–' : `${Math.round(part * 100)} %`),
+  },
+];
+
 function NodeSummary({ state }: { state: State }): JSX.Element {
   return (
     <section>
       <h2>Nodes</h2>
-      <table class="mini">
-        <thead>
-          <tr>
-            <th scope="col">Node</th>
-            <th scope="col">State</th>
-            <th scope="col" class="num">
-              Clients
-            </th>
-            <th scope="col" class="num">
-              Disk used
-            </th>
-          </tr>
-        </thead>
-        <tbody>
-          {state.nodes.map((node) => (
-            <tr key={node.nodeId}>
-              <td>
-                <a href={link('nodes')}>node {node.nodeId}</a>
-              </td>
-              <td>
-                <NodeState node={node} />
-              </td>
-              <td class="num">{node.connectedClients === undefined ? '–' : formatInteger(node.connectedClients)}</td>
-              <td class="num">
-                {node.fullestDiskUsageRatio === undefined ? '–' : `${Math.round(node.fullestDiskUsageRatio * 100)} %`}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+      <DataTable class="mini" columns={NODE_COLUMNS} items={state.nodes} keyOf={({ nodeId }) => nodeId} />
       {state.backup && <LastBackup backup={state.backup} />}
     </section>
   );

@@ -1,9 +1,16 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
 import { change } from '../data/api-client.js';
 import type { SettingList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
+
+const COLUMNS: readonly Column<SettingList['items'][number]>[] = [
+  { name: 'Setting', class: 'setting-name', cell: ({ key }) => <code>{key}</code> },
+  { name: 'Value', cell: ({ value }) => <code dir="auto">{value}</code> },
+  { name: 'Source', class: 'dim', cell: ({ source }) => source },
+];
 
 /** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {
@@ -23,36 +30,8 @@ export function Settings(): JSX.Element {
       </div>
       <p role="status">{status}</p>
       <ErrorText error={error} />
-      {data?.items.length === 0 ? (
-        <p class="dim">All settings have their default values.</p>
-      ) : (
-        <table class="stack">
-          <thead>
-            <tr>
-              <th scope="col">Setting</th>
-              <th scope="col">Value</th>
-              <th scope="col">Source</th>
-            </tr>
-          </thead>
-          <tbody>
-            {data?.items.map(({ key, value, source }) => (
-              <tr key={key}>
-                <td class="setting-name">
-                  <code>{key}</code>
-                </td>
-                <td data-t="Value">
-                  <code>
-                    <bdi>{value}</bdi>
-                  </code>
-                </td>
-                <td class="dim" data-t="Source">
-                  {source}
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
+      {data?.items.length === 0 && <p class="dim">All settings have their default values.</p>}
+      <DataTable class="stack" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
       <p class="dim">
         To list all settings, including defaults: <code>robust-server config print</code>
       </p>

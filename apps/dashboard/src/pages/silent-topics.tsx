@@ -1,12 +1,9 @@
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
-import { Problems } from '../components/problem-banner.js';
-import { Name } from '../components/truncated-name.js';
+import { NameLink } from '../components/truncated-name.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { SilentTopicList } from '../data/api-types.js';
-import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { link } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
@@ -87,13 +84,11 @@ export function TopicSilence({ name }: { name: string }): JSX.Element | null {
 
 export function SilentTopics(): JSX.Element {
   const { data, error, button } = useSilentTopics();
-  useEffect(() => subscribe({ parts: [] }), []);
   const unreachable = (data?.unreachableNodes ?? []).map(
     ({ nodeId, reason }) => `Node ${nodeId} did not respond: ${reason}`,
   );
   return (
     <div class="silence">
-      <Problems />
       <h1>{data?.message ?? 'Silent topics'}</h1>
       <p class="dim">
         A topic is silent after twice its longest gap of the last seven days, or after the time set in{' '}
@@ -104,13 +99,17 @@ export function SilentTopics(): JSX.Element {
         <section key={topics[0]?.topic}>
           <div class="title">
             <h2>
-              {clientId === undefined ? 'The HTTP API or a plug-in' : nameLink(clientId, 'clients', { id: clientId })}
+              {clientId === undefined ? (
+                'The HTTP API or a plug-in'
+              ) : (
+                <NameLink text={clientId} href={link('clients', { id: clientId })} />
+              )}
             </h2>
             <span class="st lost lost-t">{plural(topicCount, 'silent topic')}</span>
           </div>
           {topics.map(({ topic, message }) => (
             <div key={topic} class="row">
-              <b>{nameLink(topic, 'topics', { name: topic })}</b>
+              <b>{topicLink(topic)}</b>
               <span>{message}</span>
               {button('forget', topic)}
             </div>
@@ -125,7 +124,7 @@ export function SilentTopics(): JSX.Element {
           </div>
           {data.forgottenTopics.map((topic) => (
             <div key={topic} class="row">
-              <b>{nameLink(topic, 'topics', { name: topic })}</b>
+              <b>{topicLink(topic)}</b>
               {button('resume', topic)}
             </div>
           ))}
@@ -141,8 +140,4 @@ export function SilentTopics(): JSX.Element {
   );
 }
 
-const nameLink = (name: string, ...target: Parameters<typeof link>): JSX.Element => (
-  <a href={link(...target)}>
-    <Name text={name} />
-  </a>
-);
+const topicLink = (name: string): JSX.Element => <NameLink text={name} href={link('topics', { name })} />;

@@ -1,7 +1,7 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { MessageList } from '../components/message-list.js';
-import { fieldValue } from '../components/submit-form.js';
+import { fieldValue, Input, Select } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
 import type { Payload, Stream, StreamMessage, StreamMessageList } from '../data/api-types.js';
 import { route, updateQuery } from '../data/router.js';
@@ -86,45 +86,29 @@ function PositionForm(): JSX.Element {
   return (
     <form class="change position" onSubmit={submit}>
       <div class="row">
-        <label>
-          Start at
-          <select value={start} onChange={({ currentTarget }) => setStart(currentTarget.value)}>
-            {Object.entries(STARTS).map(([value, text]) => (
-              <option key={value} value={value}>
-                {text}
-              </option>
-            ))}
-          </select>
-        </label>
+        <Select label="Start at" name="start" choices={Object.entries(STARTS)} value={start} onPick={setStart} />
         {start === 'time' && (
-          <label>
-            Time ({Intl.DateTimeFormat().resolvedOptions().timeZone})
-            <input
-              name="time"
-              type="datetime-local"
-              step={1}
-              max="9999-12-31T23:59"
-              defaultValue={toLocalInput(timeMs)}
-              required
-            />
-          </label>
+          <Input
+            label={`Time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`}
+            name="time"
+            type="datetime-local"
+            step={1}
+            max="9999-12-31T23:59"
+            defaultValue={toLocalInput(timeMs)}
+            required
+          />
         )}
         {start === 'offset' && (
-          <label>
-            Offset
-            <input name="offset" type="number" min={0} defaultValue={position.offset ?? ''} required />
-          </label>
+          <Input label="Offset" name="offset" type="number" min={0} defaultValue={position.offset ?? ''} required />
         )}
-        <label>
-          Topic filter (optional)
-          <input
-            name="filter"
-            defaultValue={position.topicFilter ?? ''}
-            dir="auto"
-            spellcheck={false}
-            autocomplete="off"
-          />
-        </label>
+        <Input
+          label="Topic filter (optional)"
+          name="filter"
+          defaultValue={position.topicFilter ?? ''}
+          dir="auto"
+          spellcheck={false}
+          autocomplete="off"
+        />
         <button type="submit">Show</button>
       </div>
     </form>

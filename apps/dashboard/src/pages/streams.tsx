@@ -1,12 +1,9 @@
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
 import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { Problems } from '../components/problem-banner.js';
 import type { PendingStreamChange, Stream, StreamList } from '../data/api-types.js';
-import { subscribe } from '../data/live-stream.js';
 import { hasRole } from '../data/login-state.js';
 import { link, route } from '../data/router.js';
 import { useWholeList } from '../data/use-polling.js';
@@ -15,13 +12,11 @@ import { KafkaGroups } from './kafka-groups.js';
 import { StreamBrowser } from './stream-browser.js';
 
 export function Streams(): JSX.Element {
-  useEffect(() => subscribe({ parts: [] }), []);
   const { data, error } = useWholeList<StreamList>('/streams', 3000);
   const name = route.value.query.get('name');
   const chosen = data?.items.find((stream) => name === null || stream.name === name);
   return (
     <>
-      <Problems />
       <h1 class="unseen">Streams</h1>
       <ErrorText error={error} />
       {data && <PendingChanges changes={data.pendingConfigChanges} />}

@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Point } from '../components/chart.js';
 import { nowMs } from '../components/current-time.js';
+import { type Column, DataTable } from '../components/data-table.js';
 import { Title } from '../components/detail-title.js';
 import { FlowDiagram, FlowLegend } from '../components/flow-diagram.js';
 import { FieldChart } from '../components/payload-field-chart.js';
@@ -244,48 +245,27 @@ interface FieldsProps {
 }
 
 function Fields({ topicName, fields, chosen }: FieldsProps): JSX.Element {
-  return (
-    <table class="fields">
-      <thead>
-        <tr>
-          <th scope="col">Field</th>
-          <th scope="col" class="num">
-            Value
-          </th>
-          <th scope="col" class="num">
-            3 min
-          </th>
-        </tr>
-      </thead>
-      <tbody>
-        {fields.map((field) => (
-          <tr key={field.path}>
-            <td>
-              {field.value === undefined ? (
-                field.path
-              ) : (
-                <button
-                  type="button"
-                  aria-pressed={field.path === chosen}
-                  onClick={() => updateQuery({ field: field.path })}
-                >
-                  {field.path}
-                </button>
-              )}
-            </td>
-            <td class="num">
-              <bdi>{truncateMiddle(field.text, 200)}</bdi> <span class="dim">{unitOf(field, topicName, fields)}</span>
-            </td>
-            <td class="num">
-              {field.value !== undefined && (
-                <Sparkline values={pointsOf(field.path).map(({ value }) => value)} width={90} />
-              )}
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
+  const name = ({ path, value }: Field) =>
+    value === undefined ? (
+      path
+    ) : (
+      <button type="button" aria-pressed={path === chosen} onClick={() => updateQuery({ field: path })}>
+        {path}
+      </button>
+    );
+  const reading = (field: Field) => (
+    <>
+      <bdi>{truncateMiddle(field.text, 200)}</bdi> <span class="dim">{unitOf(field, topicName, fields)}</span>
+    </>
   );
+  const trend = ({ path, value }: Field) =>
+    value !== undefined && <Sparkline values={pointsOf(path).map((point) => point.value)} width={90} />;
+  const columns: Column<Field>[] = [
+    { name: 'Field', cell: name },
+    { name: 'Value', isNumeric: true, cell: reading },
+    { name: '3 min', isNumeric: true, cell: trend },
+  ];
+  return <DataTable class="fields" columns={columns} items={fields} keyOf={({ path }) => path} />;
 }
 
 function Messages({ items, skipped }: { items: readonly Message[]; skipped: number }): JSX.Element {

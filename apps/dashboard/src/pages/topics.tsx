@@ -2,7 +2,6 @@ import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import { PinnedCharts } from '../components/pinned-charts.js';
-import { Problems } from '../components/problem-banner.js';
 import { PublishForm } from '../components/publish-form.js';
 import { SegmentedControl } from '../components/segmented-control.js';
 import { Sparkline } from '../components/sparkline.js';
@@ -97,7 +96,6 @@ export function Topics(): JSX.Element {
   if (lines.length === 0 && !matching && name === undefined && tree.sampling) return <NoTopic />;
   return (
     <>
-      <Problems />
       <h1 class="unseen">Topics</h1>
       <div class={`split${name === undefined ? '' : ' open'}`}>
         <TopicList lines={lines} matching={matching} chosen={name} />
@@ -187,26 +185,23 @@ function SamplingNote(): JSX.Element | null {
 function NoTopic(): JSX.Element {
   const clients = overview.value?.metrics.connectedClients;
   return (
-    <>
-      <Problems />
-      <div class="first">
-        <h1>Waiting for a message</h1>
-        <p>
-          There are no retained messages. Other topics appear when their next message is published.{' '}
-          {clients != null && `${clients === 1 ? '1 client is' : `${formatInteger(clients)} clients are`} connected. `}
-          {hasRole('operate') && 'You can publish a message here.'}
-        </p>
-        <div class="two">
-          {hasRole('operate') && (
-            <div>
-              <h2>Send the first message</h2>
-              <PublishForm topic="hello/world" text="it works" />
-            </div>
-          )}
-          <DemoOffer />
-        </div>
+    <div class="first">
+      <h1>Waiting for a message</h1>
+      <p>
+        There are no retained messages. Other topics appear when their next message is published.{' '}
+        {clients != null && `${clients === 1 ? '1 client is' : `${formatInteger(clients)} clients are`} connected. `}
+        {hasRole('operate') && 'You can publish a message here.'}
+      </p>
+      <div class="two">
+        {hasRole('operate') && (
+          <div>
+            <h2>Send the first message</h2>
+            <PublishForm topic="hello/world" text="it works" />
+          </div>
+        )}
+        <DemoOffer />
       </div>
-    </>
+    </div>
   );
 }
 

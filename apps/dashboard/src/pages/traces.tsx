@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { nowMs } from '../components/current-time.js';
+import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { Problems } from '../components/problem-banner.js';
-import { ChangeForm, fieldValue } from '../components/submit-form.js';
+import { ChangeForm, fieldValue, Select } from '../components/submit-form.js';
 import { Name } from '../components/truncated-name.js';
 import { change, post } from '../data/api-client.js';
 import type { Trace, TraceEntry, TraceList } from '../data/api-types.js';
@@ -23,7 +23,6 @@ export function Traces(): JSX.Element {
   useEffect(() => subscribe(isFollowed ? { parts: ['trace'], traceId: id } : { parts: [] }), [id, isFollowed]);
   return (
     <>
-      <Problems />
       <div class="title">
         <h1>Traces</h1>
         <a href={link('why')}>Back to Troubleshoot</a>
@@ -46,73 +45,44 @@ function RunningTraces({ chosen }: { chosen: string | null }): JSX.Element {
     navigate('traces', { id: trace.id });
     return 'The trace has started.';
   };
-  const stop = async (id: string): Promise<void> => {
-    await change('PUT', '/traces/{traceId}/stop', { traceId: id });
-    refetch();
-  };
+  const traceLink = ({ id, type, value }: Trace): JSX.Element => (
+    <a href={link('traces', { id })} aria-current={id === chosen ? 'true' : undefined}>
+      {KINDS[type]} <Name text={value} />
+    </a>
+  );
+  const stop = ({ id: traceId }: Trace): JSX.Element => (
+    <button
+      type="button"
+      class="plain"
+      onClick={() => change('PUT', '/traces/{traceId}/stop', { traceId }).then(refetch)}
+    >
+      Stop
+    </button>
+  );
+  const columns: Column<Trace>[] = [
+    { name: 'Trace of', cell: traceLink },
+    { name: 'Ends in', cell: ({ expiresAt }) => duration(Date.parse(expiresAt) - nowMs.value) },
+    { cell: stop },
+  ];
   return (
     <>
       <ErrorText error={error} />
-      {data && data.items.length > 0 && (
-        <table class="stack traced">
-          <thead>
-            <tr>
-              <th scope="col">Trace of</th>
-              <th scope="col">Ends in</th>
-              <th scope="col">
-                <span class="unseen">Actions</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {data.items.map(({ id, type, value, expiresAt }) => (
-              <tr key={id}>
-                <td>
-                  <a href={link('traces', { id })} aria-current={id === chosen ? 'true' : undefined}>
-                    {KINDS[type]} <Name text={value} />
-                  </a>
-                </td>
-                <td data-t="Ends in">{duration(Date.parse(expiresAt) - nowMs.value)}</td>
-                <td class="num">
-                  <button type="button" class="plain" onClick={() => void stop(id)}>
-                    Stop
-                  </button>
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
-      <TraceForm act={start} />
+      <DataTable class="stack traced" columns={columns} items={data?.items ?? []} keyOf={({ id }) => id} />
+      <section>
+        <h2>Start a trace</h2>
+        <p>A trace records every matching packet for an hour. The client does not have to be connected yet.</p>
+        <ChangeForm verb="Start" act={start}>
+          <Select label="Type" name="type" choices={Object.entries(KINDS)} />
+          <label class="wide">
+            Value
+            <input name="value" spellcheck={false} dir="auto" required />
+          </label>
+          <label class="tick">
+            <input type="checkbox" name="payloads" /> Include payloads
+          </label>
+        </ChangeForm>
+      </section>
     </>
-  );
-}
-
-function TraceForm({ act }: { act: (form: FormData) => Promise<string> }): JSX.Element {
-  return (
-    <section>
-      <h2>Start a trace</h2>
-      <p>A trace records every matching packet for an hour. The client does not have to be connected yet.</p>
-      <ChangeForm verb="Start" act={act}>
-        <label>
-          Type
-          <select name="type">
-            {Object.entries(KINDS).map(([value, text]) => (
-              <option key={value} value={value}>
-                {text}
-              </option>
-            ))}
-          </select>
-        </label>
-        <label class="wide">
-          Value
-          <input name="value" spellcheck={false} dir="auto" required />
-        </label>
-        <label class="tick">
-          <input type="checkbox" name="payloads" /> Include payloads
-        </label>
-      </ChangeForm>
-    </section>
   );
 }
 

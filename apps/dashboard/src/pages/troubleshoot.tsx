@@ -2,7 +2,7 @@ import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { Command, CopyButton } from '../components/copyable-command.js';
 import { EventLog } from '../components/event-log.js';
-import { Problems } from '../components/problem-banner.js';
+import { fieldValue } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
 import type { Diagnosis, DiagnosisCheck, Recommendation } from '../data/api-types.js';
 import { subscribe } from '../data/live-stream.js';
@@ -40,7 +40,6 @@ export function Troubleshoot(): JSX.Element {
   useEffect(() => subscribe({ parts: isAsked ? [] : ['events'] }), [isAsked]);
   return (
     <>
-      <Problems />
       <h1 class="unseen">Why did a message not arrive?</h1>
       <QueryForm key={query.toString()} question={question} />
       {isAsked ? (
@@ -77,8 +76,7 @@ function QueryForm({ question }: { question: Query }): JSX.Element {
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    const given = (name: string): string | undefined => String(form.get(name) ?? '').trim() || undefined;
-    navigate('why', { client: given('client'), action, topic: given('topic') });
+    navigate('why', { client: fieldValue(form, 'client'), action, topic: fieldValue(form, 'topic') });
   };
   return (
     <form class="ask" onSubmit={submit}>

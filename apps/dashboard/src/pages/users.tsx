@@ -1,8 +1,9 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
+import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { ChangeForm, fieldValue } from '../components/submit-form.js';
+import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { Role, User, UserList } from '../data/api-types.js';
 import { login, ROLES } from '../data/login-state.js';
@@ -25,34 +26,21 @@ export function Users(): JSX.Element {
     const user = { username: fieldValue(form, 'name'), password: form.get('password'), role: form.get('role') };
     return change('POST', '/users', user).finally(refetch);
   };
+  const columns: Column<User>[] = [
+    { name: 'User', cell: ({ username }) => <b dir="auto">{username}</b> },
+    { name: 'Dashboard role', cell: ({ role }) => role ?? 'none' },
+    { cell: (user) => <UserActions user={user} onChange={refetch} /> },
+  ];
   return (
     <>
       <p>Users and devices that authenticate with a password. The role determines their dashboard permissions.</p>
       <ErrorText error={error} />
-      <table class="stack users">
-        <thead>
-          <tr>
-            <th scope="col">User</th>
-            <th scope="col">Dashboard role</th>
-            <th scope="col">
-              <span class="unseen">Actions</span>
-            </th>
-          </tr>
-        </thead>
-        <tbody>
-          {data?.items.map((user) => (
-            <UserRow key={user.username} user={user} onChange={refetch} />
-          ))}
-        </tbody>
-      </table>
+      <DataTable class="stack users" columns={columns} items={data?.items ?? []} keyOf={({ username }) => username} />
       {data?.items.length === 0 && <p class="dim">No users yet.</p>}
       <section>
         <h2>Add a user</h2>
         <ChangeForm verb="Save" act={add}>
-          <label>
-            Name
-            <input name="name" autocomplete="off" required />
-          </label>
+          <Input label="Name" name="name" autocomplete="off" required />
           <PasswordField />
           <RoleField roles={USER_ROLES} initial="none" />
         </ChangeForm>
@@ -61,7 +49,7 @@ export function Users(): JSX.Element {
   );
 }
 
-function UserRow({ user: { username, role }, onChange }: { user: User; onChange: () => void }): JSX.Element {
+function UserActions({ user: { username, role }, onChange }: { user: User; onChange: () => void }): JSX.Element {
   const set = (field: 'password' | 'role') => (form: FormData) =>
     change('PUT', USER, { username, [field]: form.get(field) }).finally(onChange);
   const own =
@@ -69,65 +57,42 @@ function UserRow({ user: { username, role }, onChange }: { user: User; onChange:
       ? ' This is your own account. Without the admin role, you cannot undo the change.'
       : '';
   return (
-    <tr>
-      <td>
-        <b>
-          <bdi>{username}</bdi>
-        </b>
-      </td>
-      <td data-t="Dashboard role">{role ?? 'none'}</td>
-      <td>
-        <div class="row">
-          <Confirm
-            label="Set a password…"
-            isPlain
-            question={`Set a new password for ${username}. The role does not change.`}
-            more={<PasswordField />}
-            verb="Set the password"
-            act={set('password')}
-          />
-          <Confirm
-            label="Change the role…"
-            isPlain
-            question={`The new role of ${username} takes effect immediately.${own}`}
-            more={<RoleField roles={USER_ROLES} initial={role ?? 'none'} />}
-            verb="Change the role"
-            act={set('role')}
-          />
-          <Confirm
-            label="Remove…"
-            isPlain
-            preview={() => dryRun('DELETE', USER, { username })}
-            question={own}
-            verb="Remove the user"
-            act={() => change('DELETE', USER, { username }).finally(onChange)}
-            isDestructive
-          />
-        </div>
-      </td>
-    </tr>
+    <div class="row">
+      <Confirm
+        label="Set a password…"
+        isPlain
+        question={`Set a new password for ${username}. The role does not change.`}
+        more={<PasswordField />}
+        verb="Set the password"
+        act={set('password')}
+      />
+      <Confirm
+        label="Change the role…"
+        isPlain
+        question={`The new role of ${username} takes effect immediately.${own}`}
+        more={<RoleField roles={USER_ROLES} initial={role ?? 'none'} />}
+        verb="Change the role"
+        act={set('role')}
+      />
+      <Confirm
+        label="Remove…"
+        isPlain
+        preview={() => dryRun('DELETE', USER, { username })}
+        question={own}
+        verb="Remove the user"
+        act={() => change('DELETE', USER, { username }).finally(onChange)}
+        isDestructive
+      />
+    </div>
   );
 }
 
 const PasswordField = (): JSX.Element => (
-  <label>
-    Password
-    <input name="password" type="password" autocomplete="new-password" required />
-  </label>
+  <Input label="Password" name="password" type="password" autocomplete="new-password" required />
 );
 
 export function RoleField({ roles, initial }: { roles: readonly (Role | 'none')[]; initial: string }): JSX.Element {
   const [chosen, choose] = useState(initial);
-  return (
-    <label>
-      Role
-      <select name="role" value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
-        {roles.map((one) => (
-          <option key={one} value={one}>
-            {one}: {PERMISSIONS[one]}
-          </option>
-        ))}
-      </select>
-    </label>
-  );
+  const choices = roles.map((role) => [role, `${role}: ${PERMISSIONS[role]}`] as const);
+  return <Select label="Role" name="role" choices={choices} value={chosen} onPick={choose} />;
 }

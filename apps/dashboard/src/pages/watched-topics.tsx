@@ -4,7 +4,7 @@ import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
 import { SegmentedControl } from '../components/segmented-control.js';
-import { Name } from '../components/truncated-name.js';
+import { NameLink } from '../components/truncated-name.js';
 import type { WatchedTopic, WatchedTopicList, WatchRule } from '../data/api-types.js';
 import { enumParam, link, searchText, updateQuery } from '../data/router.js';
 import { usePolling } from '../data/use-polling.js';
@@ -27,14 +27,7 @@ const describeLimit = ({ maxSilenceSeconds, limitSource }: WatchedTopic): string
   maxSilenceSeconds === undefined ? 'no limit' : `${exactDuration(maxSilenceSeconds)}, ${limitSource}`;
 
 const COLUMNS: readonly Column<WatchedTopic>[] = [
-  {
-    name: 'Topic',
-    cell: ({ topic }) => (
-      <a href={link('topics', { name: topic })}>
-        <Name text={topic} />
-      </a>
-    ),
-  },
+  { name: 'Topic', cell: ({ topic }) => <NameLink text={topic} href={link('topics', { name: topic })} /> },
   { name: 'State', cell: ({ state }) => <span class={STATE_CLASSES[state]}>{state}</span> },
   { name: 'Silent after', cell: describeLimit },
   { name: 'Usual interval', cell: ({ usualIntervalSeconds: seconds }) => seconds && exactDuration(seconds) },

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
-import { outage, startLive } from '../data/live-stream.js';
+import { Problems } from '../components/problem-banner.js';
+import { outage, startLive, subscribe } from '../data/live-stream.js';
 import { login } from '../data/login-state.js';
 import { startOverview } from '../data/overview.js';
 import { type Page, route } from '../data/router.js';
@@ -20,30 +21,24 @@ import { KeysDialog, watchKeys } from './keyboard-shortcuts.js';
 import { LogoSymbol } from './logo.js';
 import { Sidebar } from './sidebar.js';
 
-const VIEWS: Readonly<Record<Page, () => JSX.Element>> = {
-  overview: Overview,
-  topics: Topics,
-  clients: Clients,
-  streams: Streams,
-  events: Events,
-  watch: SilentTopics,
-  why: Troubleshoot,
-  traces: Traces,
-  access: Access,
-  nodes: Nodes,
-};
+interface PageView {
+  readonly title: string;
+  readonly View: () => JSX.Element | null;
+  /** Whether the page subscribes to live data itself. Other pages receive only the overview. */
+  readonly subscribes?: boolean;
+}
 
-export const TITLES: Readonly<Record<Page, string>> = {
-  overview: 'Overview',
-  topics: 'Topics',
-  clients: 'Clients',
-  streams: 'Streams',
-  events: 'Events',
-  watch: 'Silent topics',
-  why: 'Troubleshoot',
-  traces: 'Traces',
-  access: 'Access',
-  nodes: 'Nodes',
+const VIEWS: Readonly<Record<Page, PageView>> = {
+  overview: { title: 'Overview', View: Overview, subscribes: true },
+  topics: { title: 'Topics', View: Topics, subscribes: true },
+  clients: { title: 'Clients', View: Clients },
+  streams: { title: 'Streams', View: Streams },
+  events: { title: 'Events', View: Events, subscribes: true },
+  watch: { title: 'Silent topics', View: SilentTopics },
+  why: { title: 'Troubleshoot', View: Troubleshoot, subscribes: true },
+  traces: { title: 'Traces', View: Traces, subscribes: true },
+  access: { title: 'Access', View: Access },
+  nodes: { title: 'Nodes', View: Nodes },
 };
 
 export function App(): JSX.Element | null {
@@ -54,7 +49,7 @@ export function App(): JSX.Element | null {
 /** The layout for a logged-in user. */
 function Console(): JSX.Element {
   const { page, query } = route.value;
-  const View = VIEWS[page];
+  const { title, View, subscribes } = VIEWS[page];
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     const ended = startLive();
@@ -64,10 +59,11 @@ function Console(): JSX.Element {
       overviewEnded();
     };
   }, []);
+  useEffect(() => (subscribes ? undefined : subscribe({ parts: [] })), [subscribes]);
   // Register before the first paint, so that no key press is lost.
   useLayoutEffect(watchKeys, []);
   useEffect(() => {
-    document.title = `${query.get('name') ?? query.get('id') ?? TITLES[page]} – RobustMQ`;
+    document.title = `${query.get('name') ?? query.get('id') ?? title} – RobustMQ`;
   }, [page, query]);
   useLayoutEffect(() => main.current?.focus({ preventScroll: true }), [page]);
   return (
@@ -79,6 +75,7 @@ function Console(): JSX.Element {
       <Sidebar page={page} />
       <Header page={page} />
       <main id="main" tabIndex={-1} ref={main}>
+        <Problems key={page} all={page === 'overview'} />
         <View />
       </main>
       <KeysDialog />

@@ -1,4 +1,5 @@
 import { effect, signal } from '@preact/signals';
+import { readStored, writeStored } from '../data/browser-storage.js';
 
 export const THEMES = [
   ['system', 'System'],
@@ -9,7 +10,7 @@ type Theme = (typeof THEMES)[number][0];
 
 const KEY = 'robustmq.theme';
 
-export const theme = signal<Theme>(stored());
+export const theme = signal<Theme>(THEMES.find(([name]) => name === readStored(KEY))?.[0] ?? 'system');
 
 effect(() => {
   document.documentElement.dataset['theme'] = theme.value;
@@ -17,18 +18,5 @@ effect(() => {
 
 export function setTheme(chosen: Theme): void {
   theme.value = chosen;
-  try {
-    localStorage.setItem(KEY, chosen);
-  } catch {
-    // If the browser blocks storage, the choice lasts until the page is closed.
-  }
-}
-
-function stored(): Theme {
-  try {
-    const known = localStorage.getItem(KEY);
-    return THEMES.find(([name]) => name === known)?.[0] ?? 'system';
-  } catch {
-    return 'system';
-  }
+  writeStored(KEY, chosen);
 }
