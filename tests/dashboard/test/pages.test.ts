@@ -98,6 +98,15 @@ inBrowser('the dashboard', () => {
     await page.context().close();
   });
 
+  test('keeps the labels of the flow diagram clear of its bands on a phone', async () => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, { width: 360, theme: 'light' });
+    await page.goto(server.url);
+    const label = page.locator('.flow small', { hasText: 'offline, 812 queued' });
+    expect(await label.evaluate((one) => getComputedStyle(one).backgroundColor)).toBe('rgb(255, 255, 255)');
+    await page.context().close();
+  });
+
   test('shows problems and their remedies first', async () => {
     server.show('silent-node');
     const { page } = await open(browser, server.url, desk);
