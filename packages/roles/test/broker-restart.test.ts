@@ -242,6 +242,34 @@ it('serves even if the metadata becomes unavailable once it listens', async () =
   expect(claim).toHaveBeenCalledTimes(1); // another instance would find the port in use
 });
 
+it('closes its listeners before it retries a start whose bridges have failed', async () => {
+  const target = createServer().listen(0, '127.0.0.1');
+  opened.push(() => target.close());
+  await once(target, 'listening');
+  const bridge = [
+    `bridges.erp.url=http://127.0.0.1:${(target.address() as AddressInfo).port}`,
+    'bridges.erp.out=["b"]',
+  ];
+  const serving = new ServingNode(await newDirectory(), [...SETTINGS, ...bridge]);
+  const get = serving.meta.get.bind(serving.meta);
+  let failedAt: string | undefined;
+  jest.spyOn(serving.meta, 'get').mockImplementation(async (key, options) => {
+    const address = addressesOf(serving.node).get('mqtt');
+    if (key !== 'mqtt/bridges-id' || address === undefined || failedAt !== undefined) return await get(key, options);
+    failedAt = address;
+    throw new MetaError('UNAVAILABLE', 'no leader', { next: 'unknown' });
+  });
+  const retrying = serving.heard('no leader; retrying');
+  const served = serving.serve();
+  await retrying;
+  const socket = connect(Number(failedAt?.split(':')[1]), '127.0.0.1');
+  opened.push(() => socket.destroy());
+  const connected = await once(socket, 'connect').catch((error: unknown) => error);
+  await served;
+  expect(connected).toMatchObject({ code: 'ECONNREFUSED' });
+  expect((await subscribe(serving.node)).answer).toBe(1);
+});
+
 it('restarts after a long standby, even if it failed before', async () => {
   const busy = new StorageError('UNAVAILABLE', 'its shards are moving');
   const createShard = jest.spyOn(MemoryShardStorage.prototype, 'createShard').mockRejectedValueOnce(busy);

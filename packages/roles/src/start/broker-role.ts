@@ -162,12 +162,14 @@ export async function startBrokerRole(
     await broker.close();
     throw error;
   });
-  if (signal.aborted) {
-    // The next instance may have started, so this instance must close what it has opened.
+  // The next instance needs the ports, and may have started already.
+  const abandon = async (error: unknown): Promise<never> => {
+    instance.serving = undefined;
     await kafka?.[Symbol.asyncDispose]();
     await broker.close();
-    throw signal.reason;
-  }
+    throw error;
+  };
+  if (signal.aborted) return await abandon(signal.reason);
   for (const [index, listener] of enabledListeners(config.mqtt.listeners).entries())
     addresses.set(addressKeyOf(listener), formatAddress(broker.addresses[index] ?? listener.bind));
   // Must not throw: the broker is already listening, and nothing would close it.
@@ -183,7 +185,7 @@ export async function startBrokerRole(
   const apply = reconfigurer(node, broker, { claim, meta });
   instance.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
   await applyMissedReload(node, initialConfig, apply);
-  const bridges = await startBridgeRole(node, { instance, broker, meta: meta.client });
+  const bridges = await startBridgeRole(node, { instance, broker, meta: meta.client }).catch(abandon);
   instance.bridges = bridges;
   const closable = claim.join ? addClusterControls(node, instance, broker) : broker;
   return {
