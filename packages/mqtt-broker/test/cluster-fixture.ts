@@ -6,7 +6,6 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, MemoryShards } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../src/access/policy-permissions.js';
 import { ClusterFacade } from '../src/cluster/cluster-facade.js';
-import { createEngine } from '../src/composition-root/create-engine.js';
 import type { Engine } from '../src/engine.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { LimitViolationReporter } from '../src/limits/limit-violation-reporter.js';
@@ -14,6 +13,7 @@ import { ReplacedBrokerCheck } from '../src/metadata/replaced-broker-check.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
 import { transportPair } from '../src/testing/transport-pair.js';
 import type { ClientTransport } from '../src/transport/transport.js';
+import { createTestEngine } from './create-test-engine.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 
 /** One broker instance. */
@@ -115,7 +115,7 @@ export class Cluster {
       ...(this.mode === 'many' ? many : {}),
     };
     const storages = this.cold && { cold: new MemoryShardStorage({ clock, shards: this.cold }) };
-    const starting = createEngine(resolveEngineOptions(options), {
+    const starting = createTestEngine(resolveEngineOptions(options), {
       ...deps,
       storages,
     });

@@ -2,10 +2,10 @@ import { afterEach, beforeEach } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { createEngine } from '../src/composition-root/create-engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
+import { createTestEngine } from './create-test-engine.js';
 import { BESIDE_PEERS, engineBesidePeers, whileTimePasses } from './peers/idle-peers.js';
 import { type ClientOptions, ScriptedClient } from './scripted-client.js';
 
@@ -61,7 +61,7 @@ export class EngineFixture {
     const deps = { storage: this.storage, meta: this.metaClient, clock: this.clock };
     this.engine = await (BESIDE_PEERS
       ? engineBesidePeers(options, deps)
-      : createEngine(resolveEngineOptions(options), deps));
+      : createTestEngine(resolveEngineOptions(options), deps));
     await settle();
   }
 

@@ -17,13 +17,13 @@ import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { createEngine } from '../src/composition-root/create-engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
 import type { QoS } from '../src/protocol/packets.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { topicMatches } from '../src/protocol/topic-filter.js';
 import { KillableMeta, KillableStorage } from '../src/testing/crash-simulating-stores.js';
+import { createTestEngine } from './create-test-engine.js';
 import { type ReceivedPacket, ScriptedClient } from './scripted-client.js';
 
 const OPTIONS = {
@@ -259,7 +259,7 @@ class World {
     this.#storage = new KillableStorage(this.disk);
     this.#metaClient = new KillableMeta(this.meta);
     const spread = this.messageShards === undefined ? {} : { messageShards: this.messageShards };
-    this.engine = await createEngine(resolveEngineOptions({ ...OPTIONS, ...spread }), {
+    this.engine = await createTestEngine(resolveEngineOptions({ ...OPTIONS, ...spread }), {
       storage: this.#storage,
       meta: this.#metaClient,
       clock: this.clock,

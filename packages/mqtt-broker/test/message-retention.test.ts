@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage, parseShardId } from '@robustmq/storage-adapter';
-import { createEngine } from '../src/composition-root/create-engine.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
+import { createTestEngine } from './create-test-engine.js';
 
 it('applies the configured retention to new and existing message shards', async () => {
   const clock = new ManualClock();
@@ -11,7 +11,7 @@ it('applies the configured retention to new and existing message shards', async 
   const shard = parseShardId('mqtt/default/messages/0');
   const configWith = async (messageRetentionMs: number, messageRetentionBytes: number) => {
     const options = resolveEngineOptions({ messageShards: 1, messageRetentionMs, messageRetentionBytes });
-    const engine = await createEngine(options, { storage, clock, meta: createMemoryMeta() });
+    const engine = await createTestEngine(options, { storage, clock, meta: createMemoryMeta() });
     const { config } = await storage.describeShard(shard);
     await engine.close();
     return config;

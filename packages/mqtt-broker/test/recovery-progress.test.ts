@@ -2,8 +2,8 @@
 // [alone: it starts an engine without peers by itself]
 
 import { expect, it } from '@jest/globals';
-import { createEngine } from '../src/composition-root/create-engine.js';
 import { resolveEngineOptions } from '../src/engine-api/engine-options.js';
+import { createTestEngine } from './create-test-engine.js';
 import { durable, ENGINE_OPTIONS, settle, useEngine } from './engine-fixture.js';
 
 const fixture = useEngine();
@@ -20,7 +20,7 @@ it('after a crash, progress is reported for the sessions and for each page of qu
   const reports: string[] = [];
   const { disk: storage, meta, clock } = fixture;
   const onProgress = (text: string) => reports.push(text);
-  fixture.engine = await createEngine(resolveEngineOptions(ENGINE_OPTIONS), { storage, meta, clock, onProgress });
+  fixture.engine = await createTestEngine(resolveEngineOptions(ENGINE_OPTIONS), { storage, meta, clock, onProgress });
   const scanned = reports.flatMap((text) => /^scanning .*, (\d of \d) messages/.exec(text)?.[1] ?? []);
   expect(scanned).toEqual(['1 of 3', '2 of 3', '3 of 3']);
   expect(reports).toContainEqual(expect.stringMatching(/^reading .*sessions.* from the metadata, 1 keys/));

@@ -4,9 +4,9 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import { createEngine } from '../src/composition-root/create-engine.js';
 import type { SessionEngine } from '../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../src/engine-api/engine-options.js';
+import { createTestEngine } from './create-test-engine.js';
 import { settle } from './engine-fixture.js';
 import { ScriptedClient } from './scripted-client.js';
 
@@ -29,7 +29,11 @@ let meta: MemoryMeta;
 let engine: SessionEngine;
 
 async function open(options: EngineOptions, topics: readonly string[], payload = 'x'): Promise<void> {
-  engine = await createEngine(resolveEngineOptions({ messageShards: 1, ...options }), { storage: disk, meta, clock });
+  engine = await createTestEngine(resolveEngineOptions({ messageShards: 1, ...options }), {
+    storage: disk,
+    meta,
+    clock,
+  });
   for (const topicName of topics) {
     void engine.publish({ topicName, payload: Buffer.from(payload), qos: 0, retain: true });
   }

@@ -1,9 +1,8 @@
-// The shutdown order of a broker, in steps 1 to 8. start-broker.ts and create-engine.ts create the components, under
-// the same names.
+// The shutdown order of a broker, in steps 1 to 8. The other files of this directory create the components, under the
+// same names.
 //
-// A failed start runs closeBroker(), but not `onClosed`. An engine that has recovered its sessions first awaits
-// closeEngine(). One that has not only starts closeStores(), which may finish after closeBroker(): a store that is
-// loading cannot be interrupted, and waiting for it would delay the error.
+// A failed start runs closeBroker(), but not `onClosed`. Before that, loadStoredState() awaits closeStores() if it
+// fails, and startEngine() awaits closeEngine(). So nothing is still loading when the storage is released.
 //
 // A component that is not in this file needs no closing: it holds no socket, file, watch or repeating timer. It may set
 // a one-shot timer, for example to limit a wait, which is left to expire and does not keep the process alive.
@@ -67,9 +66,9 @@ export async function closeBroker(components: BrokerComponents): Promise<void> {
 }
 
 /**
- * Started by createEngine() if it fails before the sessions are recovered, when closeEngine() would persist a partial
- * state. Waits until all three stores have loaded or failed, then closes losses (its watch and timer) and retained (its
- * expiry). delayedStore needs no closing, because it neither writes nor follows the peers before delayed.start().
+ * Called by loadStoredState() if it fails. Waits until all three stores have loaded or failed, then closes losses (its
+ * watch and timer) and retained (its expiry). A store that fails to load closes itself. delayedStore needs no closing,
+ * because it neither writes nor follows the peers before delayed.start().
  */
 export async function closeStores(
   stores: readonly [losses: Promise<Closable>, retained: Promise<RetainedStore>, delayedStore: Promise<DelayedStore>],
@@ -115,10 +114,13 @@ export interface EngineComponents {
 }
 
 /**
- * Called by engine.close(), and by createEngine() if the engine cannot start serving. A step logs a failure of storage
- * or metadata and resolves, so the later steps still run.
+ * Called by engine.close(), and by startEngine() if it fails. A step logs a failure of storage or metadata and
+ * resolves, so the later steps still run.
  */
-export async function closeEngine(engine: EngineComponents): Promise<void> {
+export async function closeEngine(
+  engine: EngineComponents,
+  sessions: 'recovered' | 'partly recovered' = 'recovered',
+): Promise<void> {
   const { clock, logger, publishPath, retained, delayedStore, groups } = engine;
   /**
    * Resolves when the appends have finished. Each whenIdle() also stops their retries for good, and that of `retained`
@@ -155,12 +157,15 @@ export async function closeEngine(engine: EngineComponents): Promise<void> {
   await engine.delayed.close(); // also stops delayedStore from following the peers, which delayed.start() began
   await finishAppends(); // after the last publishers, and before the snapshot records the log ends
 
-  // 6. Persist the state of sessions and share groups.
+  // 6. Persist the state of sessions and share groups, unless it is partial. `cursors` and `checkpoints` have then
+  //    not started.
   await engine.sessionLog.whenIdle();
-  await engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
-  await engine.checkpoints.close();
-  await engine.handoverRecord.leave(groups.owners());
-  await engine.cursors.close(); // commits the final cursors
+  if (sessions === 'recovered') {
+    await engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
+    await engine.checkpoints.close();
+    await engine.handoverRecord.leave(groups.owners());
+    await engine.cursors.close(); // commits the final cursors
+  }
 
   // 7. Leave the cluster, now that all state is stored. Then end the diagnostics.
   engine.follower.close();

@@ -1,8 +1,10 @@
 // The composition root creates the components of a broker, connects them, and starts and closes them:
 //
-//   start-broker.ts     diagnostics, the cluster, access control, what connections share, and the Broker
-//   create-engine.ts    the engine: stores, the message path, sessions
-//   shutdown-order.ts   everything that is closed, in order
+//   start-broker.ts        diagnostics, the cluster, access control, what connections share, and the Broker
+//   create-engine.ts       the engine: the message path and sessions
+//   load-stored-state.ts   the engine's stored state: messages, session records and cursors
+//   startup-order.ts       starts the engine, and has the callbacks that `cursors` and `cluster` call
+//   shutdown-order.ts      everything that is closed, in order
 //
 // Components are created in dependency order, and the comment above each one names its callers. A component calls only
 // its arguments, and the objects below. If it must call a later component, it receives a callback, which no constructor
@@ -11,23 +13,30 @@
 // The comments name callers by their variables in these files. A call from a private helper, or through a callback that
 // a component receives here, counts as that component's. Calls that close a component are in shutdown-order.ts.
 //
-// The main calls are written as `method(arguments)`, which may omit optional arguments; `…` stands for further ones.
-// `link` is a packet handler, `port` its Connection, `at` a shard and an offset, and `epoch` one run of a broker.
+// For a component of the engine, a list has every public method, as `- callers: method(arguments), field`. A caller may
+// omit an optional argument. tools/tidy/test/composition-root.test.ts compares the methods and the shutdown calls with
+// the code. This file gives the main calls of its own components.
+//
+// `link` is a SessionPacketHandler, `port` its Connection, `at` a shard and an offset, `ends` an offset for each shard,
+// `name` a share group's name and filter, `from` a peer or a start offset, and `epoch` one run of a broker.
 //
 // These objects exist once per client, so components create them:
 //
-//   Connection       The Broker creates it with an accepted transport and `connectionDeps`. The transport calls it with
-//                    the client's bytes. It closes with its transport, or in Broker.close().
-//   packet handler   `connectCoordinator` creates a SessionPacketHandler with the Session and `packetHandlerDeps`. The
-//                    Connection calls it with each packet after CONNECT. `lifecycle` detaches it when the Connection
-//                    closes or is taken over.
-//   Session          `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it expires,
-//                    is replaced or moves to a peer. At shutdown it is only taken offline.
-//   delivery,        `factory` creates one of each for a Session, and they end with it. The delivery queues and sends
-//   record writer    its messages. The record writer stores it in `sessionStore`.
-//   client reader    The Broker creates a ClientReader with `connectionDeps`, for a client that reads streams without
-//                    MQTT. The caller of broker.readers.open() calls and closes it. Broker.close() closes it too.
-//                    The listeners of such clients come from broker.readers.listen(), whose caller closes them.
+//   Connection            The Broker creates it with an accepted transport and `connectionDeps`. The transport calls it
+//                         with the client's bytes. It closes with its transport, or in Broker.close(). Its private
+//                         helper PacketHandler decodes and authorizes the packets.
+//   SessionPacketHandler  `connectCoordinator` creates it with the Session and `sessionPacketHandlerDeps`. The
+//                         Connection calls it with each decoded packet after CONNECT. `lifecycle` detaches it when the
+//                         Connection closes or is taken over.
+//   Session               `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it
+//                         expires, is replaced or moves to a peer. At shutdown it is only taken offline.
+//   deliveries            `factory` creates a CleanSessionDelivery or a PersistentSessionDelivery for each Session. It
+//                         queues and sends the messages, and ends with the Session.
+//   SessionRecordWriter   `factory` creates one for each Session. It stores the Session in `sessionStore`, and ends
+//                         with it or in lifecycle.close().
+//   client reader         The Broker creates a ClientReader with `connectionDeps`, for a client that reads streams
+//                         without MQTT. The caller of broker.readers.open() calls and closes it, as does
+//                         Broker.close(). The caller of broker.readers.listen() closes the listeners of such clients.
 
 import { randomBytes } from 'node:crypto';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
@@ -218,19 +227,21 @@ async function openBroker(
   // find(query).
   const events = deps.reached?.events ?? new EventLog(clock, traces);
   // The Broker, listeners, connections and cluster call report(limit, who), and in the engine so do retained,
-  // delayedStore, reader, stats, subscriptions, connectCoordinator and packet handlers. `metrics` and broker.limits
-  // read the counts.
+  // delayedStore, reader, stats, subscriptions, connectCoordinator and SessionPacketHandler. `metrics` and
+  // broker.limits read the counts.
   const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
 
   // The cluster, access control and the engine.
 
   const claimed = [storage, ...Object.values(storages ?? {})];
   // cluster creates the membership with its lease in join(), and the connections to the peers in start(). Apart from
-  // `ownership` below, its callers are in create-engine.ts:
-  //   join and start        join(), startServing() and followPeers(); startServing() calls start(peerHandlers)
+  // `ownership` below, its callers are in the engine:
+  //   join and start        loadStoredState() with join(conditions, report), startEngine() with start(peerHandlers),
+  //                         whenReady() and serve()
   //   read the broker list  lowWatermarks, checkpoints, groups, exclusive, silence, delayed, lifecycle, adoption,
   //                         fetcher, streamChanges, Engine
-  //   use its metadata      join(), sessionStore, lowWatermarks, handoverRecord, groupNames, exclusive, writeTimeout
+  //   use its metadata      loadStoredState(), sessionStore, lowWatermarks, handoverRecord, groupNames, exclusive,
+  //                         writeTimeout
   //   reach the peers       dispatcher (for publishPath) with subscribedPeers(topic, isShared), groups and silence with
   //                         peerOf(epoch), retained with awaitRetainedWrites()
   //   announce filters      subscriptions, changedSubscriptions and Engine, with announcer.hold(filter, kind) and
@@ -245,8 +256,8 @@ async function openBroker(
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
     : singleNodeCluster({ clock: deps.clock, logger, limitReporter, soleUntilMs, soleUntilWallMs });
   opened.cluster = cluster;
-  // Connections, packet handlers and publishPath call refresh() before they process packets, to learn whether this
-  // broker was replaced. publishPath also stores more messages while that is uncertain.
+  // Connections, SessionPacketHandler and publishPath call refresh() before they process packets, to learn whether
+  // this broker was replaced. publishPath also stores more messages while that is uncertain.
   const ownership = cluster.ownershipCheck();
   // Connections keep their unsent bytes here (through flushScheduler), with take() and give(block), or hold(buffer) and
   // release(buffer). queueBudget adds its queued bytes. Connections and largeMessages read `share`, and `metrics` the
@@ -281,7 +292,7 @@ async function openBroker(
   opened.access = access;
   opened.bans = bans;
   // Says whether an earlier permission still holds. wills and delayed call mayPublish(who, message) when it is due;
-  // recheck, packet handlers and connections maySubscribe(client, filter, request); deliveries, client readers,
+  // recheck, SessionPacketHandler and connections maySubscribe(client, filter, request); deliveries, client readers,
   // recheck, rewindClient() and queries mayRead(client, topic). Connections also watch `changes`. A rule change and
   // broker.recheckPermissions() call changed(). The Broker calls add(authorizer) for the aedes API, and has queries
   // compare it with previewed rules.

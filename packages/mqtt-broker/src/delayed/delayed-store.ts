@@ -68,6 +68,8 @@ export interface DelayedStoreDeps extends CompactedShardCacheDeps {
     readonly delayedBytesMax: number;
   };
   readonly limitReporter: LimitViolationReporter;
+  /** Stops the loading. */
+  readonly signal?: AbortSignal;
 }
 
 const DELAY_TAG = 'delay:';
@@ -128,7 +130,7 @@ export class DelayedStore {
     const { storage, options } = deps;
     const id = await storage.createShard(`mqtt/${options.tenant}/delayed`, { cleanup: 'compact' });
     const store = new DelayedStore(deps, await storage.describeShard(id));
-    await store.#shard.load();
+    await store.#shard.load(deps.signal);
     assert(store.#waiting.size === store.#messages, 'the count must match the pending messages');
     return store;
   }

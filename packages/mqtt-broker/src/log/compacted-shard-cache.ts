@@ -104,11 +104,12 @@ export class CompactedShardCache<C> {
     ]);
   }
 
-  /** Reads the shard into the mirror. Errors: StorageError. */
-  async load(): Promise<void> {
+  /** Reads the shard into the mirror. Errors: StorageError, or the reason of `signal`. */
+  async load(signal?: AbortSignal): Promise<void> {
     const { logStart, end } = this.#location;
     const progress = scanProgress(logStart, end);
     for (let from = logStart; from < end; ) {
+      signal?.throwIfAborted();
       const { records, next } = await readRecords(this.#deps, this.id, { from, ...LOAD_PAGE });
       this.#onRead(records);
       from = next;

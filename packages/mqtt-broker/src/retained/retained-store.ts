@@ -77,6 +77,8 @@ export interface RetainedStoreDeps extends CompactedShardCacheDeps {
     readonly retainedAgeSecondsMax: number;
   };
   readonly limitReporter: LimitViolationReporter;
+  /** Stops the loading. */
+  readonly signal?: AbortSignal;
 }
 
 /**
@@ -150,7 +152,12 @@ export class RetainedStore {
   static async open(deps: RetainedStoreDeps): Promise<RetainedStore> {
     const id = await deps.storage.createShard(`mqtt/${deps.options.tenant}/retained`, { cleanup: 'compact' });
     const store = new RetainedStore(deps, await deps.storage.describeShard(id));
-    await store.#shard.load();
+    try {
+      await store.#shard.load(deps.signal);
+    } catch (error) {
+      await store.whenIdle(); // with a partial trie, the expiry sweep would delete newer messages
+      throw error;
+    }
     return store;
   }
 

@@ -31,7 +31,7 @@ interface ConnectCoordinatorDeps {
   readonly writeTimeout: MetadataWriteTimeout;
   readonly recheck: SubscriptionRecheck;
   /** Shared by the packet handlers of all connections. */
-  readonly packetHandlerDeps: SessionPacketHandlerDeps;
+  readonly sessionPacketHandlerDeps: SessionPacketHandlerDeps;
 }
 
 export class ConnectCoordinator {
@@ -113,7 +113,7 @@ export class ConnectCoordinator {
 
   /** Attaches a client whose session is local or does not exist. */
   async #attachLocal(request: AttachRequest): Promise<AttachOutcome> {
-    const { registry, lifecycle, recheck, packetHandlerDeps } = this.#deps;
+    const { registry, lifecycle, recheck, sessionPacketHandlerDeps } = this.#deps;
     if (lifecycle.isClosed) throw new MqttError('ENGINE_CLOSED', 'the broker is closing');
     const { port, connect, ticket } = request;
     const { clientId, cleanStart } = connect;
@@ -129,7 +129,7 @@ export class ConnectCoordinator {
     if (claimed !== undefined) await claimed;
     const prechecked = resumed && recheck.precheck(resumed, port);
     if (prechecked !== undefined) await prechecked;
-    const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, packetHandlerDeps);
+    const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, sessionPacketHandlerDeps);
     lifecycle.admit(link, ticket);
     recheck.recheck(session);
     return { sessionPresent: resumed !== undefined, link };

@@ -86,10 +86,16 @@ export class SessionRecovery {
     });
     const places = await this.#deps.cursors.readAll(consumers);
     const transient = page.filter(({ record }) => record.beginnings.length === 0);
-    await Promise.all([
+    const restoring = [
       ...durable.map((stored, i) => this.#restoreOne(stored, at(places, i), state)),
       ...transient.map((stored) => this.#restoreOne(stored, [], state)),
-    ]);
+    ];
+    try {
+      await Promise.all(restoring);
+    } catch (error) {
+      await Promise.allSettled(restoring); // no session may be restored after the engine has closed
+      throw error;
+    }
   }
 
   async #restoreOne(

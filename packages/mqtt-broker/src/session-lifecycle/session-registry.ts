@@ -37,6 +37,12 @@ export class SessionRegistry {
     return session && { number: session.ticket, sinceMs: session.connectMs };
   }
 
+  /** Returns when the client connected, or undefined if it is offline. */
+  connectMsOf(clientId: string): number | undefined {
+    const session = this.#sessions.get(clientId);
+    return session?.link === undefined ? undefined : session.connectMs;
+  }
+
   add(session: Session): void {
     assert(!this.#sessions.has(session.clientId), 'a client must have only one session');
     this.#sessions.set(session.clientId, session);

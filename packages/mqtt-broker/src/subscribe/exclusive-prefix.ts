@@ -2,10 +2,15 @@
 
 import type { SubscriptionTarget } from '../protocol/topic-filter.js';
 import type { ActiveSubscription, Session } from '../session/session.js';
+import type { StoredSession } from '../session/session-store.js';
 
 const EXCLUSIVE = '$exclusive/';
 
 export const isExclusive = (topicFilter: string): boolean => topicFilter.startsWith(EXCLUSIVE);
+
+/** Returns whether a stored session subscribes to `$exclusive/<filter>`. */
+export const hasExclusive = (stored: StoredSession | undefined, filter: string): boolean =>
+  stored?.subscriptions.some(({ topicFilter }) => topicFilter === EXCLUSIVE + filter) === true;
 
 /** Returns the session's subscription to this filter, with or without `$exclusive/`. */
 export function subscriptionInEitherForm(

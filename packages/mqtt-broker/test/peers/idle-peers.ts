@@ -6,7 +6,6 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import type { Broker } from '../../src/broker.js';
 import { BROKER_KEYS } from '../../src/cluster/broker-list.js';
 import { ClusterFacade, type ClusterPlace } from '../../src/cluster/cluster-facade.js';
-import { createEngine } from '../../src/composition-root/create-engine.js';
 import { type StartBrokerDeps, startBroker } from '../../src/composition-root/start-broker.js';
 import type { SessionEngine } from '../../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine-api/engine-options.js';
@@ -15,6 +14,7 @@ import { ReplacedBrokerCheck } from '../../src/metadata/replaced-broker-check.js
 import type { BrokerOptions } from '../../src/options.js';
 import { transportPair } from '../../src/testing/transport-pair.js';
 import type { ClientTransport } from '../../src/transport/transport.js';
+import { createTestEngine } from '../create-test-engine.js';
 
 /** Set by jest.peers.config.mjs. */
 export const BESIDE_PEERS = process.env['BESIDE_PEERS'] === 'yes';
@@ -82,7 +82,7 @@ export function engineBesidePeers(options: EngineOptions, shared: Shared): Promi
       () => cluster.certainUntilMs,
       () => cluster.certainUntilWallMs,
     );
-    return createEngine(resolveEngineOptions(options), { ...shared, cluster, ownership });
+    return createTestEngine(resolveEngineOptions(options), { ...shared, cluster, ownership });
   });
 }
 

@@ -1,0 +1,159 @@
+// The startup order of the engine, once create-engine.ts has created its components under the same names.
+
+import type { ClusterFacade, PeerHandlers } from '../cluster/cluster-facade.js';
+import type { LowWatermarks } from '../cluster/low-watermarks.js';
+import type { DelayedDuty, DelayedPublisher, StoreIncoming } from '../delayed/delayed-publisher.js';
+import type { OfflineIndex } from '../delivery/offline-index.js';
+import type { DispatchedOffsets } from '../log/dispatched-offsets.js';
+import type { MessageShards } from '../log/message-shards.js';
+import { MqttError } from '../protocol/errors.js';
+import type { PublishPath } from '../publish/publish-path.js';
+import type { RetainedStore } from '../retained/retained-store.js';
+import type { CursorCommitter } from '../session/cursor-committer.js';
+import { STANDALONE_EPOCH } from '../session/session-record.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { BacklogScan } from '../session-lifecycle/backlog-scan.js';
+import type { IndexCheckpoints } from '../session-lifecycle/index-checkpoints.js';
+import type { MetadataWriteTimeout } from '../session-lifecycle/metadata-write-timeout.js';
+import type { OrphanSessionAdoption } from '../session-lifecycle/migration/orphan-session-adoption.js';
+import type { SessionSender } from '../session-lifecycle/migration/session-sender.js';
+import type { OpenedLog } from '../session-lifecycle/session-log-manager.js';
+import type { SessionRecovery } from '../session-lifecycle/session-recovery.js';
+import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import type { UnreleasedPackets } from '../session-lifecycle/unreleased-packets.js';
+import type { PeerAppendFollower } from '../shard-lifecycle/peer-append-follower.js';
+import type { StreamChanges } from '../shard-lifecycle/stream-changes.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { ShareDispatcher } from '../shared-subscriptions/share-dispatcher.js';
+import type { SilenceWatch } from '../silence/silence-watch.js';
+import { closeEngine, type EngineComponents } from './shutdown-order.js';
+
+interface StartupComponents {
+  readonly recovery: SessionRecovery;
+  readonly cursors: CursorCommitter;
+  readonly backlogScan: BacklogScan;
+  readonly lowWatermarks: LowWatermarks;
+  readonly follower: PeerAppendFollower;
+  readonly retained: RetainedStore;
+  readonly cluster: ClusterFacade;
+  readonly adoption: OrphanSessionAdoption;
+  readonly silence: SilenceWatch;
+  readonly delayed: DelayedPublisher;
+  readonly streamChanges: StreamChanges;
+  readonly shards: MessageShards;
+  readonly registry: SessionRegistry;
+  readonly dispatched: DispatchedOffsets;
+  readonly index: SessionIndex;
+  readonly offlineIndex: OfflineIndex;
+  readonly publishPath: PublishPath;
+  readonly shares: ShareDispatcher;
+  readonly groups: GroupCoordinator;
+  readonly checkpoints: IndexCheckpoints;
+  readonly unreleased: UnreleasedPackets;
+  readonly sender: SessionSender;
+  readonly writeTimeout: MetadataWriteTimeout;
+  readonly hasAbandonedAppend: () => boolean;
+  readonly snapshotIfDue: () => Promise<void>;
+  readonly toClose: EngineComponents;
+}
+
+/** Resolves when the broker may accept clients. Closes the engine if it fails. Errors: StorageError, MetaError. */
+export async function startEngine(recoveredState: OpenedLog, engine: StartupComponents): Promise<void> {
+  try {
+    await engine.recovery.run(recoveredState);
+  } catch (error) {
+    await closeEngine(engine.toClose, 'partly recovered');
+    throw error;
+  }
+  startCursors(engine);
+  void engine.backlogScan.run(); // logs its own failures
+  try {
+    await Promise.race([startServing(engine), engine.cluster.lost]); // startServing() hangs once membership is lost
+    engine.streamChanges.start();
+  } catch (error) {
+    await closeEngine(engine.toClose);
+    throw error;
+  }
+}
+
+/** Starts the timers of `cursors`, which call these callbacks. */
+function startCursors(engine: StartupComponents): void {
+  const { cursors, groups, registry, publishPath, checkpoints, offlineIndex, unreleased } = engine;
+  cursors.start({
+    groups: () => groups.owners(),
+    sessions: () => registry.deliveries(),
+    settledEnds: () => publishPath.settledEnds(),
+    areComplete: () => groups.hasAllCursors,
+    onInterval: () => {
+      groups.review();
+      if (groups.hasAllCursors) void checkpoints.cleanUp();
+      checkpoints.writeIfDue();
+      return engine.snapshotIfDue();
+    },
+    beforeTrim: async (offsets) => {
+      if (engine.hasAbandonedAppend())
+        throw new MqttError('ENGINE_CLOSED', 'the next startup determines the outcome of an append');
+      await offlineIndex.dropUnneeded();
+      return await unreleased.persistBelow(offsets);
+    },
+  });
+}
+
+/** Clients are accepted once this broker has the filters of its peers and the sessions of stopped brokers. */
+async function startServing(engine: StartupComponents): Promise<void> {
+  const { lowWatermarks, dispatched, cluster, adoption, silence, delayed, registry, unreleased } = engine;
+  await lowWatermarks.publish(dispatched.ends());
+  const duty = cluster.admitsPeers ? followPeers(engine) : undefined;
+  cluster.start(peerHandlers(engine));
+  await adoption.run(STANDALONE_EPOCH);
+  await cluster.whenReady();
+  if (cluster.isClosed) return;
+  await cluster.serve();
+  silence.onBrokersChanged();
+  // `delayed` calls it before it deletes a QoS 2 message, so that a resent PUBLISH is recognized as a duplicate.
+  const persistPacketId: StoreIncoming = async (clientId, packetId, at) => {
+    const session = registry.get(clientId);
+    if (session !== undefined) await unreleased.persist(session, packetId, at);
+  };
+  delayed.start(persistPacketId, duty);
+}
+
+/** Follows the appends of the peers. Returns the callbacks that tell `delayed` whether this broker publishes. */
+function followPeers({ shards, follower, retained, cluster }: StartupComponents): DelayedDuty {
+  for (const [shard, id] of shards.ids.entries()) follower.follow(shard, id);
+  retained.follow(() => cluster.awaitRetainedWrites());
+  return {
+    epoch: cluster.epoch,
+    isOurs: () => cluster.oldest === cluster.epoch,
+    isRemembered: (epoch) => cluster.isRemembered(epoch),
+  };
+}
+
+/** Returns all callbacks that `cluster` has into the engine. */
+function peerHandlers(engine: StartupComponents): PeerHandlers {
+  const { publishPath, index, sender, registry, dispatched, retained, groups, silence } = engine;
+  const { adoption, delayed, streamChanges, shares, writeTimeout } = engine;
+  return {
+    onMessage: (message, from) => publishPath.onPeerMessage(message, from),
+    onFilterChanged: (filter) => index.forgetMatches(filter),
+    handOver: (request, reply) => sender.handOver(request, reply),
+    ticketOf: (clientId) => registry.ticketOf(clientId),
+    ends: () => dispatched.ends(),
+    sessions: () => registry.durable,
+    pendingRetainedWrites: () => retained.pendingWrites(),
+    publisher: (clientId) => registry.get(clientId)?.link,
+    onGroupFrame: (frame, from) => groups.onFrame(frame, from),
+    onActivityFrame: (content, from) => silence.onFrame(content, from),
+    onChange: () => {
+      silence.onBrokersChanged();
+      groups.onBrokersChanged();
+      adoption.check();
+      delayed.reschedule();
+      streamChanges.check();
+    },
+    onCheck: () => {
+      shares.onAnyCapacity(); // remote members may have capacity again
+      writeTimeout.check();
+    },
+  };
+}

@@ -1,0 +1,79 @@
+// Checks the comment above each component of the broker's engine: it lists exactly the public methods of the class,
+// with the right number of arguments, and exactly the calls of closeEngine().
+
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { expect, it } from '@jest/globals';
+import type { ClassDeclaration, ClassMember } from '@swc/core';
+import { SourceFile, walk } from '../src/source-file.js';
+
+const root = fileURLToPath(new URL('../../..', import.meta.url));
+const DIRECTORY = 'packages/mqtt-broker/src/composition-root';
+
+/** A comment, a variable and its class. A variable `openingRetained` is the promise of `retained`. */
+const COMPONENT =
+  /((?:^ {2}\/\/.*\n)*)^ {2}const (?:opening)?(\w+)(?:: \w+)? = (?:.*\.then\(.*\s+)?(?:new (\w+)|(\w+)\.open\()/gm;
+
+/** Returns the name of a public method, and its smallest and largest number of arguments. */
+function signatureOf(member: ClassMember) {
+  if (!('key' in member) || member.type === 'Constructor' || member.key.type !== 'Identifier') return [];
+  const patterns =
+    member.type === 'ClassMethod' && member.kind === 'method' && !member.isStatic
+      ? member.function.params.map(({ pat }) => pat)
+      : member.type === 'ClassProperty' && member.value?.type === 'ArrowFunctionExpression' && member.value.params;
+  if (!patterns) return [];
+  const required = patterns.filter((one) => one.type !== 'AssignmentPattern' && !('optional' in one && one.optional));
+  return [{ name: member.key.value, min: required.length, max: patterns.length }];
+}
+
+function methodsOf(className: string, importer: SourceFile) {
+  const from = new RegExp(`import \\{[^}]*\\b${className}\\b[^}]*\\} from '(.+)\\.js'`).exec(importer.text)?.[1];
+  if (from === undefined) return undefined; // a class of another package
+  const { module } = SourceFile.read(root, join(dirname(importer.path), `${from}.ts`));
+  const classes = [...walk(module)].filter(({ type }) => type === 'ClassDeclaration') as unknown as ClassDeclaration[];
+  return classes.find(({ identifier }) => identifier.value === className)?.body.flatMap(signatureOf);
+}
+
+/** Finds `method(arguments)`, but not `field.method(arguments)`. */
+const callsIn = (text: string) =>
+  [...text.matchAll(/(?<![.\w])(\w+)\((.*?)\)/g)].map(([, name = '', list]) => ({
+    name,
+    count: list ? list.split(',').length : 0,
+  }));
+
+const unique = (names: readonly string[]) => [...new Set(names)].sort();
+
+const closeEngine = SourceFile.read(root, `${DIRECTORY}/shutdown-order.ts`)
+  .text.split('function closeEngine')[1]
+  ?.replaceAll(/\/\/.*|\/\*[\s\S]*?\*\//g, '');
+
+const components = ['create-engine', 'load-stored-state'].flatMap((name) => {
+  const file = SourceFile.read(root, `${DIRECTORY}/${name}.ts`);
+  return [...file.text.matchAll(COMPONENT)]
+    .map(([, comment = '', variable = '', created, opened = '']) => ({
+      variable: variable.replace(/^./, (first) => first.toLowerCase()),
+      className: created ?? opened,
+      comment: comment.replaceAll(/\s*\/\/ +/g, ' '),
+      file,
+    }))
+    .filter(({ className }) => className !== 'AbortController');
+});
+
+it('the components of the engine are found', () => {
+  expect(components.map(({ variable }) => variable)).toEqual(expect.arrayContaining(['retained', 'groups', 'queries']));
+});
+
+it.each(components)('the comment of $variable lists its calls', ({ variable, className, comment, file }) => {
+  const [head = '', ...callers] = comment.split(' - ');
+  const shutdown = callsIn(/Shutdown: (.+)/.exec(head)?.[1] ?? 'missing()');
+  const closing = [...(closeEngine ?? '').matchAll(new RegExp(`\\b${variable}\\.(\\w+)\\(`, 'g'))];
+  expect(unique(shutdown.map(({ name }) => name))).toEqual(unique(closing.map(([, name = '']) => name)));
+
+  const methods = methodsOf(className, file);
+  if (methods === undefined) return;
+  const calls = [...shutdown, ...callers.flatMap((line) => callsIn(line.slice(line.indexOf(': '))))];
+  expect(unique(calls.map(({ name }) => name))).toEqual(unique(methods.map(({ name }) => name)));
+  const fits = ({ name, count }: (typeof calls)[number]) =>
+    methods.some((method) => method.name === name && method.min <= count && count <= method.max);
+  expect(calls.filter((call) => !fits(call))).toEqual([]);
+});
