@@ -6,7 +6,6 @@ import { atMs, completeSinceMs, missing, next, PAGE, topicFilter } from './commo
 /** The kinds that `200089a2` knows. */
 export const EarlierEventKind = z.enum(['connected', 'left', 'closed', 'taken over', 'refused', 'dropped', 'limit']);
 export const EventKind = z.enum([...EarlierEventKind.options, 'silent', 'rewound']);
-export type EventKind = z.infer<typeof EventKind>;
 
 export const ApiEvent = z.object({
   id: z.string().describe('Unique in the cluster. It does not change when the event repeats.'),

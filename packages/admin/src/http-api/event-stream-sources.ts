@@ -3,17 +3,11 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Role, StreamEvents, TopicSummary } from '../api-schemas/v2/index.js';
 import { findEvents } from '../operations/events.js';
-import { getMessageFlow } from '../operations/message-flow.js';
+import { getMessageFlow, roundedRate } from '../operations/message-flow.js';
 import type { Services } from '../operations/operation.js';
 import { getOverview } from '../operations/overview.js';
-import {
-  getTopic,
-  listLiveMessages,
-  mergeRows,
-  PEER_ORDERS,
-  samplingOf,
-  toTopicSummary,
-} from '../operations/topics.js';
+import { TOPIC_ORDERS } from '../operations/peer-names.js';
+import { getTopic, listLiveMessages, mergeRows, samplingOf, toTopicSummary } from '../operations/topics.js';
 import { listTraceEntries } from '../operations/traces.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
@@ -143,7 +137,7 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
   const query = {
     open: [null, ...input.expand],
     matching: input.search || undefined,
-    sort: PEER_ORDERS[input.sortBy],
+    sort: TOPIC_ORDERS.toPeer[input.sortBy],
     limit: BRANCH_ROWS_MAX,
     limitAll: ROWS_MAX,
   };
@@ -161,10 +155,8 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
     const isAll = clock.now() - allMs >= ALL_ROWS_MS;
     if (isAll) allMs = clock.now();
     const isSampled = byNode.size !== 1; // a single node needs no topic samples
-    const { answers } = await cluster.query('topics', (node) => {
-      const since = isAll ? undefined : byNode.get(node)?.round;
-      return { ...query, isSampled, ...(since === undefined ? {} : { since }) };
-    });
+    const sinceOf = (node: number) => (isAll ? undefined : byNode.get(node)?.round);
+    const { answers } = await cluster.query('topics', (node) => ({ ...query, isSampled, since: sinceOf(node) }));
     for (const { node, rows, round } of answers) {
       const known = isAll ? new Map<string, Row>() : (byNode.get(node)?.rows ?? new Map<string, Row>());
       for (const row of rows) {
@@ -208,6 +200,3 @@ function omittedSubtopicCounts(responses: readonly QueryResult<'topics'>[]): Rec
     for (const { branch, count } of more) counts[branch ?? ''] = Math.max(counts[branch ?? ''] ?? 0, count);
   return counts;
 }
-
-/** Rounds to three significant digits, as shown by the dashboard, so that jitter does not count as a change. */
-const roundedRate = (rate: number): number => Number(rate.toPrecision(3));

@@ -37,37 +37,31 @@ export function alarmsOf(
 }
 
 export function backupAlarms({ status, lastSuccess, lastFailure: failure }: Partial<BackupStatus> = {}): Alarm[] {
-  if (status !== 'failed' && status !== 'overdue') return [];
-  const recommendations = [
-    { message: 'Check the schedule and the log of the backup job, then run it again. See docs/backup.md.' },
-    { message: 'If this is intended, raise backup.max_age_ms, or set it to 0.' },
-  ];
-  if (status === 'failed' && failure) {
-    const details = failure.error.endsWith('.') ? failure.error : `${failure.error}.`;
-    const message = 'The last backup failed';
-    return [
-      {
-        id: 'backup-failed',
-        severity: 'warning',
-        message,
-        details: `Cause: ${details}`,
-        oneTimeEventAt: failure.failedAt,
-        recommendations: recommendations.slice(0, 1),
-      },
-    ];
-  }
-  const details = 'Newer messages and changes cannot be restored.';
-  return [
-    {
-      id: 'backup-overdue',
-      severity: 'warning',
-      message: 'No backup has succeeded',
-      details,
-      activeSince: lastSuccess?.createdAt,
-      recommendations,
-    },
-  ];
+  if (status === 'failed' && failure) return [backupFailed(failure)];
+  return status === 'failed' || status === 'overdue' ? [backupOverdue(lastSuccess)] : [];
 }
+
+const CHECK_BACKUP_JOB = {
+  message: 'Check the schedule and the log of the backup job, then run it again. See docs/backup.md.',
+};
+
+const backupFailed = ({ error, failedAt }: NonNullable<BackupStatus['lastFailure']>): Alarm => ({
+  id: 'backup-failed',
+  severity: 'warning',
+  message: 'The last backup failed',
+  details: `Cause: ${error}${error.endsWith('.') ? '' : '.'}`,
+  oneTimeEventAt: failedAt,
+  recommendations: [CHECK_BACKUP_JOB],
+});
+
+const backupOverdue = (lastSuccess: BackupStatus['lastSuccess']): Alarm => ({
+  id: 'backup-overdue',
+  severity: 'warning',
+  message: 'No backup has succeeded',
+  details: 'Newer messages and changes cannot be restored.',
+  activeSince: lastSuccess?.createdAt,
+  recommendations: [CHECK_BACKUP_JOB, { message: 'If this is intended, raise backup.max_age_ms, or set it to 0.' }],
+});
 
 const underReplicated = (segments: number): Alarm => ({
   id: 'under-replicated',

@@ -3,7 +3,7 @@ import { PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
 import { AuditEntryList } from '../api-schemas/v2/index.js';
 import { AuditLog } from './audit-log.js';
 import { defineOperation } from './operation.js';
-import { decodeCursor, encodeCursor } from './paging.js';
+import { decodeCursor, firstPage } from './paging.js';
 
 export const listAuditEntries = defineOperation({
   summary: 'Lists the audit log',
@@ -22,14 +22,13 @@ export const listAuditEntries = defineOperation({
   run: async ({ includePublishes, limit, cursor }, { meta, clock }) => {
     const kinds = includePublishes ? undefined : (['change'] as const);
     const changes = await new AuditLog(await meta(), clock).newest(limit + 1, decodeCursor(cursor), kinds);
-    const last = changes.length > limit ? changes[limit - 1] : undefined;
-    const items = changes.slice(0, limit).map(({ id, atMs, who, from, what }) => ({
+    const entries = changes.map(({ id, atMs, who, from, what }) => ({
       id,
       createdAt: toTimestamp(atMs),
       user: who,
       sourceHost: from,
       message: what,
     }));
-    return { items, nextCursor: last && encodeCursor(last.id) };
+    return firstPage(entries, limit, ({ id }) => id);
   },
 });

@@ -8,12 +8,12 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { PAGE, toTimestamp } from '../api-schemas/v2/common-fields.js';
 import { Backup, BackupList, BackupProgress, BackupRun } from '../api-schemas/v2/index.js';
-import { plural } from '../peer-queries/status-descriptions.js';
+import { plural, sentence } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
 import { conflict, unavailable } from './operation-error.js';
 import { toLastSuccess } from './overview.js';
-import { decodeCursor, encodeCursor } from './paging.js';
+import { decodeCursor, firstPage } from './paging.js';
 
 const toBackupRun = (run: StoredRun): BackupRun => ({
   status: run.error !== undefined ? 'failed' : run.result ? 'succeeded' : 'running',
@@ -41,11 +41,9 @@ export const listBackups = defineOperation({
       return { items: [], respondingNodeId: config.node_id, warnings: [`${NO_LOCATION} ${SET_LOCATION}`] };
     const { findBackups } = await import('@robustmq/backup');
     const found = await findBackups(loaded, { after, limit: limit + 1 }, context.stopSignal).catch(asRefusal);
-    const items = found.rows.slice(0, limit).map((row) => Backup.parse(row)); // drops the fields of the command
-    const last = found.rows.length > limit ? items.at(-1) : undefined;
+    const backups = found.rows.map((row) => Backup.parse(row)); // drops the fields of the command
     return {
-      items,
-      nextCursor: last && encodeCursor(last.name),
+      ...firstPage(backups, limit, ({ name }) => name),
       location: found.location,
       respondingNodeId: config.node_id,
       warnings: [...found.warnings],
@@ -137,7 +135,7 @@ async function configuredTarget(context: Context<'node'>) {
 
 function asRefusal(error: unknown): never {
   if (!(error instanceof RuntimeError)) throw error;
-  const message = `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`;
+  const message = sentence(error.message);
   throw error.code === 'BACKUP_FAILED' ? unavailable(message) : conflict(message);
 }
 

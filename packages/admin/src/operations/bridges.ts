@@ -10,23 +10,16 @@ import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
 import { notFound, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
+import { BRIDGE_STATES } from './peer-names.js';
 
 const name = z.string().max(256);
 const OfBridge = z.strictObject({ name: name.describe('The name in the configuration: `[bridges.NAME]`.') });
 const formerName = name.describe('The former name of the bridge.');
 
-/** The status of a bridge, by the name that nodes exchange. */
-const BRIDGE_STATUS = {
-  connecting: 'connecting',
-  connected: 'connected',
-  waiting: 'retrying',
-  held: 'rejectedByTarget',
-} as const;
-
 export const toBridge = (bridge: NodeBridges['bridges'][number], nodeId: number): Bridge => ({
   name: bridge.name,
   nodeId,
-  status: BRIDGE_STATUS[bridge.state],
+  status: BRIDGE_STATES.toV2[bridge.state],
   retryInMs: bridge.nextMs,
   lastError: bridge.why,
   oldestQueuedMessageAgeMs: bridge.behindMs,

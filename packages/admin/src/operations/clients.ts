@@ -20,27 +20,13 @@ import { type Caller, type Context, defineOperation } from './operation.js';
 import { invalidField, OperationError } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
+import { CLIENT_ORDERS, CLIENT_STATES } from './peer-names.js';
 import { checkRole } from './run-operation.js';
 import { addKickBan, KICK_MS } from './temporary-kick-ban.js';
 
 const RECENT_EVENTS_MAX = 20;
 /** The MQTT session expiry interval that means "never". */
 const NEVER = 0xffff_ffff;
-
-/** The state of a client, by the name that nodes exchange. */
-export const CLIENT_STATES = {
-  now: 'caughtUp',
-  slow: 'backlogged',
-  losing: 'droppingMessages',
-  away: 'offline',
-} as const;
-export const PEER_STATES = {
-  caughtUp: 'now',
-  backlogged: 'slow',
-  droppingMessages: 'losing',
-  offline: 'away',
-} as const;
-const PEER_ORDERS = { publishedPerSecond: 'in', deliveredPerSecond: 'out', queuedMessages: 'waiting' } as const;
 
 export const listClients = defineOperation({
   summary: 'Lists connected clients and offline sessions',
@@ -61,14 +47,14 @@ export const listClients = defineOperation({
   }),
   output: ClientList,
   run: async ({ search, connected, deliveryState: state, nodeId: only, sortBy, limit, cursor }, { cluster }) => {
-    const query = { matching: search, top: sortBy && PEER_ORDERS[sortBy], after: decodeCursor(cursor), limit };
+    const query = { matching: search, top: sortBy && CLIENT_ORDERS.toPeer[sortBy], after: decodeCursor(cursor), limit };
     if (connected !== undefined && state !== undefined && connected === (state === 'offline'))
       throw invalidField('deliveryState', `contradicts connected=${connected}`);
     // Nodes of earlier versions filter by one state only.
     const isAny = state !== undefined || connected === undefined;
     const states = isAny ? [state] : ClientState.options.filter((one) => connected === (one !== 'offline'));
     const results = await Promise.all(
-      states.map((one) => cluster.query('clients', { ...query, state: one && PEER_STATES[one] })),
+      states.map((one) => cluster.query('clients', { ...query, state: one && CLIENT_STATES.toPeer[one] })),
     );
     const answers = results.flatMap((result) => result.answers).filter(({ node }) => node === (only ?? node));
     const found = answers.flatMap(({ node, clients }) => clients.map((client) => toSummary(client, node)));
@@ -140,9 +126,7 @@ const listSessions = defineOperation({
   needs: 'cluster',
   input: listClients.input.pick({ search: true, connected: true, limit: true, cursor: true }),
   output: SessionList,
-  run: async (input, context) => {
-    return SessionList.parse(await listClients.run(input, context)); // drops the fields of the connection
-  },
+  run: async (input, context) => SessionList.parse(await listClients.run(input, context)), // drops the other fields
 });
 
 const getSession = defineOperation({
@@ -153,9 +137,7 @@ const getSession = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ clientId }),
   output: Session,
-  run: async (input, context) => {
-    return Session.parse(await getClient.run(input, context)); // drops the fields of the connection
-  },
+  run: async (input, context) => Session.parse(await getClient.run(input, context)), // drops the other fields
 });
 
 export const deleteSession = defineOperation({
@@ -246,7 +228,7 @@ function toSummary(client: QueryResult<'clients'>['clients'][number], node: numb
     username: client.user,
     sessionNodeId: node,
     connected,
-    deliveryState: CLIENT_STATES[client.state],
+    deliveryState: CLIENT_STATES.toV2[client.state],
     remoteAddress: client.address,
     protocolVersion: client.mqtt,
     [connected ? 'connectedAt' : 'disconnectedAt']: toTimestamp(client.sinceMs),

@@ -56,23 +56,16 @@ async function allLosses({ meta, clock }: Context<'metadata'>): Promise<DataLoss
 const DAMAGE_TYPES = { messages: 'damagedMessages', session: 'damagedSession', metadata: 'damagedMetadata' } as const;
 
 function fromDamage(loss: Loss): DataLoss {
-  const [type, details] = [DAMAGE_TYPES[loss.kind], loss.why];
-  const detectedAt = toTimestamp(loss.atMs);
-  const found = `found ${detectedAt}${details === undefined ? '' : `: ${details}`}`;
-  if (loss.kind === 'metadata') return { type, detectedAt, details, message: `the latest metadata changes, ${found}` };
+  const common = { type: DAMAGE_TYPES[loss.kind], detectedAt: toTimestamp(loss.atMs), details: loss.why };
+  const found = `found ${common.detectedAt}${loss.why === undefined ? '' : `: ${loss.why}`}`;
+  if (loss.kind === 'metadata') return { ...common, message: `the latest metadata changes, ${found}` };
   if (loss.kind === 'session') {
     const { clientId } = loss;
-    return {
-      type,
-      detectedAt,
-      details,
-      clientId,
-      message: `the session of client ${JSON.stringify(clientId)}, ${found}`,
-    };
+    return { ...common, clientId, message: `the session of client ${JSON.stringify(clientId)}, ${found}` };
   }
   const { shard, from, to } = loss;
   const message = `${to - from} messages of ${shard}, offsets ${from} to ${to - 1}, ${found}`;
-  return { type, detectedAt, details, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
+  return { ...common, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
 }
 
 function fromLostRange({ shard, from, to, end, atMs }: LostRange): DataLoss {

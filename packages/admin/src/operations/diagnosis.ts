@@ -30,7 +30,10 @@ interface DiagnosisRequest {
 }
 
 /** The response without the events. */
-type Verdict = Pick<Diagnosis, 'message' | 'checks' | 'recommendations'>;
+type Verdict = Pick<Diagnosis, 'message' | 'checks'> & { readonly recommendations?: Recommendation[] | undefined };
+
+const passed = (name: string, message: string): DiagnosisCheck => ({ result: 'passed', name, message });
+const failed = (name: string, message: string): DiagnosisCheck => ({ result: 'failed', name, message });
 
 const RESULTS = { delivered: 'passed', queued: 'pending', dropped: 'failed' } as const;
 
@@ -74,19 +77,16 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   ]);
   const others = ofClient?.items.filter((event) => (!topic || event.topic === undefined) && event.type !== 'connected');
   const events = [...(ofTopic?.items ?? []), ...(others ?? [])];
-  const unreachable = [
-    toUnreachableNodes(found.missing),
-    ofTopic?.unreachableNodes ?? [],
-    ofClient?.unreachableNodes ?? [],
-  ];
-  const { message, checks, recommendations } = withPluginRefusal(verdict, query, ofTopic?.items ?? []);
+  const unanswered = [ofTopic, ofClient].flatMap((list) => list?.unreachableNodes ?? []);
+  const unreachable = [...toUnreachableNodes(found.missing), ...unanswered];
+  const { message, checks, recommendations = [] } = withPluginRefusal(verdict, query, ofTopic?.items ?? []);
   return {
     message,
     checks,
     recommendations: recommendations.map((one) => withProgramName(program, one)),
     recentEvents: events.sort((a, b) => b.lastOccurredAt.localeCompare(a.lastOccurredAt)).slice(0, EVENTS_MAX),
     eventHistoryCompleteSince: ofClient?.historyCompleteSince ?? ofTopic?.historyCompleteSince,
-    unreachableNodes: [...new Map(unreachable.flat().map((one) => [one.nodeId, one])).values()],
+    unreachableNodes: [...new Map(unreachable.map((one) => [one.nodeId, one])).values()],
   };
 }
 
@@ -105,9 +105,9 @@ function withPluginRefusal(
   { action, clientId: client }: DiagnosisQuery,
   events: readonly BrokerEvent[],
 ): Verdict {
-  const failed = verdict.checks.filter(({ result }) => result === 'failed').map(({ name }) => name);
-  if (action === 'connect' || client === undefined || failed.some((name) => name !== 'Subscriptions')) return verdict;
-  const isSubscribe = action === 'subscribe' || (action === 'receive' && failed.length > 0);
+  const failures = verdict.checks.filter(({ result }) => result === 'failed').map(({ name }) => name);
+  if (action === 'connect' || client === undefined || failures.some((name) => name !== 'Subscriptions')) return verdict;
+  const isSubscribe = action === 'subscribe' || (action === 'receive' && failures.length > 0);
   const handler = isSubscribe ? 'authorizeSubscribe' : action === 'receive' ? 'authorizeForward' : 'authorizePublish';
   const event = events.find(({ details }) => isByPlugin(details) && details?.includes(`: ${handler} `));
   if (event === undefined) return verdict;
@@ -119,7 +119,7 @@ function withPluginRefusal(
   const checks = verdict.checks.filter(({ name }) => name !== 'Plug-ins');
   return {
     message: `${what} by ${event.details}.`,
-    checks: [...checks, { result: 'failed', name: 'Plug-ins', message: event.message }],
+    checks: [...checks, failed('Plug-ins', event.message)],
     recommendations: [PLUGIN_ADVICE],
   };
 }
@@ -129,13 +129,7 @@ async function diagnoseClient(
   action: 'publish' | 'subscribe' | undefined,
   cluster: ClusterQueries,
 ) {
-  const { answers } = await cluster.query('judge', {
-    client,
-    topic,
-    ...(user ? { user } : {}),
-    ...(action ? { action } : {}),
-  });
-  const [judged] = answers;
+  const [judged] = (await cluster.query('judge', { client, topic, user: user || undefined, action })).answers;
   if (judged === undefined) throw unavailable('No node is serving clients.');
   return judged;
 }
@@ -150,12 +144,11 @@ async function explainNoConnection(
   if (ban !== undefined)
     return {
       message: `${client} is banned.`,
-      checks: [{ result: 'failed', name: 'Bans', message: `A ban applies (${ban}).` }],
+      checks: [failed('Bans', `A ban applies (${ban}).`)],
       recommendations: [{ message: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }],
     };
-  const checks: DiagnosisCheck[] = [{ result: 'passed', name: 'Bans', message: 'No ban applies.' }];
-  if (found !== undefined && found.state !== 'away')
-    return { message: `${client} is connected.`, checks, recommendations: [] };
+  const checks = [passed('Bans', 'No ban applies.')];
+  if (found !== undefined && found.state !== 'away') return { message: `${client} is connected.`, checks };
   const { items } = await findEvents(cluster, { client, limit: EVENTS_MAX });
   const refused = items.find(
     ({ type, topic }) => (type === 'refused' && topic === undefined) || type.startsWith('disconnected'),
@@ -164,7 +157,7 @@ async function explainNoConnection(
     const how = refused.type === 'disconnected' ? 'disconnected' : 'was disconnected by the broker';
     return {
       message: `${client} was connected, and ${how}: ${refused.details}.`,
-      checks: [...checks, { result: 'passed', name: 'Login', message: 'Its last connection was accepted.' }],
+      checks: [...checks, passed('Login', 'Its last connection was accepted.')],
       recommendations: [{ message: 'Check that the client application is running: it has not tried to reconnect.' }],
     };
   }
@@ -178,7 +171,7 @@ async function explainNoConnection(
     };
   return {
     message: `The last connection attempt of ${client} was refused: ${refused.details}.`,
-    checks: [...checks, { result: 'failed', name: 'Login', message: refused.message }],
+    checks: [...checks, failed('Login', refused.message)],
     recommendations: [
       isByPlugin(refused.details)
         ? PLUGIN_ADVICE
@@ -212,14 +205,10 @@ async function explainRejection(
       recommendations: [{ message: 'Check that the service at mqtt.acl.http.url is running and responds.' }],
     };
   const { plugins } = authorization;
-  if (plugins === undefined) return { message: `${client} may ${verb}.`, checks, recommendations: [] };
+  if (plugins === undefined) return { message: `${client} may ${verb}.`, checks };
   return {
     message: `${client} may ${verb}, unless plug-in ${plugins} refuses it.`,
-    checks: [
-      ...checks,
-      { result: 'passed', name: 'Plug-ins', message: 'The events of the last hour show no refusal.' },
-    ],
-    recommendations: [],
+    checks: [...checks, passed('Plug-ins', 'The events of the last hour show no refusal.')],
   };
 }
 
@@ -229,14 +218,9 @@ function permissionChecks(
   action: string,
 ): DiagnosisCheck[] {
   const checks: DiagnosisCheck[] = [];
-  if (authorization.ban !== undefined)
-    checks.push({ result: 'failed', name: 'Bans', message: `A ban applies (${authorization.ban}).` });
+  if (authorization.ban !== undefined) checks.push(failed('Bans', `A ban applies (${authorization.ban}).`));
   if (authorization.topic !== topic)
-    checks.push({
-      result: 'passed',
-      name: 'Rewrite rules',
-      message: `${topic} is rewritten to ${authorization.topic}.`,
-    });
+    checks.push(passed('Rewrite rules', `${topic} is rewritten to ${authorization.topic}.`));
   const result =
     authorization.decision === 'allow' ? 'passed' : authorization.decision === 'undecided' ? 'pending' : 'failed';
   const message =
@@ -280,7 +264,7 @@ async function explainNoMessages(
   if (found === undefined)
     return {
       message: `${client} is not connected and has no session, so no messages are queued for it.`,
-      checks: [{ result: 'failed', name: 'Session', message: 'No session exists.' }],
+      checks: [failed('Session', 'No session exists.')],
       recommendations: [
         { message: 'Find out why it does not connect.', command: `robust-server why ${quoted(client)} connect` },
       ],
@@ -290,14 +274,13 @@ async function explainNoMessages(
     receivers.find((one) => one.client === client && one.group === undefined) ??
     receivers.find(({ group }) => group !== undefined && shared.includes(group.name));
   if (own === undefined) return explainNoSubscription(request, found, cluster);
-  const { fate, waiting } = own;
+  const { fate, waiting, group } = own;
   const { outcome, reason } = OUTCOMES[fate];
-  const { group } = own;
   const subscription =
     group === undefined
       ? `It has a subscription to ${topic}.`
       : `It is a member of ${group.name}: each message is delivered to one of ${plural(group.members, 'client')}.`;
-  const checks: DiagnosisCheck[] = [{ result: 'passed', name: 'Subscription', message: subscription }];
+  const checks = [passed('Subscription', subscription)];
   const message = reason === undefined ? 'Messages are delivered immediately.' : sentence(reason);
   checks.push({ result: RESULTS[outcome], name: 'Delivery', message });
   if (fate === 'got' && published === undefined) {
@@ -312,7 +295,7 @@ async function explainNoMessages(
       dropped: `${client} does not receive ${topic}: ${reason}.`,
     }[outcome],
     checks,
-    recommendations: DELIVERY_ADVICE[fate] ?? [],
+    recommendations: DELIVERY_ADVICE[fate],
   };
 }
 
@@ -348,24 +331,19 @@ async function explainSubscribers(
   if (receivers.length > 0) {
     const checks = receivers.slice(0, EVENTS_MAX).map(({ client, fate, group }): DiagnosisCheck => {
       const { outcome, reason = 'messages are delivered immediately' } = OUTCOMES[fate];
-      return {
-        result: RESULTS[outcome],
-        name: group?.name ?? client,
-        message: sentence(reason),
-      };
+      return { result: RESULTS[outcome], name: group?.name ?? client, message: sentence(reason) };
     });
     const immediate = receivers.filter(({ fate }) => OUTCOMES[fate].outcome === 'delivered').length;
     return {
       message: `${plural(receivers.length, 'client')} subscribed to ${topic}, and ${int(immediate)} of them ${immediate === 1 ? 'receives' : 'receive'} messages immediately.`,
       checks,
-      recommendations: [],
     };
   }
   const near = await nearest(topic, cluster);
   const other = near.filter;
   return {
     message: `No client is subscribed to ${topic}${other ? `; ${plural(other.count, 'client has', 'clients have')} ${other.text}` : ''}.`,
-    checks: [{ result: 'failed', name: 'Subscriptions', message: 'No subscription matches.' }],
+    checks: [failed('Subscriptions', 'No subscription matches.')],
     recommendations: other
       ? [{ message: `Publish to ${other.text}, or subscribe to ${topic}: one of the two may be misspelled.` }]
       : [],
@@ -388,7 +366,7 @@ async function explainNoSubscription(
     return {
       message: `${client} has no subscription to ${topic}, and is not allowed to subscribe.`,
       checks: [
-        { result: 'failed', name: 'Subscriptions', message: `No subscription matches. ${has}.` },
+        failed('Subscriptions', `No subscription matches. ${has}.`),
         ...permissionChecks(authorization, request, 'subscribe'),
       ],
       recommendations: [...permissionAdvice(authorization, request, 'subscribe'), { message: 'Then subscribe again.' }],
@@ -397,7 +375,7 @@ async function explainNoSubscription(
   const isOwn = near.filter !== undefined && filters.includes(near.filter.text);
   return {
     message: `${client} has no subscription to ${topic}${isOwn ? `; it has ${near.filter?.text}` : ''}.`,
-    checks: [{ result: 'failed', name: 'Subscriptions', message: `No subscription matches. ${has}.` }],
+    checks: [failed('Subscriptions', `No subscription matches. ${has}.`)],
     recommendations: [
       isOwn
         ? { message: `One of the two names may be misspelled: ${topic} and ${near.filter?.text}.` }

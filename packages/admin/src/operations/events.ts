@@ -1,6 +1,6 @@
 import type { UnreachableNode } from '@robustmq/roles';
 import * as z from 'zod';
-import { EarlierEventKind, EventKind } from '../api-schemas/index.js';
+import { EarlierEventKind } from '../api-schemas/index.js';
 import { clientId, PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { type BrokerEvent, EventList, EventType } from '../api-schemas/v2/index.js';
 import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
@@ -8,22 +8,7 @@ import type { Input, BrokerEvent as PeerEvent } from '../peer-queries/peer-query
 import { describeEvent } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
 import { decodeCursor, encodeCursor, invalidCursor } from './paging.js';
-
-/** The type of an event, by the kind that nodes exchange. */
-export const EVENT_TYPES: Readonly<Record<EventKind, EventType>> = {
-  connected: 'connected',
-  left: 'disconnected',
-  closed: 'disconnectedByBroker',
-  'taken over': 'sessionTakenOver',
-  refused: 'refused',
-  dropped: 'dropped',
-  limit: 'limitReached',
-  silent: 'topicSilent',
-  rewound: 'sessionRewound',
-};
-
-export const kindOf = (type: EventType | undefined): EventKind | undefined =>
-  EventKind.options.find((kind) => EVENT_TYPES[kind] === type);
+import { EVENT_TYPES } from './peer-names.js';
 
 export const listEvents = defineOperation({
   summary: 'Lists connections, refusals and dropped messages, newest first',
@@ -43,7 +28,8 @@ export const listEvents = defineOperation({
     const key = decodeCursor(cursor);
     const [lastMs = Number.MAX_SAFE_INTEGER - 1, seen = 0] = key?.split(':').map(Number) ?? [];
     if (!Number.isFinite(lastMs) || !Number.isInteger(seen) || seen < 0 || seen > 1e6) throw invalidCursor();
-    const query = { client, topic, kind: kindOf(type), limit: limit + seen, beforeMs: seen > 0 ? lastMs + 1 : lastMs };
+    const kind = type && EVENT_TYPES.toPeer[type];
+    const query = { client, topic, kind, limit: limit + seen, beforeMs: seen > 0 ? lastMs + 1 : lastMs };
     const found = await findEvents(cluster, query, await cluster.offlineBrokers());
     const times = found.items.map(({ lastOccurredAt }) => Date.parse(lastOccurredAt));
     const items = found.items.filter((_, index) => index >= seen || times[index] !== lastMs).slice(0, limit);
@@ -95,7 +81,7 @@ const hasStableReason = ({ kind, reason }: PeerEvent): boolean =>
 
 const toBrokerEvent = (event: PeerEvent, nodeId: number): BrokerEvent => ({
   id: `${nodeId}-${event.number}`,
-  type: EVENT_TYPES[event.kind],
+  type: EVENT_TYPES.toV2[event.kind],
   message: describeEvent(event),
   [hasStableReason(event) ? 'reason' : 'details']: event.reason,
   occurrences: event.count,

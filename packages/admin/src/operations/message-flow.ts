@@ -33,58 +33,42 @@ async function currentFlow(
   const publishing = await cluster.query('publishers', { filter, by, isGrouped });
   const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
   const published = publishing.answers.flatMap((response) => response.published);
-  const topics = busiest(
-    sums(published, ({ group }) => group),
-    GROUPS_MAX,
-  ).shown;
-  const shown = new Set(topics.map(([path]) => path));
+  const topics = busiest(published, ({ group }) => group, GROUPS_MAX);
   const request = mergeTopics(publishing.answers)
     .map((topic) => ({ ...topic, group: groupOf(topic.path) }))
-    .filter(({ group }) => shown.has(group));
+    .filter(({ group }) => topics.shown.has(group));
   const receiving = await cluster.query('flow', { topics: request });
   const received = receiving.answers.flatMap(({ receivers }) => receivers);
 
   const publishers = publishing.answers.flatMap((response) => response.publishers);
-  const left = busiest(
-    sums(publishers, ({ client }) => client),
-    SIDE_MAX,
-  );
-  const right = busiest(
-    sums(received, ({ client }) => client),
-    SIDE_MAX,
-  );
+  const left = busiest(publishers, ({ client }) => client, SIDE_MAX);
+  const right = busiest(received, ({ client }) => client, SIDE_MAX);
   const others = publishing.answers.map(({ more }) => more);
-  const leftShown = new Set(left.shown.map(([client]) => client));
-  const rightShown = new Set(right.shown.map(([client]) => client));
+  const hidden = [...publishers.filter(({ client }) => !left.shown.has(client)), ...others];
+  const shownPublished = published.filter(({ group }) => topics.shown.has(group));
   return {
     topicFilter: filter,
-    publishers: left.shown.map(([clientId, rate]) => ({
+    publishers: Array.from(left.shown, ([clientId, rate]) => ({
       clientId,
-      messagesPerSecond: round(rate),
+      messagesPerSecond: roundedRate(rate),
       clientCount: groupSize(clientId, publishers),
     })),
     otherPublishers: {
-      clientCount: [...publishers.filter(({ client }) => !leftShown.has(client)), ...others].reduce(
-        (sum, { count = 1 }) => sum + count,
-        0,
-      ),
-      messagesPerSecond: round(others.reduce((sum, { rate }) => sum + rate, left.more.rate)),
+      clientCount: hidden.reduce((sum, { count = 1 }) => sum + count, 0),
+      messagesPerSecond: roundedRate(others.reduce((sum, { rate }) => sum + rate, left.more.rate)),
     },
-    topics: topics.map(([topic, rate]) => ({ topic, messagesPerSecond: round(rate) })),
-    subscribers: right.shown.map(([client, rate]) => ({
+    topics: Array.from(topics.shown, ([topic, rate]) => ({ topic, messagesPerSecond: roundedRate(rate) })),
+    subscribers: Array.from(right.shown, ([client, rate]) => ({
       clientId: client,
-      messagesPerSecond: round(rate),
+      messagesPerSecond: roundedRate(rate),
       ...deliveryStateOf(received.filter((one) => one.client === client)),
     })),
     otherSubscribers: {
       clientCount: receiving.answers.reduce((sum, { more }) => sum + more, right.more.count),
-      messagesPerSecond: round(right.more.rate),
+      messagesPerSecond: roundedRate(right.more.rate),
     },
-    publishEdges: edges(
-      published.filter(({ group }) => shown.has(group)),
-      leftShown,
-    ),
-    deliveryEdges: edges(received, rightShown),
+    publishEdges: edges(shownPublished, left.shown),
+    deliveryEdges: edges(received, right.shown),
     unreachableNodes: toUnreachableNodes(publishing.missing),
   };
 }
@@ -110,24 +94,21 @@ function sums<Item extends { readonly rate: number }, Key>(items: readonly Item[
 }
 
 /** Sorts nearly equal rates by name, so that the diagram stays stable when it is redrawn every second. */
-function busiest(rates: ReadonlyMap<string, number>, most: number) {
-  const sorted = [...rates].sort(([, one], [, other]) => other - one);
+function busiest<Item extends { readonly rate: number }>(items: Item[], keyOf: (item: Item) => string, most: number) {
+  const sorted = [...sums(items, keyOf)].sort(([, one], [, other]) => other - one);
   const rest = sorted.slice(most);
   const rank = (rate: number) => Math.round(2 * Math.log2(rate + 0.01));
-  return {
-    shown: sorted
-      .slice(0, most)
-      .sort(([name, rate], [other, otherRate]) => rank(otherRate) - rank(rate) || (name < other ? -1 : 1)),
-    more: { count: rest.length, rate: rest.reduce((sum, [, rate]) => sum + rate, 0) },
-  };
+  const shown = sorted.slice(0, most);
+  shown.sort(([name, rate], [other, otherRate]) => rank(otherRate) - rank(rate) || (name < other ? -1 : 1));
+  return { shown: new Map(shown), more: { count: rest.length, rate: rest.reduce((sum, [, rate]) => sum + rate, 0) } };
 }
 
 /** Sums the rates between each client and topic. All clients that are not shown share one edge for each topic. */
-function edges(items: QueryResult<'publishers'>['published'], shown: ReadonlySet<string | undefined>) {
+function edges(items: QueryResult<'publishers'>['published'], shown: ReadonlyMap<string | undefined, number>) {
   const rates = sums(items, ({ group, client }) => JSON.stringify([shown.has(client) ? client : null, group]));
   return Array.from(rates, ([ends, rate]) => {
     const [clientId, topic]: [string | null, string] = JSON.parse(ends);
-    return { clientId, topic, messagesPerSecond: round(rate) };
+    return { clientId, topic, messagesPerSecond: roundedRate(rate) };
   });
 }
 
@@ -146,5 +127,5 @@ function deliveryStateOf(received: QueryResult<'flow'>['receivers']) {
   };
 }
 
-/** Rounds to three significant digits, as shown by the dashboard. */
-const round = (rate: number): number => Number(rate.toPrecision(3));
+/** Rounds to three significant digits, as shown by the dashboard, so that jitter does not count as a change. */
+export const roundedRate = (rate: number): number => Number(rate.toPrecision(3));

@@ -164,8 +164,6 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
     facts.backups?.report(),
   ]);
   const backup = report && toBackupStatus(report);
-  const sum = (amountOf: (answer: NodeResponse) => number) => answers.reduce((all, one) => all + amountOf(one), 0);
-  const latencies = answers.flatMap(({ now }) => now.ackMs ?? []);
   const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
   const alarms = [
     ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments),
@@ -184,13 +182,8 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
       ...alarm,
       recommendations: alarm.recommendations.map((one) => withProgramName(program, one)),
     })),
-    metrics: {
-      connectedClients: sum(({ clients }) => clients),
-      publishedPerSecond: sum(({ now }) => now.in),
-      deliveredPerSecond: sum(({ now }) => now.out),
-      slowestNodeMeanPubackLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
-    },
-    offlineSessions: sum(({ away }) => away),
+    metrics: sumMetrics(answers.map(({ now, clients }) => ({ ...now, clients }))),
+    offlineSessions: answers.reduce((sum, { away }) => sum + away, 0),
     silentTopicCount: silence?.silent,
     nodes,
     backup,
@@ -281,26 +274,24 @@ async function queryHistory(span: Input<'history'>['span'], { cluster, clock }: 
   return { answers: shifted, missing };
 }
 
-type Sample = Metrics & { readonly atMs: number };
+type NodeSample = QueryResult<'history'>['points'][number];
+
+function sumMetrics(samples: readonly Omit<NodeSample, 'atMs'>[]): Metrics {
+  const sum = (name: 'clients' | 'in' | 'out') => samples.reduce((all, sample) => all + sample[name], 0);
+  const latencies = samples.flatMap(({ ackMs }) => ackMs ?? []);
+  return {
+    connectedClients: sum('clients'),
+    publishedPerSecond: sum('in'),
+    deliveredPerSecond: sum('out'),
+    slowestNodeMeanPubackLatencyMs: latencies.length === 0 ? null : Math.max(...latencies),
+  };
+}
 
 /** Sums the samples of all nodes, up to the latest time that every node has recorded. */
-function sumSamples(responses: readonly QueryResult<'history'>[]): Sample[] {
-  const sums = new Map<number, Sample>();
+function sumSamples(responses: readonly QueryResult<'history'>[]): (Metrics & { readonly atMs: number })[] {
   const newest = Math.min(...responses.map(({ points }) => points.at(-1)?.atMs ?? Number.POSITIVE_INFINITY));
-  for (const { points } of responses)
-    for (const { atMs, ...point } of points) {
-      if (atMs > newest) continue; // not yet recorded by all nodes
-      const sum = sums.get(atMs);
-      sums.set(atMs, {
-        atMs,
-        connectedClients: (sum?.connectedClients ?? 0) + point.clients,
-        publishedPerSecond: (sum?.publishedPerSecond ?? 0) + point.in,
-        deliveredPerSecond: (sum?.deliveredPerSecond ?? 0) + point.out,
-        slowestNodeMeanPubackLatencyMs:
-          sum?.slowestNodeMeanPubackLatencyMs == null
-            ? point.ackMs
-            : Math.max(sum.slowestNodeMeanPubackLatencyMs, point.ackMs ?? 0),
-      });
-    }
-  return [...sums.values()].sort((one, other) => one.atMs - other.atMs);
+  const byTime = new Map<number, NodeSample[]>();
+  for (const point of responses.flatMap(({ points }) => points))
+    if (point.atMs <= newest) byTime.set(point.atMs, [...(byTime.get(point.atMs) ?? []), point]);
+  return Array.from(byTime, ([atMs, samples]) => ({ atMs, ...sumMetrics(samples) })).sort((a, b) => a.atMs - b.atMs);
 }

@@ -30,8 +30,14 @@ export function pageOf<Item>(
     .map((item) => ({ item, key: textOf(keyOf(item)) }))
     .filter(({ key }) => after === undefined || key > after)
     .sort((one, other) => (one.key < other.key ? -1 : 1));
-  const last = rest.length > limit ? rest[limit - 1] : undefined;
-  return { items: rest.slice(0, limit).map(({ item }) => item), nextCursor: last && encodeCursor(last.key) };
+  const { items, nextCursor } = firstPage(rest, limit, ({ key }) => key);
+  return { items: items.map(({ item }) => item), nextCursor };
+}
+
+/** Returns the start of a sorted list. The list must have an item beyond `limit` if there is a next page. */
+export function firstPage<Item>(sorted: readonly Item[], limit: number, keyOf: (item: Item) => string) {
+  const last = sorted.length > limit ? sorted[limit - 1] : undefined;
+  return { items: sorted.slice(0, limit), nextCursor: last && encodeCursor(keyOf(last)) };
 }
 
 /** Encodes the cursor of a list that each node numbers: the number of the last item that was read, by node. */

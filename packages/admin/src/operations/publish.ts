@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { isBase64 } from '../api-schemas/publish.js';
 import { HALF_CHARACTER, isWellFormed, qos, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { PublishResult } from '../api-schemas/v2/index.js';
-import { describePublish, OUTCOMES, plural } from '../peer-queries/status-descriptions.js';
+import { int, OUTCOMES, plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
 import { getTopicDetails } from './topics.js';
@@ -69,7 +69,7 @@ export const publish = defineOperation({
     const unlisted = answers.reduce((sum, { more }) => sum + more, 0);
     const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
     return {
-      message: describePublish(counts, { topic, isRetained: retain && payload.length > 0, deletion }),
+      message: describePublish(input, counts, deletion),
       warnings: retain ? undefined : await auditPublish(input, context),
       ...counts,
       subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
@@ -81,6 +81,27 @@ export const publish = defineOperation({
       ? `${bytesOf(input).length === 0 ? 'removed' : 'set'} the retained message of ${input.topic}`
       : undefined,
 });
+
+/** "Delivered to 2 clients, queued for 1." */
+function describePublish(
+  { topic, retain }: PublishRequest,
+  { delivered, queued, dropped }: Pick<PublishResult, 'delivered' | 'queued' | 'dropped'>,
+  deletion: 'deleted' | 'none' | undefined,
+): string {
+  const counts = [
+    (delivered > 0 || (queued === 0 && dropped > 0)) && `Delivered to ${plural(delivered, 'client')}`,
+    queued > 0 && (delivered > 0 ? `queued for ${int(queued)}` : `Queued for ${plural(queued, 'client')}`),
+    dropped > 0 && `dropped for ${int(dropped)}`,
+  ].filter(Boolean);
+  const sentences = [
+    deletion === 'deleted' && `The retained message of ${topic} was deleted.`,
+    deletion === 'none' && `${topic} had no retained message to delete.`,
+    counts.length > 0 && `${counts.join(', ')}.`,
+  ].filter(Boolean);
+  if (sentences.length > 0) return sentences.join(' ');
+  const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
+  return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
+}
 
 /** Returns a failure as a warning, because a caller that retries would publish the message twice. */
 function auditPublish(input: PublishRequest, { audit }: Context<'node'>): Promise<string[] | undefined> {

@@ -14,9 +14,7 @@ import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { type Context, defineOperation } from './operation.js';
 import { decodeCursor, decodePositions, encodeCursor, encodePositions } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
-
-/** The sort order that nodes exchange. */
-export const PEER_ORDERS = { topic: 'name', messagesPerSecond: 'rate' } as const;
+import { TOPIC_ORDERS } from './peer-names.js';
 
 const TopicPage = z.strictObject({
   sortBy: z
@@ -89,7 +87,13 @@ async function queryTopics(
   { sortBy, limit, cursor }: z.output<typeof TopicPage>,
   { cluster, caller }: Context<'cluster'>,
 ): Promise<TopicList> {
-  const query = { ...selection, sort: PEER_ORDERS[sortBy], limit, after: decodeCursor(cursor), isSampled: true };
+  const query = {
+    ...selection,
+    sort: TOPIC_ORDERS.toPeer[sortBy],
+    limit,
+    after: decodeCursor(cursor),
+    isSampled: true,
+  };
   const { answers, missing } = await cluster.query('topics', query);
   const byName = (a: Row, b: Row) => (a.path < b.path ? -1 : 1);
   const rows = mergeRows(answers.flatMap((answer) => answer.rows));

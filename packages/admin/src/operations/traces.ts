@@ -10,8 +10,7 @@ import { Download, defineOperation } from './operation.js';
 import { conflict, notFound, OperationError, requireItem, unavailable } from './operation-error.js';
 import { decodePositions, encodePositions, pageOf } from './paging.js';
 import { fromPeerPayload } from './payloads.js';
-
-const DIRECTIONS = { in: 'inbound', out: 'outbound', broker: 'internal' } as const;
+import { TRACE_DIRECTIONS } from './peer-names.js';
 
 /** The outcomes in an entry such as "for pump (got), valve (away)", by the name that nodes exchange. */
 export const OUTCOME_NAMES: ReadonlyMap<string, string> = new Map([
@@ -57,13 +56,7 @@ const getTrace = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ traceId }),
   output: Trace,
-  run: async ({ traceId: id }, { cluster }) => {
-    const { traces } = await runningTraces(cluster);
-    return requireItem(
-      traces.find((one) => one.id === id),
-      `running trace ${id}`,
-    );
-  },
+  run: async ({ traceId: id }, { cluster }) => requireItem(await findRunning(id, cluster), `running trace ${id}`),
 });
 
 export const startTrace = defineOperation({
@@ -117,7 +110,7 @@ export const stopTrace = defineOperation({
   input: z.strictObject({ traceId }),
   output: Result.extend({ trace: Trace }),
   run: async ({ traceId: id }, { cluster }) => {
-    const trace = (await runningTraces(cluster)).traces.find((one) => one.id === id);
+    const trace = await findRunning(id, cluster);
     if (trace === undefined) throw notFound(`The trace ${JSON.stringify(id)} is not running.`);
     await cluster.query('end trace', { id });
     return { message: 'The trace is stopped.', trace };
@@ -173,7 +166,7 @@ export const listTraceEntries = defineOperation({
         id: `${first.node}-${entry.number}`,
         time: toTimestamp(entry.atMs),
         nodeId: first.node,
-        direction: DIRECTIONS[entry.way],
+        direction: TRACE_DIRECTIONS.toV2[entry.way],
         clientId: entry.client,
         message: entry.way === 'broker' ? renameOutcomes(entry.say, OUTCOME_NAMES) : entry.say,
         topic: entry.topic,
@@ -223,7 +216,7 @@ export const traceOperations = {
 
 /** A stopped trace exists for as long as a node has its entries. */
 async function exists(id: string, cluster: ClusterQueries): Promise<boolean> {
-  if ((await runningTraces(cluster)).traces.some((one) => one.id === id)) return true;
+  if (await findRunning(id, cluster)) return true;
   return (await cluster.query('trace', { id, limit: 1, behind: 0 })).answers.some(({ entries }) => entries.length > 0);
 }
 
@@ -231,6 +224,9 @@ async function exists(id: string, cluster: ClusterQueries): Promise<boolean> {
 async function requireTrace(id: string, cluster: ClusterQueries): Promise<void> {
   requireItem((await exists(id, cluster)) || undefined, `trace ${id}`);
 }
+
+const findRunning = async (id: string, cluster: ClusterQueries): Promise<Trace | undefined> =>
+  (await runningTraces(cluster)).traces.find((one) => one.id === id);
 
 async function runningTraces(cluster: ClusterQueries) {
   const { answers, missing } = await cluster.query('traces', {});

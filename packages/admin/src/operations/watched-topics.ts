@@ -10,7 +10,7 @@ import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
 import { notFound, OperationError, requireItem, unavailable } from './operation-error.js';
-import { decodeCursor, encodeCursor, pageOf } from './paging.js';
+import { decodeCursor, firstPage, pageOf } from './paging.js';
 
 const AFTERWARDS =
   'A topic with a configured limit is watched again from its next message, and any other once it is resumed.';
@@ -77,9 +77,7 @@ const listWatchedTopics = defineOperation({
   run: async ({ cursor, limit, ...query }, { cluster }) => {
     const { page, missing } = await findWatched(cluster, { ...query, after: decodeCursor(cursor), limit: limit + 1 });
     if (page === undefined) throw unavailable(`No watching broker was found.${describeMissing(missing)}`);
-    const last = page.items.length > limit ? page.items[limit - 1] : undefined;
-    const items = page.items.slice(0, limit);
-    return { items, nextCursor: last && encodeCursor(last.topic), total: page.total, rules: page.rules };
+    return { ...firstPage(page.items, limit, ({ topic }) => topic), total: page.total, rules: page.rules };
   },
 });
 

@@ -33,30 +33,7 @@ type QueryHandlers = {
  * running.
  */
 export function createQueryHandler(node: NodeWithHistory): (query: string, input: unknown) => Promise<object> {
-  const handlers: QueryHandlers = {
-    node: () => nodeStatus(node),
-    bridges: async () => ({
-      bridges: [...((await bridgesOf(node)?.reports()) ?? [])],
-      orphaned: await bridgesOf(node)?.orphanedQueues(),
-    }),
-    'retry bridge': (input) => retryBridge(bridgesOf(node)?.all ?? [], input),
-    'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
-    'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).insight.silence.resume(filter) }),
-    'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
-    history: ({ span }) => node.history.of(span),
-    numbers: (input) => node.history.topics.of(brokerOf(node), input),
-    ...topicHandlers(node),
-    ...clientHandlers(node),
-    ...eventHandlers(node),
-    ...permissionHandlers(node),
-    ...flowHandlers(node),
-    'kafka groups': async ({ method, argument }) => {
-      const admin = node.facts.brokerInstance?.kafkaGroups?.admin;
-      if (admin === undefined) throw new RuntimeError('USAGE', 'it has no Kafka listener');
-      return { outcome: await admin[method](argument as never) }; // validated by the operation that sent it
-    },
-    ...inspectionHandlers(node),
-  };
+  const handlers = handlersOf(node);
   let previous = Promise.resolve();
   return async (query, input) => {
     if (!(query in handlers)) throw new RuntimeError('USAGE', 'its version does not support this query');
@@ -69,23 +46,41 @@ export function createQueryHandler(node: NodeWithHistory): (query: string, input
   };
 }
 
-/** Queries about topics and their messages. */
-const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 'topic' | 'messages' | 'receivers'> => ({
+const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
+  node: () => nodeStatus(node),
+  bridges: async () => ({
+    bridges: [...((await bridgesOf(node)?.reports()) ?? [])],
+    orphaned: await bridgesOf(node)?.orphanedQueues(),
+  }),
+  'retry bridge': (input) => retryBridge(bridgesOf(node)?.all ?? [], input),
+  'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
+  'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).insight.silence.resume(filter) }),
+  'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
+  history: ({ span }) => node.history.of(span),
+  numbers: (input) => node.history.topics.of(brokerOf(node), input),
+  'kafka groups': async ({ method, argument }) => {
+    const admin = node.facts.brokerInstance?.kafkaGroups?.admin;
+    if (admin === undefined) throw new RuntimeError('USAGE', 'it has no Kafka listener');
+    return { outcome: await admin[method](argument as never) }; // validated by the operation that sent it
+  },
+  ...inspectionHandlers(node),
+
+  // Queries about topics and their messages.
   topics: (input) => topics(brokerOf(node), input),
   topic: ({ name }) => {
     const { rate, countedMs, last, retained } = brokerOf(node).insight.topic(name);
     return {
       rate,
       countedMs,
-      ...(last === undefined ? {} : { last: messageOf(last, last.atMs) }),
-      ...(retained === undefined ? {} : { retained: messageOf(retained, retained.publishedAtMs) }),
+      last: last && messageOf(last, last.atMs),
+      retained: retained && messageOf(retained, retained.publishedAtMs),
     };
   },
   messages: ({ name, behind }) => {
     const found = brokerOf(node).insight.messages(name, behind);
     const messages = found.messages.map((message) => ({
       ...messageOf(message, message.atMs),
-      ...(message.topicName === name ? {} : { topic: message.topicName }),
+      topic: message.topicName === name ? undefined : message.topicName,
     }));
     return { ...found, messages };
   },
@@ -94,12 +89,8 @@ const topicHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'topics' | 't
     const { receivers, more } = brokerOf(node).insight.receivers(message);
     return { receivers: receivers.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })), more };
   },
-});
 
-/** Queries that list, disconnect and rewind clients. */
-const clientHandlers = (
-  node: NodeWithHistory,
-): Pick<QueryHandlers, 'clients' | 'client' | 'subscriptions' | 'end client' | 'rewind client'> => ({
+  // Queries that list, disconnect and rewind clients.
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
     const { total, clients } = await brokerOf(node).insight.clients({ ...query, top: sorted });
@@ -123,12 +114,8 @@ const clientHandlers = (
     was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
   }),
   'rewind client': ({ id, ...options }) => brokerOf(node).insight.rewindClient(id, options),
-});
 
-/** Queries about events and traces. */
-const eventHandlers = (
-  node: NodeWithHistory,
-): Pick<QueryHandlers, 'events' | 'begin trace' | 'end trace' | 'traces' | 'trace'> => ({
+  // Queries about events and traces.
   events: ({ anyKind, ...given }) => {
     const query = anyKind === undefined || anyKind === 'all' ? given : { ...given, kind: anyKind };
     const { insight } = brokerOf(node);
@@ -151,14 +138,12 @@ const eventHandlers = (
     return {
       entries: entries.map(({ payload, trace: _, ...entry }) => ({
         ...entry,
-        ...(payload === undefined ? {} : { payload: payloadOf(payload, payload.length) }),
+        payload: payload && payloadOf(payload, payload.length),
       })),
     };
   },
-});
 
-/** Queries that explain why a request would be denied, or why a message would reach no subscriber. */
-const permissionHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'judge' | 'try rules' | 'nearest'> => ({
+  // Queries that explain why a request would be denied, or why a message would reach no subscriber.
   judge: async ({ client: clientId, user: username, action, topic }) => {
     const broker = brokerOf(node);
     const ban = broker.banOf({ clientId, username });
@@ -183,10 +168,8 @@ const permissionHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'judge' 
       topic: closestMatch(topic, paths),
     };
   },
-});
 
-/** Queries for the flow diagram. */
-const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' | 'flow'> => ({
+  // Queries for the flow diagram.
   publishers: async ({ filter, by, isGrouped }) => {
     const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
     const found = await brokerOf(node).insight.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
@@ -210,18 +193,8 @@ const flowHandlers = (node: NodeWithHistory): Pick<QueryHandlers, 'publishers' |
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
 function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][number] {
-  const { clientId, username, version, publishes, gets, state, address, sinceMs, waiting } = client;
-  return {
-    id: clientId,
-    user: username,
-    in: publishes,
-    out: gets,
-    state,
-    address,
-    sinceMs,
-    waiting,
-    mqtt: version && VERSIONS[version],
-  };
+  const { clientId: id, username: user, version, publishes, gets, state, address, sinceMs, waiting } = client;
+  return { id, user, in: publishes, out: gets, state, address, sinceMs, waiting, mqtt: version && VERSIONS[version] };
 }
 
 const bridgesOf = ({ facts }: NodeWithHistory) => facts.brokerInstance?.bridges;
@@ -231,7 +204,7 @@ async function topics({ insight }: RunningBroker, input: Input<'topics'>): Promi
   const rows: QueryResult<'topics'>['rows'] = [];
   await insight.portions.visit(found.rows, ({ last, sample, ...row }) => {
     const value = last && payloadOf(last.payload, last.payloadBytes, ROW_VALUE_BYTES_MAX);
-    rows.push({ ...row, value, atMs: last?.atMs, ...(sample === undefined ? {} : { sample: [...sample] }) });
+    rows.push({ ...row, value, atMs: last?.atMs, sample: sample && [...sample] });
   });
   return {
     rows,
@@ -239,7 +212,7 @@ async function topics({ insight }: RunningBroker, input: Input<'topics'>): Promi
     rate: found.rate,
     oneOf: found.oneOf,
     uncounted: found.uncounted,
-    ...(input.isSampled ? { uncountedSample: [...found.uncountedSample] } : {}),
+    uncountedSample: input.isSampled ? [...found.uncountedSample] : undefined,
     more: Array.from(found.more, ([branch, count]) => ({ branch: branch ?? null, count })),
   };
 }

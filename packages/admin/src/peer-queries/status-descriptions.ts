@@ -25,38 +25,6 @@ export const OUTCOMES: Readonly<Record<DeliveryOutcome, { readonly outcome: Outc
   nobody: { outcome: 'dropped', reason: 'no member of the group is connected' },
 };
 
-/** "Delivered to 2 clients, queued for 1." `deletion` is the effect of an empty retained message. */
-export function describePublish(
-  { delivered, queued, dropped }: Readonly<Record<Outcome, number>>,
-  {
-    topic,
-    isRetained,
-    deletion,
-  }: { readonly topic: string; readonly isRetained: boolean; readonly deletion?: 'deleted' | 'none' | undefined },
-): string {
-  if (deletion !== undefined) {
-    const result =
-      deletion === 'deleted'
-        ? `The retained message of ${topic} was deleted.`
-        : `${topic} had no retained message to delete.`;
-    return delivered + queued + dropped === 0
-      ? result
-      : `${result} ${describePublish({ delivered, queued, dropped }, { topic, isRetained })}`;
-  }
-  if (delivered + queued + dropped === 0) {
-    const retention = isRetained
-      ? 'The message is retained for future subscribers.'
-      : 'The message was not retained, so it is discarded.';
-    return `Not delivered: no client is subscribed to ${topic}. ${retention}`;
-  }
-  const [first = '', ...others] = [
-    delivered > 0 || (queued === 0 && dropped > 0) ? `Delivered to ${plural(delivered, 'client')}` : '',
-    queued > 0 ? (delivered > 0 ? `queued for ${int(queued)}` : `Queued for ${plural(queued, 'client')}`) : '',
-    dropped > 0 ? `dropped for ${int(dropped)}` : '',
-  ].filter((part) => part !== '');
-  return `${[first, ...others].join(', ')}.`;
-}
-
 /** Describes a client's state. Returns undefined if the client is connected and caught up. */
 export function describeState(state: ClientState, waiting: number): string | undefined {
   const backlog = waiting > 0 ? `, ${int(waiting)} queued` : '';

@@ -9,7 +9,7 @@ import { createBan, deleteBan, listBans } from '../../operations/bans.js';
 import { reloadConfiguration } from '../../operations/node-lifecycle.js';
 import { OperationError } from '../../operations/operation-error.js';
 import { deleteUser, listUsers, setUser } from '../../operations/users.js';
-import { toDone, toMissing, toMs, v1Route } from './adapter.js';
+import { toDone, toMissing, toMs, v1Change, v1Route } from './adapter.js';
 
 const CHANGES_SHOWN = 200;
 
@@ -63,12 +63,9 @@ export const accessControlRoutes = [
     fieldNames: { username: 'name' },
     handle: ({ name, password, role }, run) => run({ username: name, password, role }).then(toDone, explainNoUser),
   }),
-  v1Route('DELETE /users', deleteUser, {
-    input: v1.RemoveUser,
-    output: v1.Done,
-    handle: ({ name, connections }, run) =>
-      run({ username: name, keepConnections: connections === 'keep' }).then(toDone, explainNoUser),
-  }),
+  v1Change('DELETE /users', deleteUser, v1.RemoveUser, ({ name, connections }, run) =>
+    run({ username: name, keepConnections: connections === 'keep' }).catch(explainNoUser),
+  ),
   v1Route('GET /changes', listAuditEntries, {
     output: v1.Changes,
     handle: async (_, run) => ({
@@ -87,22 +84,14 @@ export const accessControlRoutes = [
       };
     },
   }),
-  v1Route('POST /rules', setRuleSet, {
-    input: v1.SetRules,
-    output: v1.Done,
-    handle: (set, run) => run(set).then(toDone),
-  }),
+  v1Change('POST /rules', setRuleSet, v1.SetRules, (set, run) => run(set)),
   v1Route('POST /rules/try', setRuleSet, {
     summary: 'Previews which clients a rule change would deny or allow',
     input: v1.SetRules,
     output: v1.TriedRules,
     handle: (set, _, { preview }) => preview(setRuleSet, set).then(toV1TriedRules),
   }),
-  v1Route('DELETE /rules', deleteRuleSet, {
-    input: v1.Named,
-    output: v1.Done,
-    handle: (set, run) => run(set).catch(ignoreNotFound).then(toDone),
-  }),
+  v1Change('DELETE /rules', deleteRuleSet, v1.Named, (set, run) => run(set).catch(ignoreNotFound)),
   v1Route('GET /bans', listBans, {
     output: v1.Bans,
     handle: async (_, run) => ({
@@ -112,16 +101,10 @@ export const accessControlRoutes = [
       })),
     }),
   }),
-  v1Route('POST /bans', createBan, {
-    input: v1.AddBan,
-    output: v1.Done,
-    handle: ({ forMs, ...ban }, run) => run({ ...ban, durationSeconds: forMs && forMs / 1000 }).then(toDone),
-  }),
-  v1Route('DELETE /bans', deleteBan, {
-    input: v1.BanQuery,
-    output: v1.Done,
-    handle: (ban, run) => run(ban).catch(ignoreNotFound).then(toDone),
-  }),
+  v1Change('POST /bans', createBan, v1.AddBan, ({ forMs, ...ban }, run) =>
+    run({ ...ban, durationSeconds: forMs && forMs / 1000 }),
+  ),
+  v1Change('DELETE /bans', deleteBan, v1.BanQuery, (ban, run) => run(ban).catch(ignoreNotFound)),
   v1Route('POST /reload', reloadConfiguration, {
     output: v1.Reloaded,
     handle: async (_, run) => {

@@ -1,15 +1,13 @@
 // What the routes of /api/v1 share. Such a route has no logic: it renames its input, runs an operation, and renames
 // the output.
 
-import * as z from 'zod';
-import type { Done, MissingNode, Payload, ToDo } from '../../api-schemas/index.js';
+import type * as z from 'zod';
+import { Done, type MissingNode, type Payload, type ToDo } from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
-import type { Operation } from '../../operations/operation.js';
+import { NO_INPUT, type Operation } from '../../operations/operation.js';
 import { OperationError } from '../../operations/operation-error.js';
 import { decodeCursor, encodeCursor } from '../../operations/paging.js';
 import type { Exchange, Route } from '../route.js';
-
-const NO_INPUT = z.strictObject({});
 
 interface Adapter<Of extends Operation, Input extends z.ZodType, Output extends z.ZodType<object>> {
   /** By default, that of the operation. */
@@ -45,6 +43,14 @@ export function v1Route<Of extends Operation, Input extends z.ZodType, Output ex
   return { method, path, role: operation.role, summary, input: input ?? NO_INPUT, output, handle: adapted };
 }
 
+/** A route that returns only the message and the warnings of its operation. */
+export const v1Change = <Of extends Operation, Input extends z.ZodType>(
+  line: `${v2.Method} /${string}`,
+  operation: Of,
+  input: Input,
+  handle: (...given: Parameters<Adapter<Of, Input, typeof Done>['handle']>) => Promise<v2.Result>,
+): Route => v1Route(line, operation, { input, output: Done, handle: (...given) => handle(...given).then(toDone) });
+
 export const toDone = ({ message, warnings }: v2.Result): Done =>
   warnings?.length ? { say: `${message} Warning: ${warnings[0]}.`, warnings } : { say: message };
 
@@ -57,6 +63,15 @@ export const toMissing = (nodes: readonly v2.UnreachableNode[]): MissingNode[] =
 /** The `after` and `next` of /api/v1 are the key that a cursor contains. */
 export const toCursor = (after: string | undefined) => (after === undefined ? undefined : encodeCursor(after));
 export const toNext = decodeCursor;
+
+export const toV1Page = <Item, Row>(
+  {
+    items,
+    nextCursor,
+    unreachableNodes = [],
+  }: { items: Item[]; nextCursor?: string | undefined; unreachableNodes?: v2.UnreachableNode[] },
+  toRow: (item: Item) => Row,
+) => ({ items: items.map(toRow), next: toNext(nextCursor), missing: toMissing(unreachableNodes) });
 
 export const toV1ToDo = ({ message, command }: v2.Recommendation): ToDo => ({ say: message, command });
 

@@ -1,20 +1,13 @@
 import * as v1 from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
-import {
-  CLIENT_STATES,
-  deleteSession,
-  disconnectClient,
-  getClient,
-  listClients,
-  PEER_STATES,
-} from '../../operations/clients.js';
+import { deleteSession, disconnectClient, getClient, listClients } from '../../operations/clients.js';
 import { getDiagnosis } from '../../operations/diagnosis.js';
+import { CLIENT_ORDERS, CLIENT_STATES } from '../../operations/peer-names.js';
 import { rewindSession } from '../../operations/rewind.js';
 import { describeState } from '../../peer-queries/status-descriptions.js';
-import { toCursor, toDone, toMissing, toMs, toNext, toV1Payload, toV1ToDo, v1Route } from './adapter.js';
+import { toCursor, toDone, toMissing, toMs, toV1Page, toV1Payload, toV1ToDo, v1Route } from './adapter.js';
 import { toV1Event } from './events.js';
 
-const ORDERS = { in: 'publishedPerSecond', out: 'deliveredPerSecond', waiting: 'queuedMessages' } as const;
 const RESULTS = { passed: 'yes', pending: 'waits', failed: 'no' } as const;
 
 const toV1ClientRow = (client: v2.ClientSummary): v1.ClientRow => ({
@@ -23,7 +16,7 @@ const toV1ClientRow = (client: v2.ClientSummary): v1.ClientRow => ({
   user: client.username,
   address: client.remoteAddress,
   mqtt: client.protocolVersion,
-  state: PEER_STATES[client.deliveryState],
+  state: CLIENT_STATES.toPeer[client.deliveryState],
   say: describeState(client.deliveryState, client.queuedMessages),
   in: client.publishedPerSecond,
   out: client.deliveredPerSecond,
@@ -43,17 +36,9 @@ export const toV1Client = ({ willMessage: will, ...client }: v2.Client): v1.Clie
 });
 
 export function toV1Rewind(rewind: v2.Rewind): v1.Rewind {
-  const { message, rewound, sessionNodeId, from, messageCount, messageCountIsExact, warnings } = rewind;
-  const outcome = rewound ? 'rewound' : messageCount === 0 && messageCountIsExact ? 'unchanged' : 'dry-run';
-  return {
-    say: message,
-    outcome,
-    node: sessionNodeId,
-    from,
-    messages: messageCount,
-    isCountComplete: messageCountIsExact,
-    warnings,
-  };
+  const { message, rewound, sessionNodeId: node, from, messageCount: messages, messageCountIsExact, warnings } = rewind;
+  const outcome = rewound ? 'rewound' : messages === 0 && messageCountIsExact ? 'unchanged' : 'dry-run';
+  return { say: message, outcome, node, from, messages, isCountComplete: messageCountIsExact, warnings };
 }
 
 export const toV1Why = (diagnosis: v2.Diagnosis): v1.Why => ({
@@ -70,15 +55,15 @@ export const clientRoutes = [
     input: v1.ClientsQuery,
     output: v1.Clients,
     handle: async ({ matching, state, node, top, limit, after }, run) => {
-      const { items, total, nextCursor, unreachableNodes } = await run({
+      const page = await run({
         search: matching,
-        deliveryState: state && CLIENT_STATES[state],
+        deliveryState: state && CLIENT_STATES.toV2[state],
         nodeId: node,
-        sortBy: top && ORDERS[top],
+        sortBy: top && CLIENT_ORDERS.toV2[top],
         limit,
         cursor: toCursor(after),
       });
-      return { items: items.map(toV1ClientRow), total, next: toNext(nextCursor), missing: toMissing(unreachableNodes) };
+      return { ...toV1Page(page, toV1ClientRow), total: page.total };
     },
   }),
   v1Route('GET /client', getClient, {

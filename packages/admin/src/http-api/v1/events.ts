@@ -1,6 +1,7 @@
 import { type ApiEvent, Events, EventsQuery } from '../../api-schemas/index.js';
 import type { BrokerEvent, EventList } from '../../api-schemas/v2/index.js';
-import { EVENT_TYPES, kindOf, listEvents } from '../../operations/events.js';
+import { listEvents } from '../../operations/events.js';
+import { EVENT_TYPES } from '../../operations/peer-names.js';
 import { toCursor, toMissing, toMs, toNext, v1Route } from './adapter.js';
 
 export const toV1Event = (event: BrokerEvent): ApiEvent => ({
@@ -8,7 +9,7 @@ export const toV1Event = (event: BrokerEvent): ApiEvent => ({
   atMs: Date.parse(event.firstOccurredAt),
   lastMs: Date.parse(event.lastOccurredAt),
   count: event.occurrences,
-  kind: kindOf(event.type) ?? 'closed',
+  kind: EVENT_TYPES.toPeer[event.type] ?? 'closed', // a command may reach a later version, which has more types
   node: event.nodeId,
   client: event.clientId,
   user: event.username,
@@ -34,7 +35,7 @@ export const eventsRoute = v1Route('GET /events', listEvents, {
   output: Events,
   handle: async ({ client, topic, kind, limit, after }, run) => {
     const cursor = toCursor(after?.toString());
-    const type = kind && EVENT_TYPES[kind];
+    const type = kind && EVENT_TYPES.toV2[kind];
     return toV1Events(await run({ clientId: client, topicFilter: topic, type, limit, cursor }));
   },
 });

@@ -1,12 +1,13 @@
 import * as z from 'zod';
 import { type LiveEvents, LivePong, LiveQuery, LiveStream } from '../../api-schemas/index.js';
 import type { StreamEvents } from '../../api-schemas/v2/index.js';
+import { TOPIC_ORDERS } from '../../operations/peer-names.js';
 import type { EventFormat, EventStreams } from '../event-stream.js';
 import { defineRoute } from '../route.js';
 import { toV1Error } from './errors.js';
 import { toV1Event } from './events.js';
 import { toV1OverviewNow } from './overview.js';
-import { ORDERS, toV1Flow, toV1Message, toV1Seen, toV1Topic, toV1TopicRow } from './topics.js';
+import { toV1Flow, toV1Message, toV1Seen, toV1Topic, toV1TopicRow } from './topics.js';
 import { toV1TraceEntry } from './traces.js';
 
 function formatFor(topic: string | undefined): EventFormat {
@@ -47,7 +48,7 @@ export const liveRoutes = (streams: EventStreams) => [
         include: of,
         expand: open,
         search: matching,
-        sortBy: ORDERS[sort],
+        sortBy: TOPIC_ORDERS.toV2[sort],
         topic: name,
         topicFilter: filter,
         groupPublishers: group,

@@ -2,18 +2,12 @@ import * as v1 from '../../api-schemas/index.js';
 import type { Bridge, OrphanedBridgeQueue } from '../../api-schemas/v2/index.js';
 import { listBridges, resendDeadLetters, retryBridge } from '../../operations/bridges.js';
 import { drainNode, listSettings, resumeNode } from '../../operations/nodes.js';
-import { toDone, toMissing, v1Route } from './adapter.js';
-
-const STATES = {
-  connecting: 'connecting',
-  connected: 'connected',
-  retrying: 'waiting',
-  rejectedByTarget: 'held',
-} as const;
+import { BRIDGE_STATES } from '../../operations/peer-names.js';
+import { toDone, toMissing, v1Change, v1Route } from './adapter.js';
 
 const toV1Bridge = (bridge: Bridge): v1.BridgeRow => ({
   name: bridge.name,
-  state: STATES[bridge.status],
+  state: BRIDGE_STATES.toPeer[bridge.status],
   nextMs: bridge.retryInMs,
   why: bridge.lastError,
   behindMs: bridge.oldestQueuedMessageAgeMs,
@@ -59,14 +53,6 @@ export const nodeAndBridgeRoutes = [
       };
     },
   }),
-  v1Route('POST /bridge/retry', retryBridge, {
-    input: v1.BridgeName,
-    output: v1.Done,
-    handle: (input, run) => run(input).then(toDone),
-  }),
-  v1Route('POST /bridge/resend', resendDeadLetters, {
-    input: v1.BridgeName,
-    output: v1.Done,
-    handle: (input, run) => run(input).then(toDone),
-  }),
+  v1Change('POST /bridge/retry', retryBridge, v1.BridgeName, (input, run) => run(input)),
+  v1Change('POST /bridge/resend', resendDeadLetters, v1.BridgeName, (input, run) => run(input)),
 ];

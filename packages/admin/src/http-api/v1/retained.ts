@@ -1,20 +1,14 @@
 import { Done, RemoveRetainedQuery, RetainedList, RetainedQuery, type RetainedRow } from '../../api-schemas/index.js';
 import type { RetainedMessage } from '../../api-schemas/v2/index.js';
 import { deleteRetainedMessages, listRetainedMessages } from '../../operations/retained-messages.js';
-import { toCursor, toDone, toNext, toV1Payload, v1Route } from './adapter.js';
+import { toCursor, toDone, toV1Page, toV1Payload, v1Route } from './adapter.js';
 
-export const toV1Retained = ({
-  topic,
-  publishedAt,
-  qos,
-  publisherClientId,
-  payload,
-}: RetainedMessage): RetainedRow => ({
-  topic,
-  atMs: Date.parse(publishedAt),
-  qos,
-  publisher: publisherClientId,
-  payload: toV1Payload(payload),
+export const toV1Retained = (message: RetainedMessage): RetainedRow => ({
+  topic: message.topic,
+  atMs: Date.parse(message.publishedAt),
+  qos: message.qos,
+  publisher: message.publisherClientId,
+  payload: toV1Payload(message.payload),
 });
 
 export const retainedRoutes = [
@@ -23,7 +17,7 @@ export const retainedRoutes = [
     output: RetainedList,
     handle: async ({ filter, limit, after }, run) => {
       const page = await run({ topicFilter: filter, limit, cursor: toCursor(after) });
-      return { items: page.items.map(toV1Retained), total: page.total, next: toNext(page.nextCursor), missing: [] };
+      return { ...toV1Page(page, toV1Retained), total: page.total };
     },
   }),
   v1Route('DELETE /retained', deleteRetainedMessages, {

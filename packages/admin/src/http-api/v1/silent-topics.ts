@@ -1,8 +1,8 @@
-import { Done, ForgetTopics, SilentTopics } from '../../api-schemas/index.js';
+import { ForgetTopics, SilentTopics } from '../../api-schemas/index.js';
 import type { SilentTopicList } from '../../api-schemas/v2/index.js';
 import { forgetWatchedTopics, listSilentTopics, resumeWatchedTopics } from '../../operations/watched-topics.js';
 import { LISTED_TOPICS_MAX } from '../../peer-queries/silent-topics.js';
-import { toDone, toMissing, v1Route } from './adapter.js';
+import { toMissing, v1Change, v1Route } from './adapter.js';
 
 export const toV1SilentTopics = (list: SilentTopicList): SilentTopics => ({
   say: list.message,
@@ -29,14 +29,6 @@ export const silentTopicRoutes = [
     output: SilentTopics,
     handle: async (_, run) => toV1SilentTopics(await run({ limit: LISTED_TOPICS_MAX })),
   }),
-  v1Route('POST /silent/forget', forgetWatchedTopics, {
-    input: ForgetTopics,
-    output: Done,
-    handle: ({ filter }, run) => run({ topicFilter: filter }).then(toDone),
-  }),
-  v1Route('POST /silent/resume', resumeWatchedTopics, {
-    input: ForgetTopics,
-    output: Done,
-    handle: ({ filter }, run) => run({ topicFilter: filter }).then(toDone),
-  }),
+  v1Change('POST /silent/forget', forgetWatchedTopics, ForgetTopics, ({ filter }, run) => run({ topicFilter: filter })),
+  v1Change('POST /silent/resume', resumeWatchedTopics, ForgetTopics, ({ filter }, run) => run({ topicFilter: filter })),
 ];

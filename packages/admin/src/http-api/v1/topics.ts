@@ -1,15 +1,14 @@
 import * as v1 from '../../api-schemas/index.js';
 import { toTimestamp } from '../../api-schemas/v2/common-fields.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
-import { PEER_STATES } from '../../operations/clients.js';
 import { getMessageFlow } from '../../operations/message-flow.js';
+import { CLIENT_STATES, TOPIC_ORDERS } from '../../operations/peer-names.js';
 import { publish } from '../../operations/publish.js';
 import { getTopicHistory } from '../../operations/topic-history.js';
 import { getTopic, listSubtopics, listTopics } from '../../operations/topics.js';
 import { describeState } from '../../peer-queries/status-descriptions.js';
-import { toCursor, toMissing, toMs, toNext, toV1Payload, v1Route } from './adapter.js';
+import { toCursor, toMissing, toMs, toV1Page, toV1Payload, v1Route } from './adapter.js';
 
-export const ORDERS = { name: 'topic', rate: 'messagesPerSecond' } as const;
 const OUTCOMES = { delivered: 'got', queued: 'will', dropped: 'not' } as const;
 /** The last time that RFC 3339 can express. */
 const TIME_MS_MAX = Date.parse('9999-12-31T23:59:59Z');
@@ -41,18 +40,12 @@ export const toV1Message = (message: v2.Message, requested: string | undefined):
   properties: message.properties,
 });
 
-export const toV1Topic = ({
-  topic,
-  messagesPerSecond,
-  lastMessage,
-  retainedMessage,
-  unreachableNodes,
-}: v2.Topic): v1.Topic => ({
-  name: topic,
-  rate: messagesPerSecond,
-  last: lastMessage && toV1Message(lastMessage, topic),
-  retained: retainedMessage && toV1Message(retainedMessage, topic),
-  missing: toMissing(unreachableNodes),
+export const toV1Topic = (topic: v2.Topic): v1.Topic => ({
+  name: topic.topic,
+  rate: topic.messagesPerSecond,
+  last: topic.lastMessage && toV1Message(topic.lastMessage, topic.topic),
+  retained: topic.retainedMessage && toV1Message(topic.retainedMessage, topic.topic),
+  missing: toMissing(topic.unreachableNodes),
 });
 
 export function toV1Flow(flow: v2.MessageFlow): v1.Flow {
@@ -75,7 +68,7 @@ export function toV1Flow(flow: v2.MessageFlow): v1.Flow {
       ({ clientId, messagesPerSecond, deliveryState: state, queuedMessages, droppedWhileOffline }) => ({
         client: clientId,
         rate: messagesPerSecond,
-        state: PEER_STATES[state],
+        state: CLIENT_STATES.toPeer[state],
         say: droppedWhileOffline ? 'offline, QoS 0 is dropped' : describeState(state, queuedMessages),
         waiting: queuedMessages || undefined,
         isDiscarded: droppedWhileOffline || undefined,
@@ -108,16 +101,11 @@ export const topicRoutes = [
     input: v1.TopicsQuery,
     output: v1.Topics,
     handle: async ({ under, matching, sort, limit, after }, _, { run }) => {
-      const page = { sortBy: ORDERS[sort], limit, cursor: toCursor(after) };
-      const { items, nextCursor, sampling, unreachableNodes } = await (matching === undefined
+      const page = { sortBy: TOPIC_ORDERS.toV2[sort], limit, cursor: toCursor(after) };
+      const list = await (matching === undefined
         ? run(listSubtopics, { ...page, parent: under })
         : run(listTopics, { ...page, search: matching }));
-      return {
-        items: items.map(toV1TopicRow),
-        next: toNext(nextCursor),
-        seen: toV1Seen(sampling),
-        missing: toMissing(unreachableNodes),
-      };
+      return { ...toV1Page(list, toV1TopicRow), seen: toV1Seen(list.sampling) };
     },
   }),
   v1Route('GET /topic', getTopic, {

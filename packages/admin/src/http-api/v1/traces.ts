@@ -1,6 +1,7 @@
 import * as v1 from '../../api-schemas/index.js';
 import type * as v2 from '../../api-schemas/v2/index.js';
 import { asOperationError } from '../../operations/operation-error.js';
+import { TRACE_DIRECTIONS } from '../../operations/peer-names.js';
 import {
   listTraceEntries,
   listTraces,
@@ -9,9 +10,8 @@ import {
   startTrace,
   stopTrace,
 } from '../../operations/traces.js';
-import { toCursor, toMissing, toNext, toV1Payload, v1Route } from './adapter.js';
+import { toCursor, toMissing, toV1Page, toV1Payload, v1Route } from './adapter.js';
 
-const WAYS = { inbound: 'in', outbound: 'out', internal: 'broker' } as const;
 const OUTCOMES = new Map(Array.from(OUTCOME_NAMES, ([v1Name, name]) => [name, v1Name]));
 
 const toV1Trace = ({ id, type, value, includePayloads, durationSeconds, expiresAt }: v2.Trace): v1.Trace => ({
@@ -27,7 +27,7 @@ export const toV1TraceEntry = (entry: v2.TraceEntry): v1.TraceEntry => ({
   id: entry.id,
   atMs: Date.parse(entry.time),
   node: entry.nodeId,
-  way: WAYS[entry.direction],
+  way: TRACE_DIRECTIONS.toPeer[entry.direction],
   client: entry.clientId,
   say: entry.direction === 'internal' ? renameOutcomes(entry.message, OUTCOMES) : entry.message,
   topic: entry.topic,
@@ -61,13 +61,7 @@ export const traceRoutes = [
   v1Route('GET /trace', listTraceEntries, {
     input: v1.TraceQuery,
     output: v1.TraceEntries,
-    handle: async ({ id, after }, run) => {
-      const page = await run({ traceId: id, cursor: toCursor(after), limit: 1000 });
-      return {
-        items: page.items.map(toV1TraceEntry),
-        next: toNext(page.nextCursor),
-        missing: toMissing(page.unreachableNodes),
-      };
-    },
+    handle: async ({ id, after }, run) =>
+      toV1Page(await run({ traceId: id, cursor: toCursor(after), limit: 1000 }), toV1TraceEntry),
   }),
 ];
