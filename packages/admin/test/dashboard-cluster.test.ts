@@ -1,10 +1,14 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { loadConfig } from '@robustmq/node-runtime';
 import type { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { StreamQuery } from '../src/api-schemas/v2/index.js';
+import { streamSources } from '../src/http-api/event-stream-sources.js';
 import { deleteSession } from '../src/operations/clients.js';
+import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { findEvents } from '../src/operations/events.js';
+import { rebalanceClients } from '../src/operations/nodes.js';
 import { runOperation } from '../src/operations/run-operation.js';
 import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
 
@@ -64,4 +68,38 @@ it('a session is reported as deleted only if its node confirms that', async () =
   };
   expect(await forget(() => false)).toEqual({ message: 'a was offline. Its session and queued messages are deleted.' });
   await expect(forget((question) => question === 'end client')).rejects.toThrow('Node 2, which has a, did not confirm');
+});
+
+it('audits a rebalancing that fails after it has disconnected clients', async () => {
+  const answers = [6, 6, 0].map((clients, index) => ({ node: index + 1, state: 'serves', clients }));
+  const change = async (node: number) => {
+    if (node === 2) throw new Error('no response within 2000 ms');
+  };
+  const context = { cluster: { query: async () => ({ answers }), change }, audit: jest.fn() };
+  await expect(rebalanceClients.run({}, context as never)).rejects.toThrow('no response');
+  expect(context.audit.mock.calls).toEqual([
+    ['tried to rebalance the clients: 2 clients of node 1, 2 clients of node 2, but node 2 did not confirm'],
+  ]);
+});
+
+it('an event stream counts the omitted subtopics of a topic with any name', async () => {
+  const more = ['constructor', '__proto__'].map((branch) => ({ branch, count: 7 }));
+  const { clock, cluster } = clusterWith(() => false, { rows: [], more, round: 1, rate: 0, oneOf: 1, uncounted: 0 });
+  const { topics } = streamSources({ clock, cluster } as never); // no other service is used
+  const event = await topics.start(StreamQuery.parse({ include: ['topics'] }), { caller: { role: 'view' } } as never)();
+  expect(JSON.stringify(event?.omittedSubtopicCounts)).toBe('{"constructor":7,"__proto__":7}');
+});
+
+it.each([
+  ['client', 'aa:bb:cc', 'client aa:bb:cc'],
+  ['client', 'pump 7', "client 'pump 7'"],
+  ['user', "o'neil", "user 'o'\\''neil'"],
+])('a diagnosis suggests the command that removes the ban of the %s %s', async (kind, value, target) => {
+  const answer = { ban: `${kind} ${value}: flapping`, decision: 'allow', topic: 'a', events: [] };
+  const context = { ...clusterWith(() => false, answer), program: 'robust-server' };
+  const who = kind === 'client' ? { clientId: value } : { clientId: 'pump', username: value };
+  for (const action of ['connect', 'publish'] as const) {
+    const { recommendations } = await getDiagnosis.run({ action, topic: 'a', ...who }, context as never);
+    expect(recommendations).toMatchObject([{ command: `robust-server bans remove ${target}` }]);
+  }
 });

@@ -195,8 +195,6 @@ function pollTopics(input: StreamInput, { clock, cluster, role }: TopicsDeps): P
 }
 
 function omittedSubtopicCounts(responses: readonly QueryResult<'topics'>[]): Record<string, number> {
-  const counts: Record<string, number> = {};
-  for (const { more } of responses)
-    for (const { branch, count } of more) counts[branch ?? ''] = Math.max(counts[branch ?? ''] ?? 0, count);
-  return counts;
+  const ascending = responses.flatMap(({ more }) => more).sort((one, other) => one.count - other.count);
+  return Object.fromEntries(ascending.map(({ branch, count }) => [branch ?? '', count])); // the largest count wins
 }

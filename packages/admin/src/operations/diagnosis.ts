@@ -145,7 +145,7 @@ async function explainNoConnection(
     return {
       message: `${client} is banned.`,
       checks: [failed('Bans', `A ban applies (${ban}).`)],
-      recommendations: [{ message: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }],
+      recommendations: [banAdvice(ban, request)],
     };
   const checks = [passed('Bans', 'No ban applies.')];
   if (found !== undefined && found.state !== 'away') return { message: `${client} is connected.`, checks };
@@ -177,7 +177,7 @@ async function explainNoConnection(
         ? PLUGIN_ADVICE
         : {
             message: 'If its user name or password is wrong, reset the password.',
-            command: `robust-server users add ${request.user ?? 'NAME'}`,
+            command: `robust-server users add ${quoted(request.user ?? 'NAME')}`,
           },
     ],
   };
@@ -233,13 +233,19 @@ function permissionChecks(
 /** Quotes text for a shell. */
 const quoted = (text: string): string => (/^[\w./:=,@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
+/** `ban` is `KIND VALUE: REASON`. The value is taken from the request, because it may contain a colon. */
+function banAdvice(ban: string, { client = '', user = '' }: DiagnosisRequest): Recommendation {
+  const target = ban.startsWith('user ') ? `user ${quoted(user)}` : `client ${quoted(client)}`;
+  return { message: 'Remove the ban.', command: `robust-server bans remove ${target}` };
+}
+
 function permissionAdvice(
   { ban, decision }: QueryResult<'judge'>,
-  { client = '', topic }: DiagnosisRequest,
+  request: DiagnosisRequest,
   action: 'publish' | 'subscribe',
 ): Recommendation[] {
-  if (ban !== undefined)
-    return [{ message: 'Remove the ban.', command: `robust-server bans remove ${ban.split(':')[0]}` }];
+  const { client = '', topic } = request;
+  if (ban !== undefined) return [banAdvice(ban, request)];
   if (decision === 'invalid') return [{ message: 'Use a topic that is valid in MQTT, also after rewriting.' }];
   return [
     { message: 'Review the rules. The first matching rule applies.', command: 'robust-server acl list' },

@@ -85,8 +85,14 @@ export const rebalanceClients = defineOperation({
   output: Rebalancing,
   run: async (_, context) => {
     const excess = aboveAverage((await context.cluster.query('broker', {})).answers);
-    for (const [node, count] of excess) await sendOrder(node, { kind: 'send away', count }, context);
-    const nodes = Array.from(excess, ([node, count]) => ({ nodeId: node, disconnectedClients: count }));
+    const nodes: Rebalancing['nodes'] = [];
+    for (const [node, count] of excess) {
+      nodes.push({ nodeId: node, disconnectedClients: count });
+      await sendOrder(node, { kind: 'send away', count }, context).catch(async (error: unknown) => {
+        await context.audit(`tried to rebalance the clients: ${describe(nodes)}, but node ${node} did not confirm`);
+        throw error;
+      });
+    }
     return { message: nodes.length === 0 ? 'The clients are balanced.' : `Disconnecting ${describe(nodes)}.`, nodes };
   },
   audit: (_, { nodes }) => (nodes.length === 0 ? undefined : `rebalanced the clients: ${describe(nodes)}`),
