@@ -27,11 +27,12 @@ export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"
 # largest freed buffer, and then never releases the memory that slow consumers used.
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-131072}"
 # Node 22.1 and newer cache compiled code in this directory, which speeds up startup. It is used only if the current user
-# owns it, because root may have the HOME of another user, who could inject code. Each installation adds a file.
+# owns it, because root may have the HOME of another user, who could inject code. It is cleared at 64 MiB, because
+# each installation adds its own files.
 compiled=${HOME:-}/.cache/robustmq/compiled
-few() { [ $# -lt 16 ]; }
+is_small() { [ "${1:-0}" -lt 65536 ]; }
 if [ -z "${NODE_COMPILE_CACHE:-}" ] && [ -n "${HOME:-}" ] && [ -O "$HOME" ] && [ -w "$HOME" ]; then
-  few "$compiled"/*/* || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
+  is_small $(du -sk "$compiled" 2>/dev/null) || rm -rf "$compiled" 2>/dev/null || true # another process may be writing to it
   export NODE_COMPILE_CACHE="$compiled"
 fi
 # The young generation holds in-flight messages; with the default 16 MiB, they survive a scavenge and are copied. Its

@@ -1,6 +1,7 @@
 // The built server on a real terminal: the startup banner and its commands, the text output of `status`, and password
 // confirmation.
 
+import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -166,7 +167,7 @@ describe('commands on Node 24', () => {
   const onNode24 = existsSync(NODE_24) ? it : it.skip;
 
   onNode24(
-    'keep their compile cache in the home directory, with at most 16 files',
+    'keep their compile cache in the home directory, and clear it at 64 MiB',
     async () => {
       const home = await directory();
       const compiled = join(home, '.cache/robustmq/compiled');
@@ -176,12 +177,18 @@ describe('commands on Node 24', () => {
       await version();
       const own = await kept();
       expect(own).toHaveLength(1);
-      for (let copy = 1; copy < 16; copy++) await writeFile(join(compiled, `${own[0]}-${copy}`), '');
+      // A storage client such as `pg` adds a small file for each of its modules.
+      for (let copy = 1; copy < 100; copy++) await writeFile(join(compiled, `${own[0]}-${copy}`), '');
+      await version();
+      expect(await kept()).toHaveLength(100);
+
+      const fill = () => writeFile(join(compiled, `${own[0]}-large`), randomBytes(64 * 2 ** 20));
+      await fill();
       expect(await version()).toEqual({ code: 0, stdout: expect.stringMatching(/^\d/), stderr: '' });
       expect(await kept()).toEqual(own);
 
       // `rm` fails if another process adds a file at the same time.
-      for (let copy = 1; copy < 16; copy++) await writeFile(join(compiled, `${own[0]}-${copy}`), '');
+      await fill();
       await writeFile(join(home, 'rm'), '#!/bin/sh\necho "Directory not empty" >&2\nexit 1\n', { mode: 0o755 });
       const env = { HOME: home, ROBUSTMQ_NODE: NODE_24, PATH: `${home}:${process.env['PATH']}` };
       expect(await runCommand(['--version'], { env })).toMatchObject({ code: 0, stderr: '' });
