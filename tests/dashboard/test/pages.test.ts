@@ -339,7 +339,11 @@ inBrowser('the everyday jobs', () => {
     await page.getByText('only 2 of their 3 replicas available. 4 segments are under-replicated.').waitFor();
     await page.getByRole('button', { name: 'Back up now…' }).click();
     await page.getByText('A backup would be created in /var/backups/robustmq.').waitFor();
-    await page.route('**/backups/status', (route) => route.fulfill({ json: { latestRun: RUNNING_BACKUP } }));
+    // The page polls the status, and would remove the button if the backup ran before the click.
+    await page.route('**/api/v2/backups', async (start) => {
+      await page.route('**/backups/status', (route) => route.fulfill({ json: { latestRun: RUNNING_BACKUP } }));
+      await start.fallback();
+    });
     const [request] = await Promise.all([
       page.waitForRequest('**/api/v2/backups'),
       page.getByRole('button', { name: 'Start the backup' }).click(),
