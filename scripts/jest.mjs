@@ -18,7 +18,21 @@ const folders = (current === '' ? POOLED : [current]).filter((one) => part !== '
 if (folders.length === 0) process.exit(0);
 
 const jest = createRequire(import.meta.url).resolve('jest/bin/jest');
-const flags = ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'];
+/**
+ * A worker retains hundreds of megabytes, and by default V8 marks all of it after every 64 MiB of buffers. Other
+ * versions of Node refuse to start with a V8 flag that they do not have.
+ */
+const FEWER_COLLECTIONS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=1024',
+  '--min-semi-space-size=64',
+  '--no-memory-reducer',
+];
+const flags = [
+  '--experimental-vm-modules',
+  '--disable-warning=ExperimentalWarning',
+  ...(process.versions.node.startsWith('24.') ? FEWER_COLLECTIONS : []),
+];
 /** The long subset includes a second run with this configuration, if a package has one. */
 const PEERS = 'jest.peers.config.mjs';
 /** The sources are bundled if many tests import them. Otherwise Jest loads each file separately. */

@@ -109,7 +109,7 @@ function run(job) {
   const args = [program, from + job, count, seconds, jobs, values.until, values.story ? 'story' : 'none'].map(String);
   const child = spawn(process.execPath, [...RUNTIME, ...args, values.timings], {
     stdio: ['ignore', 'pipe', 'inherit'],
-    env: { ...process.env, PLANTED_FAULT: values.plant ?? '' },
+    env: { ...process.env, PLANTED_FAULT: values.plant ?? '', NODE_COMPILE_CACHE: values.programs },
   });
   children.add(child);
   createInterface({ input: child.stdout }).on('line', (line) => {

@@ -38,7 +38,7 @@ export const BRIDGE_PLANTED_FAULTS = [
   {
     name: 'error-is-refusal',
     what: 'an error of the target is treated as a rejection of the message',
-    from: 2,
+    from: 8,
     file: RELAY,
     changes: [
       [
