@@ -6,7 +6,7 @@
 //   - The disks are recorded as lost before they are removed from any record, so a disk that reappears is recognized.
 
 import { randomUUID } from 'node:crypto';
-import type { MetaClient, Operation } from '@robustmq/meta-raft/client';
+import type { MetaClient, Operation, RangeOptions } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { JournalError } from '../model/errors.js';
 import {
@@ -104,8 +104,11 @@ export async function forgetLostRanges(meta: MetaClient): Promise<void> {
 }
 
 /** Returns the offset ranges that were lost with disks, ordered by shard. */
-export async function lostRanges(meta: MetaClient): Promise<readonly LostRange[]> {
-  const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.lost }));
+export async function lostRanges(
+  meta: MetaClient,
+  options?: Pick<RangeOptions, 'consistency'>,
+): Promise<readonly LostRange[]> {
+  const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.lost }, options));
   return kvs.map(({ key, value }) => decodeLost(key, value));
 }
 

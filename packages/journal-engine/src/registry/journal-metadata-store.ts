@@ -26,6 +26,7 @@ import {
   type SegmentRecord,
   type ShardRecord,
 } from '../model/meta-records.js';
+import { MonotonicReader } from './monotonic-reader.js';
 import { ReplicaSets } from './replica-set-updates.js';
 import {
   OPERATIONS_MAX,
@@ -91,10 +92,11 @@ export class JournalMetadataStore {
   async load(onProgress?: (text: string) => void): Promise<LoadedRegistry> {
     return await withMetaErrors(async () => {
       const nodeKey = JOURNAL_KEYS.node(this.#nodeId);
-      const node = await this.#meta.get(nodeKey);
-      const shards = await this.#page(JOURNAL_KEYS.shards, onProgress);
-      const segments = await this.#page(JOURNAL_KEYS.segments, onProgress);
-      const tombstones = await this.#page(JOURNAL_KEYS.tombstones(this.#nodeId), onProgress);
+      const reader = new MonotonicReader(this.#meta);
+      const [node] = (await reader.range({ key: nodeKey })).kvs;
+      const shards = await this.#page(JOURNAL_KEYS.shards, reader, onProgress);
+      const segments = await this.#page(JOURNAL_KEYS.segments, reader, onProgress);
+      const tombstones = await this.#page(JOURNAL_KEYS.tombstones(this.#nodeId), reader, onProgress);
       return {
         node: node && decodeNode(nodeKey, node.value),
         shards: shards.map((kv) => ({ record: decodeShard(kv.key, kv.value), revision: kv.modRevision })),
@@ -403,10 +405,14 @@ export class JournalMetadataStore {
     ];
   }
 
-  async #page(prefix: string, onProgress?: (text: string) => void): Promise<KeyValue[]> {
+  async #page(
+    prefix: string,
+    reader = new MonotonicReader(this.#meta),
+    onProgress?: (text: string) => void,
+  ): Promise<KeyValue[]> {
     const found: KeyValue[] = [];
     for (let after: string | undefined; ; ) {
-      const { kvs } = await this.#meta.range(
+      const { kvs } = await reader.range(
         { prefix },
         { limit: PAGE_KEYS, ...(after === undefined ? {} : { after }) },
       );

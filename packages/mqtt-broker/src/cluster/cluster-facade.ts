@@ -514,6 +514,7 @@ export class ClusterFacade {
    * that session. They are therefore removed only after every peer has answered a new heartbeat.
    */
   #dismissDeparted(): void {
+    if (this.#departed.size === 0) return;
     const left = new Set(this.#joined.instances);
     const nowMs = this.#deps.clock.now();
     const allReachableMs = Math.min(...Array.from(this.#peers?.values() ?? [], ({ lastHeard }) => lastHeard.nowMs));

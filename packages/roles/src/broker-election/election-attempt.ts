@@ -28,6 +28,8 @@ import { CLAIM_KEYS, type ClaimRecord, decodeClaim, encodeClaim, type Holder } f
 export const CLAIM_TTL_MS = 2_000;
 /** Brokers of earlier releases renew a shared claim only once a second. */
 const SHARED_TTL_MS = 4_000;
+/** Every broker renews the same lease, and restores the claim if it expires. So one spare attempt is enough. */
+const SHARED_RENEW_MS = 1_500;
 
 export interface Candidate {
   readonly holder: Holder;
@@ -65,8 +67,8 @@ interface ExclusiveGrant {
 export type Grant = ExclusiveGrant | { readonly kind: 'shared'; readonly renewer: LeaseRenewer };
 
 export function claimRenewer(kind: Grant['kind'], { meta, clock }: AttemptDeps): LeaseRenewer {
-  const ttlMs = kind === 'shared' ? SHARED_TTL_MS : CLAIM_TTL_MS;
-  return new LeaseRenewer({ ttlMs, renewEveryMs: ttlMs / 4 }, { meta, clock });
+  const [ttlMs, renewEveryMs] = kind === 'shared' ? [SHARED_TTL_MS, SHARED_RENEW_MS] : [CLAIM_TTL_MS, CLAIM_TTL_MS / 4];
+  return new LeaseRenewer({ ttlMs, renewEveryMs }, { meta, clock });
 }
 
 const READ_KEYS = [CLAIM_KEYS.claim, CLAIM_KEYS.epoch, CLAIM_KEYS.disk];

@@ -44,7 +44,7 @@ export class LostRecords {
     const now = this.#clock.now();
     if (now - this.#checkedMs >= CACHE_MS) {
       this.#checkedMs = now;
-      lostRanges(this.#meta).then(
+      lostRanges(this.#meta, { consistency: 'serializable' }).then(
         (ranges) => {
           this.#text = this.#textOf(ranges);
         },
