@@ -412,10 +412,7 @@ export class JournalMetadataStore {
   ): Promise<KeyValue[]> {
     const found: KeyValue[] = [];
     for (let after: string | undefined; ; ) {
-      const { kvs } = await reader.range(
-        { prefix },
-        { limit: PAGE_KEYS, ...(after === undefined ? {} : { after }) },
-      );
+      const { kvs } = await reader.range({ prefix }, { limit: PAGE_KEYS, ...(after === undefined ? {} : { after }) });
       found.push(...kvs);
       after = kvs.at(-1)?.key;
       if (kvs.length < PAGE_KEYS) return found;

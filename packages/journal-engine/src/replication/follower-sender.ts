@@ -72,6 +72,11 @@ export class Follower implements PushedSegment {
     return this.#droppedSinceMs === undefined;
   }
 
+  /** Whether the follower is active, and its node has acknowledged everything. */
+  get isIdle(): boolean {
+    return this.isActive && this.#unackedSinceMs === undefined && this.#push.owedBytes === 0;
+  }
+
   get peerUnackedBytes(): number {
     return this.#push.owedBytes;
   }

@@ -77,6 +77,20 @@ const MOVES_MAX = 16;
 /** Poll interval while a frozen segment waits for its last acknowledgements. */
 const CLOSE_POLL_MS = 5;
 
+/** What follows from a node list. It is cached until the list is reloaded. */
+interface Placements {
+  readonly nodes: readonly NodeView[];
+  readonly writable: readonly NodeView[];
+  /** By disk and replica count. */
+  readonly placements: Map<string, readonly Replica[] | undefined>;
+  /** The segments for which there is no better replica set. */
+  readonly wellPlaced: WeakSet<Segment>;
+}
+
+function placementsAmong(nodes: readonly NodeView[]): Placements {
+  return { nodes, writable: nodes.filter(isWritable), placements: new Map(), wellPlaced: new WeakSet() };
+}
+
 /** Holds a QuorumWriter for each replicated shard that this node writes. */
 export class Replicator {
   readonly #options: ReplicatorOptions;
@@ -91,11 +105,7 @@ export class Replicator {
   /** The shards queued to roll to a better replica set. */
   #toMove: ShardHandle[] = [];
   #moving = 0;
-  /** Placements by disk and replica count. They are cached until the node list is reloaded. */
-  #placed: { readonly among: readonly NodeView[]; readonly placements: Map<string, readonly Replica[] | undefined> } = {
-    among: [],
-    placements: new Map(),
-  };
+  #placed = placementsAmong([]);
   #timer: Timer | undefined;
   #stopped = false;
   rolls = 0;
@@ -290,9 +300,8 @@ export class Replicator {
 
   #checkWriters(): void {
     const nodes = this.#deps.directory.known;
-    const writable = nodes.filter(isWritable);
-    if (this.#placed.among !== nodes) this.#placed = { among: nodes, placements: new Map() };
-    const { placements } = this.#placed;
+    if (this.#placed.nodes !== nodes) this.#placed = placementsAmong(nodes);
+    const { writable, placements, wellPlaced } = this.#placed;
     this.#toMove = [];
     for (const [log, quorum] of [...this.#quorums]) {
       const handle = this.#deps.shards.handleOf(log);
@@ -301,6 +310,7 @@ export class Replicator {
         quorum.depose(); // another local disk or another node takes over
         continue;
       }
+      if (wellPlaced.has(quorum.segment) && quorum.isIdle && !this.#due.has(quorum)) continue;
       const count = this.#deps.directory.copiesFor(quorum.replication);
       const { replica } = handle.disk;
       const cacheKey = `${replica.incarnation}/${count}`;
@@ -309,6 +319,7 @@ export class Replicator {
       if (quorum.tend(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
       else if (this.#due.has(quorum) && quorum.hasCommitted) void this.roll(handle);
       else if (replicas && this.#isBetter(quorum, replicas)) this.#toMove.push(handle);
+      else if (quorum.isIdle) wellPlaced.add(quorum.segment);
     }
     this.#moveNext();
     for (const [name, push] of this.#pushes) {

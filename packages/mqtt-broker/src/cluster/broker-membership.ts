@@ -96,6 +96,8 @@ export class BrokerMembership {
   readonly #ending = new Set<number>();
   /** The time at which each unreachable broker was selected for eviction, by epoch. */
   readonly #evictableSinceMs = new Map<number, number>();
+  /** Whether an eviction is delayed or incomplete. Otherwise only a change of the list can start one. */
+  #hasPendingEvictions = false;
   readonly #lease: LeaseId;
   readonly #renewer: LeaseRenewer;
   #state: BrokerState = 'joining';
@@ -169,7 +171,9 @@ export class BrokerMembership {
    * to a broker that has just joined. That broker counts as listed.
    */
   isListed(epoch: number): boolean {
-    return epoch > this.#newest || this.all.some((broker) => broker.epoch === epoch);
+    if (epoch > this.#newest) return true;
+    for (const broker of this.#brokers.values()) if (broker.epoch === epoch) return !this.#isOver(epoch);
+    return false;
   }
 
   /** Returns whether the instance has ended. This may be known before its list entry is deleted. */
@@ -250,7 +254,7 @@ export class BrokerMembership {
     this.#unreachable = unheard;
     if (this.#text() !== this.#written) void this.#write().catch(() => {}); // retried at the next check
     if (isOver(this.leaseValidUntil, this.#deps.clock)) this.probeMeta(); // the timer may be late after a suspend
-    this.#checkEvictions();
+    if (this.#hasPendingEvictions) this.#checkEvictions();
   }
 
   /** Publishes the report in this broker's list entry. */
@@ -335,10 +339,12 @@ export class BrokerMembership {
   #checkEvictions(): void {
     if (this.#watches.length < 2) return; // the watches are not loaded yet
     const leaving = this.#dueEvictions();
+    this.#hasPendingEvictions = this.#evictableSinceMs.size > 0;
     for (const instance of this.#instances.values()) {
       const mayHaveEnded = instance.epoch !== this.epoch && instance.state === 'running';
-      if (mayHaveEnded && (leaving.includes(instance.epoch) || !this.isListed(instance.epoch)))
-        void this.#end(instance);
+      if (!mayHaveEnded || (this.isListed(instance.epoch) && !leaving.includes(instance.epoch))) continue;
+      this.#hasPendingEvictions = true;
+      void this.#end(instance);
     }
   }
 
