@@ -289,7 +289,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
   {
     name: 'late-ack-undoes-rewind',
     what: 'a late acknowledgement moves the cursor of a rewound session forward again',
-    from: 10_006,
+    from: 10_011,
     seconds: 5,
     file: `${BROKER}/delivery/durable-inflight.ts`,
     changes: [["{ ...entry, source: 'other', at: undefined, stage: 'released',", "{ ...entry, stage: 'released',"]],
