@@ -1,7 +1,7 @@
 // The plug-in table of the `mqtt` section: the cost of a plug-in on our server, and on aedes with the same module.
 
 import { Broker, type BrokerKind, robustmq, withPlugin } from './brokers.js';
-import { OURS, type Row, Samples } from './samples.js';
+import { median, OURS, type Row, Samples } from './samples.js';
 import { attempt, interleave } from './section.js';
 import type { LoadGenerator, WorkloadName } from './workloads.js';
 
@@ -12,6 +12,9 @@ const PLUGINS = {
   '`authenticate`': 'aedes.authenticate = (client, username, password, done) => done(null, true);',
   '`authorizePublish`': 'aedes.authorizePublish = (client, packet, done) => done(null);',
 };
+
+/** Our brokers alternate this often in each round, because their differences are smaller than the noise of one pass. */
+const PASSES = 4;
 
 interface Trial {
   readonly name: string;
@@ -38,28 +41,35 @@ export async function measurePlugins(
     rounds,
   );
   const trials = await startTrials();
+  const ours = trials.filter(({ name }) => name === OURS);
+  const peers = trials.filter(({ name }) => name !== OURS);
   for (const workload of workloads) {
     const measure = ({ name, plugin, broker }: Trial) =>
       attempt(`${name}, ${workload} with ${plugin}`, () =>
         generator.measure(workload, { port: broker.port, pids: [broker.process.pid] }),
       );
-    const ours = Array.from({ length: rounds }, () => new Map<string, number>());
-    for (const [trial, round] of interleave(trials, rounds)) {
-      const result = await measure(trial);
-      if (result === undefined) continue;
-      samples.recorder(trial.name, round)(cpuRow(workload, trial.plugin), result.cpuUs);
-      if (trial.name === OURS) ours[round]?.set(trial.plugin, result.cpuUs);
+    for (let round = 0; round < rounds; round++) {
+      const cpuUs = new Map(trials.map((trial): [Trial, number[]] => [trial, []]));
+      for (const [trial] of [...interleave(ours, PASSES), ...interleave(peers, 1)]) {
+        const result = await measure(trial);
+        if (result !== undefined) cpuUs.get(trial)?.push(result.cpuUs);
+      }
+      let noneUs = Number.NaN;
+      for (const [{ name, plugin }, passes] of cpuUs) {
+        if (passes.length === 0) continue;
+        const record = samples.recorder(name, round);
+        const us = median(passes);
+        record(cpuRow(workload, plugin), us);
+        if (plugin === NONE) noneUs = us;
+        else if (name === OURS) record(ratioRow(workload, plugin), noneUs / us);
+      }
     }
-    for (const [round, cpuUs] of ours.entries())
-      for (const [plugin, us] of cpuUs)
-        if (plugin !== NONE)
-          samples.recorder(OURS, round)(ratioRow(workload, plugin), (cpuUs.get(NONE) ?? Number.NaN) / us);
   }
   for (const { broker } of trials) await broker.remove();
   return samples.byRow();
 }
 
-/** The brokers serve all rounds. Ours are adjacent, because their ratios are close to 1. */
+/** The brokers serve all rounds. The first has no plug-in. */
 async function startTrials(): Promise<Trial[]> {
   const ours: [string, BrokerKind][] = [[NONE, robustmq()]];
   const peers: [string, BrokerKind][] = [];
