@@ -144,6 +144,7 @@ async function testShort(args) {
 async function testLong(args) {
   await removeResults('long');
   const build = await turbo(['build', '--concurrency=2']);
+  await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')]);
   const priority = constants.priority.PRIORITY_LOW;
   const background = [runTool('pnpm', ['typecheck'], { priority })];
   if (args.length > 0) return [build, await testEach('long', args), ...(await Promise.all(background))];

@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -56,6 +56,12 @@ const SEVERAL_PROCESSES =
     ? { set: {}, env: {} }
     : { set: { 'mqtt.processes': processes }, env: { ROBUSTMQ_NODE: NODE_24 } };
 
+/** The environment of a faster start, if precompile.mjs has run. A test that chooses its launcher or Node omits it. */
+const precompiled = join(repositoryRoot, 'node_modules/.cache/precompiled', `${process.version}.json`);
+const PRECOMPILED: Readonly<Record<string, string>> = existsSync(precompiled)
+  ? JSON.parse(readFileSync(precompiled, 'utf8'))
+  : {};
+
 export class ServerProcess {
   readonly #child: ChildProcess;
   readonly #lines: LogLine[] = [];
@@ -74,10 +80,17 @@ export class ServerProcess {
     if (options.dataPath !== undefined) args.push('--data-path', options.dataPath);
     // The default data directory is relative to the working directory, so concurrent servers must not share one.
     const cwd = options.cwd ?? mkdtempSync(join(tmpdir(), 'robustmq-cwd-'));
+    const faster = options.launcher === undefined && options.env?.['ROBUSTMQ_NODE'] === undefined ? PRECOMPILED : {};
     this.#child = spawn(launcher, [...args, ...(options.args ?? [])], {
       stdio: ['ignore', 'pipe', 'pipe'],
       cwd,
-      env: { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '', ...several.env, ...options.env },
+      env: {
+        PATH: process.env['PATH'] ?? '',
+        HOME: process.env['HOME'] ?? '',
+        ...faster,
+        ...several.env,
+        ...options.env,
+      },
     });
     this.exited = once(this.#child, 'close').then(([code, signal]) => {
       if (cwd !== options.cwd) rmSync(cwd, { recursive: true, force: true });

@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
+import { untilReplicated } from '../src/earlier-server.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
@@ -65,7 +66,7 @@ it('restores the journal of a member from its peers', async () => {
     lostChanges: 0,
   });
   await cluster.run(3);
-  for (const node of [1, 2, 3]) await untilCopied(cluster.http.get(node));
+  await untilReplicated(cluster.http.values());
   await cluster.end(1, 'SIGKILL');
   const { until } = await resume(cluster.urlOf(3));
   const found = await until((got) => MESSAGES.every((message) => got.includes(message)));
@@ -83,11 +84,3 @@ it('does not repair the Raft votes of a member, and explains what to do', async 
     refusal: expect.stringContaining('it is a member of a cluster with node 1, 2'),
   });
 }, 600_000);
-
-async function untilCopied(http = ''): Promise<void> {
-  for (;;) {
-    const text = await (await fetch(`http://${http}/metrics`)).text();
-    if (/^journal_under_replicated_segments\{.*\} 0$/m.test(text)) return;
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-}
