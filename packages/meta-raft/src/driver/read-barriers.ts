@@ -151,6 +151,7 @@ export class ReadBarriers {
   }
 
   expire(nowMs: number): void {
+    if (this.#waiting.length + this.#deferred.length + this.#confirmed.length === 0) return; // at most ticks
     for (const call of this.#all()) call.expire(nowMs, 'a leader confirmed the read');
   }
 
