@@ -215,7 +215,7 @@ function silentOf(name: SceneName, nowMs: number): SilentTopicList {
     message: `${rows.length} of 212 watched topics are silent`,
     notes: ['31 topics are not watched yet.'],
     items,
-    silentTopicCount: rows.length,
+    silentWatchedTopicCount: rows.length,
     state: 'watching',
     unreachableNodes: unreachableIn(name),
   };
@@ -337,7 +337,7 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
       slowestNodeMeanPubackLatencyMs: clients.length ? 2.9 : null,
     },
     offlineSessions: clients.length - connected,
-    silentTopicCount: name === 'silent-node' ? 3 : undefined,
+    silentWatchedTopicCount: name === 'silent-node' ? 3 : undefined,
     nodes: name === 'nobody' ? [ready(1)] : [ready(1), ready(2), name === 'silent-node' ? unreachable : ready(3)],
     unreachableNodes: unreachableIn(name),
     respondingNodeId: 1,

@@ -43,11 +43,12 @@ export function Sidebar({ page }: { page: Page }): JSX.Element {
 function Badge({ page }: { page: Page }): JSX.Element | null {
   const state = overview.value;
   if (!state) return null;
-  const { metrics, nodes, silentTopicCount } = state;
+  const { metrics, nodes, silentWatchedTopicCount } = state;
   if (page === 'topics' && metrics.publishedPerSecond)
     return <small>{formatCompact(metrics.publishedPerSecond)}/s</small>;
   if (page === 'clients' && metrics.connectedClients) return <small>{formatInteger(metrics.connectedClients)}</small>;
-  if (page === 'watch' && silentTopicCount) return <small class="lost">{formatInteger(silentTopicCount)} silent</small>;
+  if (page === 'watch' && silentWatchedTopicCount)
+    return <small class="lost">{formatInteger(silentWatchedTopicCount)} silent</small>;
   if (page !== 'nodes') return null;
   const ready = nodes.filter((node) => node.status === 'ready').length;
   if (ready === nodes.length) return <small>{nodes.length}</small>;

@@ -184,7 +184,7 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
     })),
     metrics: sumMetrics(answers.map(({ now, clients }) => ({ ...now, clients }))),
     offlineSessions: answers.reduce((sum, { away }) => sum + away, 0),
-    silentTopicCount: silence?.silent,
+    silentWatchedTopicCount: silence?.silent,
     nodes,
     backup,
     unreachableNodes,
@@ -200,7 +200,7 @@ export const toLastSuccess = (last: NonNullable<BackupReport['last']>): BackupSt
 });
 
 const toBackupStatus = ({ last, failure, problem }: BackupReport): BackupStatus => ({
-  status: problem ?? (last ? 'upToDate' : 'noBackup'),
+  status: problem ?? (last ? 'upToDate' : 'neverBackedUp'),
   lastSuccess: last && toLastSuccess(last),
   lastFailure: failure && { failedAt: toTimestamp(failure.atMs), error: failure.error },
 });

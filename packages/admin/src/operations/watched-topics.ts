@@ -35,7 +35,7 @@ export const listSilentTopics = defineOperation({
     return {
       message: report.say,
       state: report.state,
-      silentTopicCount: report.silent,
+      silentWatchedTopicCount: report.silent,
       items: items.map(([, { clientId, topicCount, topics }]) => ({
         publisherClientId: clientId || undefined,
         topicCount,

@@ -88,7 +88,7 @@ export type NodeSummary = z.infer<typeof NodeSummary>;
 
 export const BackupStatus = z.object({
   status: z
-    .enum(['noBackup', 'upToDate', 'failed', 'overdue'])
+    .enum(['neverBackedUp', 'upToDate', 'failed', 'overdue'])
     .describe('`overdue`: the last backup is older than `backup.max_age_ms`.'),
   lastSuccess: z
     .object({
@@ -117,7 +117,7 @@ export const Overview = z.object({
   alarms: z.array(Alarm).describe('Most severe first. Empty if the cluster is healthy.'),
   metrics: Metrics,
   offlineSessions: z.number(),
-  silentTopicCount: z.number().optional().describe('The number of watched topics whose messages are overdue.'),
+  silentWatchedTopicCount: z.number().optional().describe('The number of watched topics whose messages are overdue.'),
   nodes: z.array(NodeSummary).describe('Includes unreachable nodes.'),
   backup: BackupStatus.optional(),
   unreachableNodes,

@@ -10,7 +10,9 @@ const messagesPerSecond = z.number();
 export const TopicSummary = z.object({
   topic: z.string().describe('The full name, such as `garden/north/temperature`.'),
   subtreeMessagesPerSecond: messagesPerSecond.describe('The rate of this topic and its subtopics.'),
-  estimatedSubtreeTopicCount: z.number().describe('With several nodes, it is an estimate above 64.'),
+  estimatedSubtreeTopicCount: z
+    .number()
+    .describe('Includes this topic if it has messages. With several nodes, it is an estimate above 64.'),
   hasSubtopics: z.boolean(),
   hasRetainedMessage: z.boolean(),
   lastPayload: Payload.optional().describe('Truncated to 1 KiB. Requires the role read.'),

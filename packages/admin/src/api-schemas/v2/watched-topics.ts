@@ -24,7 +24,7 @@ export const SilentTopicList = listOf(SilenceAlarm)
     message: z.string().describe('A summary.'),
     notes: z.array(z.string()).describe('Sentences about what is not watched or not listed.'),
     state: z.enum(['watching', 'paused', 'loading', 'standby', 'off']).describe('Only `watching` raises new alarms.'),
-    silentTopicCount: z.number(),
+    silentWatchedTopicCount: z.number(),
     forgottenTopics: z.array(z.string()).optional().describe('The last 1,000 topics that were forgotten.'),
     unreachableNodes,
   })

@@ -52,7 +52,7 @@ export const toV1OverviewNow = (overview: v2.Overview): v1.OverviewNow => ({
   problems: overview.alarms.map(toV1Problem),
   now: toV1Figures(overview.metrics),
   away: overview.offlineSessions,
-  silentTopics: overview.silentTopicCount,
+  silentTopics: overview.silentWatchedTopicCount,
   nodes: overview.nodes.map(toV1Node),
   missing: toMissing(overview.unreachableNodes),
   backup: overview.backup && toV1Backup(overview.backup),

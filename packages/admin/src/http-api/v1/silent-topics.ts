@@ -8,7 +8,7 @@ export const toV1SilentTopics = (list: SilentTopicList): SilentTopics => ({
   say: list.message,
   notes: list.notes,
   state: list.state,
-  silent: list.silentTopicCount,
+  silent: list.silentWatchedTopicCount,
   items: list.items.map(({ publisherClientId: clientId = '', topicCount, topics }) => ({
     clientId,
     topicCount,
