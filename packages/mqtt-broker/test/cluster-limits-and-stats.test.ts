@@ -44,12 +44,12 @@ it('the limits on retained and delayed messages apply to the whole cluster', asy
 
 it('each broker has the statistics of its peers while they are reachable', async () => {
   await cluster.pass(600);
-  a.engine.peerStats?.tell({ version: 'x', 'clients/total': 3 });
+  a.engine.peerStats?.broadcast({ version: 'x', 'clients/total': 3 });
   await cluster.pass(10);
-  expect(b.engine.peerStats?.ofPeers()).toEqual(new Map([[1, { version: 'x', 'clients/total': 3 }]]));
+  expect(b.engine.peerStats?.byNode()).toEqual(new Map([[1, { version: 'x', 'clients/total': 3 }]]));
   cluster.kill(a);
   await cluster.pass(3_000);
-  expect(b.engine.peerStats?.ofPeers()).toEqual(new Map());
+  expect(b.engine.peerStats?.byNode()).toEqual(new Map());
 });
 
 it('a broker counts the traffic to and from its peers', async () => {

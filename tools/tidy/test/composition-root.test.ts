@@ -1,5 +1,5 @@
-// Checks the comment above each component of the broker's engine: it lists exactly the public methods of the class,
-// with the right number of arguments, and exactly the calls of closeEngine().
+// Checks the comment above each component of the broker: it lists exactly the public methods of the class,
+// with the right number of arguments, and exactly the calls of shutdown-order.ts.
 
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,9 +10,18 @@ import { SourceFile, walk } from '../src/source-file.js';
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const DIRECTORY = 'packages/mqtt-broker/src/composition-root';
 
-/** A comment, a variable and its class. A variable `openingRetained` is the promise of `retained`. */
-const COMPONENT =
-  /((?:^ {2}\/\/.*\n)*)^ {2}const (?:opening)?(\w+)(?:: \w+)? = (?:.*\.then\(.*\s+)?(?:new (\w+)|(\w+)\.open\()/gm;
+/** Creates a component: `new Class(` or `Class.open(`, perhaps after `.then(`, `??` or `?`. */
+const CREATION = /(?:.*\.then\(.*\s+|.* \?\? |\w+\s+\? )?(?:new (\w+)|(\w+)\.open\()/;
+
+/**
+ * A comment, a variable and its class. The result of a function needs a type annotation. A variable `openingRetained`
+ * is the promise of `retained`.
+ */
+const COMPONENT = new RegExp(
+  String.raw`((?:^ {2}//.*\n)*)^ {2}const (?:opening)?(\w+)(?:: (?:Promise<)?(\w+)>?)? =\s+` +
+    String.raw`(?:${CREATION.source}|(?:await )?[\w.]+\()`,
+  'gm',
+);
 
 /** Returns the name of a public method, and its smallest and largest number of arguments. */
 function signatureOf(member: ClassMember) {
@@ -43,30 +52,33 @@ const callsIn = (text: string) =>
 
 const unique = (names: readonly string[]) => [...new Set(names)].sort();
 
-const closeEngine = SourceFile.read(root, `${DIRECTORY}/shutdown-order.ts`)
-  .text.split('function closeEngine')[1]
-  ?.replaceAll(/\/\/.*|\/\*[\s\S]*?\*\//g, '');
+/** The code of shutdown-order.ts. In closeEngine(), `engine` is not the Engine but the object with its components. */
+const shutdownCode = SourceFile.read(root, `${DIRECTORY}/shutdown-order.ts`)
+  .text.replaceAll(/\/\/.*|\/\*[\s\S]*?\*\//g, '')
+  .replaceAll(/(?<!\.)\bengine\./g, '');
 
-const components = ['create-engine', 'load-stored-state'].flatMap((name) => {
+const components = ['start-broker', 'create-engine', 'load-stored-state'].flatMap((name) => {
   const file = SourceFile.read(root, `${DIRECTORY}/${name}.ts`);
   return [...file.text.matchAll(COMPONENT)]
-    .map(([, comment = '', variable = '', created, opened = '']) => ({
+    .map(([, comment = '', variable = '', annotated = '', created, opened]) => ({
       variable: variable.replace(/^./, (first) => first.toLowerCase()),
-      className: created ?? opened,
+      className: created ?? opened ?? annotated,
       comment: comment.replaceAll(/\s*\/\/ +/g, ' '),
       file,
     }))
-    .filter(({ className }) => className !== 'AbortController');
+    .filter(({ className }) => className !== '' && className !== 'AbortController');
 });
 
-it('the components of the engine are found', () => {
-  expect(components.map(({ variable }) => variable)).toEqual(expect.arrayContaining(['retained', 'groups', 'queries']));
+it('the components are found', () => {
+  expect(components.map(({ variable }) => variable)).toEqual(
+    expect.arrayContaining(['traces', 'cluster', 'access', 'bans', 'engine', 'retained', 'groups', 'queries']),
+  );
 });
 
 it.each(components)('the comment of $variable lists its calls', ({ variable, className, comment, file }) => {
   const [head = '', ...callers] = comment.split(' - ');
   const shutdown = callsIn(/Shutdown: (.+)/.exec(head)?.[1] ?? 'missing()');
-  const closing = [...(closeEngine ?? '').matchAll(new RegExp(`\\b${variable}\\.(\\w+)\\(`, 'g'))];
+  const closing = [...shutdownCode.matchAll(new RegExp(String.raw`\b${variable}(?: \?\? \S+\))?\??\.(\w+)\(`, 'g'))];
   expect(unique(shutdown.map(({ name }) => name))).toEqual(unique(closing.map(([, name = '']) => name)));
 
   const methods = methodsOf(className, file);

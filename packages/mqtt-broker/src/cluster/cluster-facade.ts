@@ -537,7 +537,7 @@ export class ClusterFacade {
     else if (type === FrameType.isRetained)
       this.#retainedBarrier.respond(content, from, this.#engine?.pendingRetainedWrites());
     else if (type === FrameType.areRetained) this.#retainedBarrier.onResponse(content, from);
-    else if (type === FrameType.readings) this.peerStats.onTold(content, from);
+    else if (type === FrameType.readings) this.peerStats.onFrame(content, from);
     else if (type === FrameType.activity) this.#engine?.onActivityFrame(content, from);
     else if (type === FrameType.removed) this.#joined.removed();
     else if (type === FrameType.wait || type === FrameType.goOn) this.#onRemoteQueue(frame, from);

@@ -19,22 +19,22 @@ export class PeerSysStats {
     this.#peers = peers;
   }
 
-  tell(readings: Readings): void {
+  broadcast(readings: Readings): void {
     const frame = encodeFrame(FrameType.readings, Buffer.from(JSON.stringify(readings)));
     for (const peer of this.#peers()) peer.sendFleeting(frame);
   }
 
   /** Errors: TypeError and SyntaxError. */
-  onTold(content: Buffer, from: PeerConnection): void {
-    const told = Object.entries(object(JSON.parse(content.toString('utf8')), 'readings'));
-    const readings = told.filter((one): one is [string, string | number] =>
+  onFrame(content: Buffer, from: PeerConnection): void {
+    const entries = Object.entries(object(JSON.parse(content.toString('utf8')), 'readings'));
+    const readings = entries.filter((one): one is [string, string | number] =>
       ['string', 'number'].includes(typeof one[1]),
     );
     this.#known.set(from, Object.fromEntries(readings));
   }
 
   /** Returns the statistics of the reachable peers, by node id. */
-  ofPeers(): ReadonlyMap<number, Readings> {
+  byNode(): ReadonlyMap<number, Readings> {
     const found = new Map<number, Readings>();
     for (const peer of this.#peers()) {
       const readings = peer.isHeard ? this.#known.get(peer) : undefined;

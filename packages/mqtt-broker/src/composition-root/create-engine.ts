@@ -1,5 +1,4 @@
 // Creates and connects the components of the engine. start-broker.ts explains the notation of the comments.
-// "Shutdown" lists the calls of closeEngine() in shutdown-order.ts, and startEngine() is in startup-order.ts.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -160,7 +159,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // - cursors, resumeAfterScan: deliveries()
   // - silence: connectMsOf(clientId)
   // - cluster: ticketOf(clientId)
-  // - connectCoordinator, cluster, recovery, engineStats(): the counts `size` or `durable`
+  // - connectCoordinator, cluster: durable
+  // - recovery, engineStats(): size
   const registry = new SessionRegistry();
 
   // Matching a message to its subscribers, and delivery.
@@ -176,7 +176,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // - shares: groupsOf(member)
   // - routing: recordLink(session)
   // - streamChanges, cluster: forgetMatches(filter)
-  // - groups, engineStats(): the counts `size` or `sharedSize`
+  // - groups, engineStats(): sharedSize
+  // - engineStats(): size
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
@@ -185,6 +186,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   //   onDelivered(bytes, clients), drop(reason, message, count), traces
   // - dispatcher, shares, forwarded, SessionPacketHandler: onCongested(limit, message)
   // - publishPath, delayed, wills: drop(reason, message)
+  // - publishPath: traces
   // - deliveries, shares: onQueueFull(limit, message, who)
   // - deliveries, replays, engineStats(): the counters
   const stats = new DeliveryStats({ limitReporter, events, traces });
@@ -252,7 +254,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     changedSubscriptions,
   });
-  // The subscriptions that replay a stream. Shutdown: close().
+  // The subscriptions that replay a stream. end() deletes a cursor, and release() keeps it. Shutdown: close().
   // - subscriptions: whyInvalid(session, request), shardOf(session, request, record), begin(session, request, mode),
   //   granted(session, record), endsBefore(session, filter, ends), end(session, filter), release(session)
   // - routing: resume(session), commit(session)
@@ -324,9 +326,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // - silence: watch(onMessage), nextSecond()
   // - queries: view(), open(topic), follow(topics, onMessage), addRetained(message), close(), isOn
   const liveTopics = new LiveTopicCounters(clock);
-  // Stores, dispatches and acknowledges each message. Shutdown: close(), log.whenIdle().
+  // Stores, dispatches and acknowledges each message. Shutdown: log.stopRetriesAndDrain(), unfollow().
   // - SessionPacketHandler: receive(link, packet), sendAhead(packet)
-  // - duplicatePublish: redispatch(message, at), settlement.waitFor(ack, isPutBack), log.idOf(shard)
+  // - duplicatePublish: redispatch(message, at), settlement.waitFor(ack, retainedWrite), log.idOf(shard)
   // - Engine, silence: publishLocal(message)
   // - wills: publishWill(message, producer)
   // - delayed: publishOnce(message, producer)
@@ -415,7 +417,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Sessions and their subscriptions.
 
-  // The log of QoS 2 handshakes. Shutdown: whenIdle().
+  // The log of QoS 2 handshakes. Shutdown: stopRetriesAndDrain().
   // - PersistentSessionDelivery, unreleased: appendStep(session, step, outcome)
   // - unreleased: appendInbound(session, packetId, at)
   // - lifecycle, rewinder, receiver: appendState(state)
@@ -523,7 +525,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     catchUp: () => catchUp.all(),
     onTaken: scanBacklog,
   });
-  // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. Shutdown: close().
+  // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. release() frees a lock, and
+  // leave() keeps it for a session that moves to a peer. Shutdown: close().
   // - subscriptions: acquire(filter, owner), release(filter, owner), leave(filter, owner), settled()
   const exclusive = new ExclusiveSubscriptionLocks({
     meta: cluster.meta,
@@ -632,7 +635,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Drains and reports the old link of a client id that reconnects. Shutdown: nothing to close.
   // - lifecycle: lastPackets(link), report(link, newOwner), onEnded(link, reason)
   const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
-  // The state machine of a session. Shutdown: close().
+  // The state machine of a session. disconnect() takes a session offline, and detach() does so after it takes the lock
+  // of the client id. discard() deletes a session, and release() drops only the local copy, because a peer owns it.
+  // Shutdown: close().
   // - connectCoordinator: takeOver(session, newOwner), connect(session, request, isWanted), admit(link, ticket),
   //   disconnect(link, reason), discard(session), release(session), isStoredAsConnected(clientId), isClosed
   // - recovery: restored(session, record), claimAsStandalone(session), startTimers(onProgress)

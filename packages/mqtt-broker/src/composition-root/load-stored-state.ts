@@ -1,5 +1,5 @@
 // Creates the components that hold the engine's stored state, loads them, and joins the cluster. start-broker.ts
-// explains the notation of the comments. "Shutdown" lists the calls of closeEngine() in shutdown-order.ts.
+// explains the notation of the comments.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -65,7 +65,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // - retained, delayedStore, sessionLogManager, reader, streamReader: messagesLost(range)
   // - engineStats(): unconfirmed
   const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
-  // The retained messages. Shutdown: whenIdle(), unfollow().
+  // The retained messages. Shutdown: close(), unfollow().
   // - publishPath, duplicatePublish: admits(message), store(message, onOverdue), removeOlder(message),
   //   timeOfNext(message), recordRepeat(message)
   // - publishPath: show(message), recordInTransit(message), backlog
@@ -96,11 +96,12 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
       signal,
     }),
   );
-  // The delayed messages that are not yet published. Shutdown: whenIdle().
+  // The delayed messages that are not yet published. Shutdown: stopRetriesAndDrain().
   // - delayed: admits(message), store(message, delaySeconds, origin), takeDue(nowMs, maxCount), putBack(entry),
   //   read(entry), remove(entry), mark(entry, message, origin), unmark(mark), shift(byMs), follow(epoch, onAdded),
-  //   unfollow(), whenIdle(), backlog, nextDueAtMs, nextKey, messagesMax, marks
+  //   unfollow(), stopRetriesAndDrain(), backlog, nextDueAtMs, nextKey, messagesMax, marks
   // - unreleased, logEnds(): end
+  // - loadStoredState(): id
   // - hasAbandonedAppend(): hasAbandonedAppend
   // - engineStats(): size, bytes
   const openingDelayedStore = openingLosses.then((losses) =>
@@ -143,6 +144,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // - fetcher: read(clientId)
   // - exclusive: readWithSubscriptions(clientId)
   // - writeTimeout: endCalls(error), oldestCall, writeWaitedMs
+  // - layout, on its own instance: load(onProgress), write(clientId, changes, revision)
   // - plausibleClocks(), on its own instance: lastTime()
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
@@ -189,10 +191,13 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // - consumers, backlogScan, rewindClient(): read(shard, range)
   // - PersistentSessionDelivery: readAt(at, consumer)
   // - publishPath: accept(shard, page)
-  // - PersistentSessionDelivery, backlogScan, queries, logSize(), engineStats(): `counter` or `bytesRead`
+  // - PersistentSessionDelivery, queries, engineStats(): counter
+  // - backlogScan, logSize(): bytesRead
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, shards.ids);
   // Commits cursors and trims the log, on timers. An `owner` is a PersistentSessionDelivery, a group's backlog or a
-  // replay, and `consumer` is its name in the storage. Shutdown: close().
+  // replay, and `consumer` is its name in the storage. forget() deletes the cursors of an owner that has ended, and
+  // remove() those of a consumer without an owner. release() keeps them stored, for the peer that takes over. Shutdown:
+  // close().
   // - startEngine(): start(callbacks)
   // - PersistentSessionDelivery, shares: moved(owner, shard)
   // - replays: moved(owner, shard), restored(owner, offsets), committedOf(owner), commit(owner),

@@ -75,7 +75,7 @@ export async function closeStores(
 ): Promise<void> {
   const [losses, retained] = await Promise.allSettled(stores);
   if (losses.status === 'fulfilled') losses.value.close();
-  if (retained.status === 'fulfilled') await retained.value.whenIdle(); // closes the store for good
+  if (retained.status === 'fulfilled') await retained.value.close();
 }
 
 export interface EngineComponents {
@@ -122,11 +122,9 @@ export async function closeEngine(
   sessions: 'recovered' | 'partly recovered' = 'recovered',
 ): Promise<void> {
   const { clock, logger, publishPath, retained, delayedStore, groups } = engine;
-  /**
-   * Resolves when the appends have finished. Each whenIdle() also stops their retries for good, and that of `retained`
-   * closes the store, which ends the expiry of its messages.
-   */
-  const finishAppends = () => Promise.all([publishPath.log.whenIdle(), retained.whenIdle(), delayedStore.whenIdle()]);
+  /** Stops retrying appends for good, and resolves when they have finished. `retained` also stops expiring messages. */
+  const finishAppends = () =>
+    Promise.all([publishPath.log.stopRetriesAndDrain(), retained.close(), delayedStore.stopRetriesAndDrain()]);
 
   // 3. Stop the background work, and shorten the waits for storage and metadata.
   engine.streamChanges.close();
@@ -147,7 +145,7 @@ export async function closeEngine(
   await engine.exclusive.close();
   engine.recordCleanup.close();
   engine.liveTopics.close();
-  publishPath.close();
+  publishPath.unfollow(); // stops reading the peers' messages from the log; it can still publish
   engine.shares.close();
   engine.replays.close();
   engine.consumers.close();
@@ -159,7 +157,7 @@ export async function closeEngine(
 
   // 6. Persist the state of sessions and share groups, unless it is partial. `cursors` and `checkpoints` have then
   //    not started.
-  await engine.sessionLog.whenIdle();
+  await engine.sessionLog.stopRetriesAndDrain();
   if (sessions === 'recovered') {
     await engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
     await engine.checkpoints.close();

@@ -6,19 +6,29 @@
 //   startup-order.ts       starts the engine, and has the callbacks that `cursors` and `cluster` call
 //   shutdown-order.ts      everything that is closed, in order
 //
-// Components are created in dependency order, and the comment above each one names its callers. A component calls only
-// its arguments, and the objects below. If it must call a later component, it receives a callback, which no constructor
-// calls. A component creates and closes its private helpers.
+// Components are created in dependency order. A component calls its arguments, the per-client objects below, and what
+// those expose. For example, `dispatcher` gets the later `flushScheduler` from a connection's write buffer. Otherwise
+// it reaches a later component through a callback, which no constructor calls. A component creates and closes its
+// private helpers.
 //
-// The comments name callers by their variables in these files. A call from a private helper, or through a callback that
-// a component receives here, counts as that component's. Calls that close a component are in shutdown-order.ts.
+// The comment above a component gives its purpose, the calls that shutdown-order.ts makes ("Shutdown"), and every
+// public method as `- callers: method(arguments), field`. A caller may omit an optional argument.
+// tools/tidy/test/composition-root.test.ts compares the methods of this package's classes and the shutdown calls with
+// the code. It does not check the callers.
 //
-// For a component of the engine, a list has every public method, as `- callers: method(arguments), field`. A caller may
-// omit an optional argument. tools/tidy/test/composition-root.test.ts compares the methods and the shutdown calls with
-// the code. This file gives the main calls of its own components.
+// Callers are named by their variables in these files. A call from a private helper, or through a callback that a
+// component receives here, counts as that component's. `sys` is the `$SYS` topics and `aedes` the aedes API, which the
+// Broker creates, as it does the listeners. `metrics` as a caller is a callback that is registered with `metrics`.
 //
-// `link` is a SessionPacketHandler, `port` its Connection, `at` a shard and an offset, `ends` an offset for each shard,
-// `name` a share group's name and filter, `from` a peer or a start offset, and `epoch` one run of a broker.
+// The arguments have these meanings:
+//
+//   link, port   a SessionPacketHandler, and its Connection
+//   at, ends     a shard and an offset, and an offset for each shard
+//   name         a share group's name and filter
+//   from         a peer, a start offset, or the brokers whose messages a listener receives
+//   epoch        the number of one run of a broker
+//   ticket       the position of a CONNECT in the cluster-wide order, which decides who gets a contested client id
+//   producer     the id, epoch and sequence number with which the storage recognizes a repeated append
 //
 // These objects exist once per client, so components create them:
 //
@@ -34,7 +44,7 @@
 //                         queues and sends the messages, and ends with the Session.
 //   SessionRecordWriter   `factory` creates one for each Session. It stores the Session in `sessionStore`, and ends
 //                         with it or in lifecycle.close().
-//   client reader         The Broker creates a ClientReader with `connectionDeps`, for a client that reads streams
+//   ClientReader          The Broker creates it with `connectionDeps`, for a client that reads streams
 //                         without MQTT. The caller of broker.readers.open() calls and closes it, as does
 //                         Broker.close(). The caller of broker.readers.listen() closes the listeners of such clients.
 
@@ -68,6 +78,7 @@ import { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
 import { OutboundMemoryPool } from '../delivery/outbound-memory-pool.js';
 import { EventLog } from '../diagnostics/event-log.js';
 import { PacketTraces } from '../diagnostics/packet-traces.js';
+import type { Engine } from '../engine.js';
 import { InProcessPubSub } from '../in-process-pubsub.js';
 import { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { ProtocolChecks } from '../limits/protocol-checks.js';
@@ -183,7 +194,7 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
   const resolved = resolveBrokerOptions(options);
   for (const warning of resolved.warnings) deps.logger?.warn(warning);
-  // Keeps a second broker of this process off the same storages. Only closeBroker() calls it: release().
+  // Keeps a second broker of this process off the same storages. It has no other caller. Shutdown: release().
   const storageLock = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant: resolved.engine.tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
@@ -202,14 +213,59 @@ async function openBroker(
   deps: StartBrokerDeps,
   opened: BrokerComponents,
 ): Promise<Broker> {
-  const { storage, storages, meta, logger = nullLogger, metrics = nullMetrics, hooks = {}, prng, onProgress } = deps;
+  // The message storages. The engine's `storage` passes each call to the one that has the shard. The caller of
+  // startBroker() closes them, after the Broker.
+  // - cluster: claim(claim, onFenced), fence(claim)
+  // - loadStoredState(), streamChanges, silence, checkpoints, sessionLogManager: createShard(shard, config),
+  //   listShards(prefix), describeShard(shard)
+  // - loadStoredState(), checkpoints, sessionLogManager: deleteShard(shard)
+  // - retained, delayedStore: createShard(shard, config), follow(shard, from, listener)
+  // - publishPath, retained, delayedStore, sessionLog, checkpoints, silence: append(shard, records, options),
+  //   describeShard(shard), read(shard, options)
+  // - wills, delayed: append(shard, records, options)
+  // - reader, streamReader, queries, plausibleClocks(): describeShard(shard), read(shard, options)
+  // - sessionLogManager, duplicatePublish: read(shard, options)
+  // - replays, consumers, streamReader, queries, rewindClient(): describeShard(shard), offsetAtTime(shard, timeMs)
+  // - cursors, sessionLog, checkpoints: trim(shard, before)
+  // - cursors: commitOffsets(consumer, offsets, options), committedOffsetsOf(consumers), deleteGroup(consumer)
+  // - cursors, replays: committedOffsets(consumer)
+  // - follower: watch(shard, listener)
+  // - plausibleClocks(): listShards(prefix)
+  // - openBroker(): capabilities
+  const { storage, storages } = deps;
+  // The metadata stores. `sessions` has the records of sessionStore, and a fence that cluster writes. Some callers go
+  // through `cluster.meta` or cluster.fencedMeta(). The caller of startBroker() closes them, after the Broker.
+  // - cluster: get(key), range(selector), put(key, value), delete(selector), transact(transaction), watch(selector),
+  //   grantLease(ttlMs), revokeLease(id)
+  // - access, bans, losses, streamChanges: range(selector), watch(selector)
+  // - loadStoredState(), streamChanges, sessionStore, lowWatermarks: get(key), range(selector), transact(transaction)
+  // - exclusive, clusterId(): get(key), transact(transaction)
+  // - access: transact(transaction)
+  // - loadStoredState(), bans, losses, handoverRecord, groupNames, clockSteps: put(key, value)
+  // - lowWatermarks, handoverRecord, groupNames: delete(selector)
+  // - handoverRecord: get(key)
+  // - groupNames, clockSteps: range(selector)
+  // - bans: grantLease(ttlMs)
+  const { meta, sessions } = deps;
+  // The application's callbacks. Shutdown: nothing to close.
+  // - hookRunner: redirect(client), onConnect(client, request), onConnected(client), onDisconnected(client, end),
+  //   onPublish(message, client), onSubscribe(request, client), onDeliver(message, client, delivery)
+  // - authenticate(), enhanced(): authenticators, enhancedAuthenticators
+  // - authorizer, permissions: authorizer
+  // - Broker, aedes: aedes
+  const { hooks = {} } = deps;
+  // The metrics registry, which calls each `read` when it is scraped. Shutdown: nothing to close.
+  // - Broker, access, bans: counter(description, read), gauge(description, read)
+  const { metrics = nullMetrics } = deps;
+  // Any component that receives `logger` or a clock may call all of its methods. `prng` only seeds the engine.
+  const { logger = nullLogger, prng, onProgress } = deps;
   const { cluster: place, datedBy = place === undefined ? 'this machine' : 'several machines' } = deps;
   const { soleUntilMs, soleUntilWallMs } = deps;
   const { auth, permissionTimeoutMs, limits, listeners, topics } = options;
   const { tenant } = options.engine;
-  const sessionMeta = deps.sessions ?? meta;
+  const sessionMeta = sessions ?? meta;
 
-  // The clock calls it with each step of the system time, which it logs and stores.
+  // Logs and stores the steps of the system time. Only the clock calls it, with each step. Shutdown: close().
   if (!deps.keepsClockSteps)
     opened.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
   // These clocks are corrected if the system time is implausible. The engine gets `stored`; this file uses `access`.
@@ -218,91 +274,130 @@ async function openBroker(
 
   // Diagnostics.
 
-  // The admin API calls begin(options) and end(id) through queries (broker.insight). While a trace runs, connections
-  // (through flushScheduler), events, and publishPath and each sender of a PUBLISH (through stats) record packets with
-  // note(client, entry) or publish(client, way, message).
+  // Records the packets of the clients and topics that an operator traces. Shutdown: close().
+  // - the application, as broker.insight.traces: begin(options), end(id), delete(id), entriesOf(id, page), running
+  // - Connection (through flushScheduler), events, publishPath (through stats): note(client, entry), isOn
+  // - Connection, and each caller of stats.onDelivered(): publish(client, direction, message), isOn
+  // - queries: close()
   const traces = deps.reached?.events.traces ?? new PacketTraces(clock);
-  // limitReporter, connectionLog, stats, clientIdTakeover, recheck, silence and rewindClient() call add(kind, fields).
-  // So do connections, client readers, listeners and the aedes API, for refusals (through limitReporter). queries calls
-  // find(query).
+  // The recent events, such as refusals and dropped messages. Shutdown: nothing to close.
+  // - limitReporter, connectionLog, stats, clientIdTakeover, recheck, silence, rewindClient(): add(kind, fields, count)
+  // - Connection, ClientReader, listeners, aedes (all through limitReporter): add(kind, fields)
+  // - queries: find(query), completeSinceMs(kind)
   const events = deps.reached?.events ?? new EventLog(clock, traces);
-  // The Broker, listeners, connections and cluster call report(limit, who), and in the engine so do retained,
-  // delayedStore, reader, stats, subscriptions, connectCoordinator and SessionPacketHandler. `metrics` and
-  // broker.limits read the counts.
+  // Counts and logs the limits that were reached. Shutdown: nothing to close.
+  // - Broker, listeners, Connection, SessionPacketHandler, cluster, retained, delayedStore, reader, stats,
+  //   subscriptions, connectCoordinator: report(limit, who)
+  // - metrics, the application (as broker.limits): countOf(limit)
+  // - Connection, ClientReader, listeners, aedes: events
   const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
 
   // The cluster, access control and the engine.
 
   const claimed = [storage, ...Object.values(storages ?? {})];
-  // cluster creates the membership with its lease in join(), and the connections to the peers in start(). Apart from
-  // `ownership` below, its callers are in the engine:
-  //   join and start        loadStoredState() with join(conditions, report), startEngine() with start(peerHandlers),
-  //                         whenReady() and serve()
-  //   read the broker list  lowWatermarks, checkpoints, groups, exclusive, silence, delayed, lifecycle, adoption,
-  //                         fetcher, streamChanges, Engine
-  //   use its metadata      loadStoredState(), sessionStore, lowWatermarks, handoverRecord, groupNames, exclusive,
-  //                         writeTimeout
-  //   reach the peers       dispatcher (for publishPath) with subscribedPeers(topic, isShared), groups and silence with
-  //                         peerOf(epoch), retained with awaitRetainedWrites()
-  //   announce filters      subscriptions, changedSubscriptions and Engine, with announcer.hold(filter, kind) and
-  //                         announcer.release(filter, kind)
-  //   take over client ids  connectCoordinator with takeover.begin(clientId, ticket), fetcher with
-  //                         takeover.request(request, ticket), lifecycle
-  //   change the list       adoption with forget(epoch), streamChanges with reportStreams(report), Engine with
-  //                         acceptClients(answer)
-  //   share backpressure    queueBudget, and the backlogs of retained, delayedStore and publishPath (newBacklog)
-  // A single-node cluster uses the caller's uncorrected clock, because `soleUntilWallMs` is measured on that clock.
+  // This broker's membership with its lease, which join() creates, and its connections to the peers, which start()
+  // opens. On a single node, `cluster.meta` is a private in-memory store, not `meta`, and the clock is the caller's
+  // uncorrected one, on which `soleUntilWallMs` is measured. Shutdown: close().
+  // - openBroker(), for `ownership`: ownershipCheck()
+  // - ownership: certainUntilMs, certainUntilWallMs
+  // - loadStoredState(): join(conditions, report), fencedMeta(meta), meta, epoch, admitsPeers
+  // - startEngine(): start(peerHandlers), whenReady(), serve(), lost, epoch, admitsPeers, isClosed
+  // - dispatcher, for publishPath: subscribedPeers(topic, isShared)
+  // - retained: awaitRetainedWrites()
+  // - delayed: isRemembered(epoch), epoch, oldest
+  // - silence: peerOf(epoch), epoch, node, listed, oldest
+  // - groups: peerOf(epoch), isListed(epoch), isRemembered(epoch), epoch, listed, firstListed, unreachable, isSettled,
+  //   isSettling
+  // - shares: admitsPeers
+  // - lowWatermarks: fencedMeta(meta), meta, epoch, listed, isSettled
+  // - exclusive: fencedMeta(meta), mayAct(epoch), meta, epoch
+  // - checkpoints: isListed(epoch), isRemembered(epoch), epoch, listed, isSettled, admitsPeers
+  // - streamChanges: reportStreams(report), isListed(epoch), epoch, listed, isSettled, admitsPeers
+  // - adoption: forget(epoch) once its sessions are adopted, isListed(epoch), isRemembered(epoch), epoch, listed,
+  //   ended, isSettling
+  // - connectCoordinator: takeover.allocateTicket(), takeover.begin(clientId, ticket), takeover.end(clientId, ticket),
+  //   remoteSessions
+  // - fetcher: takeover.request(request, ticket), isListed(epoch), epoch, ended
+  // - lifecycle: epoch, mayBeEvicted, tickets.highest
+  // - writeTimeout: probeMeta(), isMetaUnresponsive
+  // - subscriptions, changedSubscriptions, Engine: announcer.hold(filter, kind), announcer.release(filter, kind)
+  // - subscriptions, for a session that moves to a peer: announcer.leave(filter, kind, nowMs)
+  // - queueBudget, and through newBacklog() retained, delayedStore and publishPath: backlogs
+  // - Engine: acceptClients(answer), admitsPeers, isClosed
+  // - Broker, through engine.cluster: node, listed, unreachable, peers
+  // - metrics and broker.othersServeWell, through engine.clusterNumbers: peers, messagesReceived, takeover.given,
+  //   takeover.taken, takeover.pendingRequests, announcer.announcing
+  // - sys, through engine.peerStats: peerStats.broadcast(readings), peerStats.byNode(), peerStats.node
   const cluster = place
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
     : singleNodeCluster({ clock: deps.clock, logger, limitReporter, soleUntilMs, soleUntilWallMs });
   opened.cluster = cluster;
-  // Connections, SessionPacketHandler and publishPath call refresh() before they process packets, to learn whether
-  // this broker was replaced. publishPath also stores more messages while that is uncertain.
-  const ownership = cluster.ownershipCheck();
-  // Connections keep their unsent bytes here (through flushScheduler), with take() and give(block), or hold(buffer) and
-  // release(buffer). queueBudget adds its queued bytes. Connections and largeMessages read `share`, and `metrics` the
-  // totals.
+  // Whether another broker may have replaced this one. While that is uncertain, publishPath stores more messages.
+  // Shutdown: nothing to close.
+  // - Connection, SessionPacketHandler, publishPath: refresh()
+  // - publishPath: isCertain
+  const ownership: ReplacedBrokerCheck = cluster.ownershipCheck();
+  // The memory for bytes that clients have not yet read. Shutdown: close().
+  // - Connection (through flushScheduler): take(), give(block), hold(buffer), release(buffer), copyForAll(bytes),
+  //   deferredShare(ordinaryBytes), share, bytes, behind
+  // - largeMessages (through flushScheduler): share
+  // - queueBudget: bytes, and sets `queuedBytes`
+  // - metrics (through flushScheduler): bytes, blockedClients
   const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   opened.outboundMemory = outboundMemory;
 
-  // access has the authentication methods and the ACL, and watches their files and metadata. `authenticate`,
-  // `enhanced`, authorizer, permissions and denialCause call those. The Broker calls reload(rules),
-  // rulesWith(name, rules) for a preview and acl.mayShare(client, filter) for a client reader, and reads `files`.
-  // reportWarnings() calls warnings(). Connections and client readers call
-  // removedUsers.isRemovedSince(generation, username), and `removedUsers` tells the Broker when connected clients must
-  // be checked again.
-  // Connections and client readers call bans.find({ clientId, username, address }), and count(ban) if they enforce it.
-  // Connections call ended(clientId), which detects flapping and stores a ban. The Broker calls find(client) for
-  // banOf(), and onChange(listener) to have the connected clients checked after a new ban. `metrics` reads the counts
-  // of known, enforced and flapping bans.
-  const [access, bans] = await bothOpen(
-    openAccess(auth, {
-      meta,
-      tenant,
-      clock,
-      logger,
-      metrics,
-      listeners,
-      permissionTimeoutMs,
-      admissionTimeoutMs: limits.admissionTimeoutMs,
-      onProgress,
-    }),
-    deps.bans ?? BanEnforcer.open(options.flapping, { meta, tenant, clock, logger, metrics, onProgress }),
-  );
+  // The authentication methods and the ACL. It watches their files and metadata. Shutdown: close().
+  // - openBroker(): onRules(listener)
+  // - reportWarnings(): warnings()
+  // - authenticate(), enhanced(): authenticators, enhanced, byListener
+  // - authorizer: authorizer.mayPublish(client, topic, packet), authorizer.maySubscribe(client, filter, request)
+  // - permissions: acl.mayPublish(client, topic), acl.maySubscribe(client, filter, request),
+  //   acl.mayRead(client, topic), acl.readsPart(client), acl.publishedBy(client), acl.whyDenied(client, action, topic)
+  // - denialCause: acl.whyDenied(client, action, topic)
+  // - denialCause, ClientReader (through the Broker): acl.mayShare(client, filter)
+  // - Connection, ClientReader: removedUsers.isRemovedSince(generation, username), removedUsers.generation
+  // - Broker: reload(rules), rulesWith(ruleSet, rules), removedUsers.onChange(listener), files
+  const openingAccess: Promise<Access> = openAccess(auth, {
+    meta,
+    tenant,
+    clock,
+    logger,
+    metrics,
+    listeners,
+    permissionTimeoutMs,
+    admissionTimeoutMs: limits.admissionTimeoutMs,
+    onProgress,
+  });
+  // The client bans. ended() detects a flapping client, and bans it. Shutdown: close().
+  // - Connection, ClientReader: find(client), count(ban)
+  // - Connection: ended(clientId)
+  // - Broker: find(client), onChange(listener)
+  const openingBans =
+    deps.bans ?? BanEnforcer.open(options.flapping, { meta, tenant, clock, logger, metrics, onProgress });
+  const [access, bans] = await bothOpen(openingAccess, openingBans);
   opened.access = access;
   opened.bans = bans;
-  // Says whether an earlier permission still holds. wills and delayed call mayPublish(who, message) when it is due;
-  // recheck, SessionPacketHandler and connections maySubscribe(client, filter, request); deliveries, client readers,
-  // recheck, rewindClient() and queries mayRead(client, topic). Connections also watch `changes`. A rule change and
-  // broker.recheckPermissions() call changed(). The Broker calls add(authorizer) for the aedes API, and has queries
-  // compare it with previewed rules.
+  // Checks whether an earlier permission still holds. Shutdown: nothing to close.
+  // - wills, delayed: mayPublish(who, message)
+  // - recheck, SessionPacketHandler, Connection: maySubscribe(client, filter, request)
+  // - deliveries, ClientReader, recheck, rewindClient(), queries: mayRead(client, topic)
+  // - recheck: readsPart(client)
+  // - Connection, SessionPacketHandler, ClientReader: changes
+  // - access (after a rule change), Broker: changed()
+  // - Broker: add(authorizer) for aedes, under(acl) to preview rules
+  // - queries, to preview rules: mayPublish(who, message), maySubscribe(client, filter, request), publishedBy(client),
+  //   whyDenied(client, action, topic)
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer);
 
-  // Connections call drawTicket() and attach(request) for their CONNECT. pubSub calls publish(message) and
-  // subscribe(filter, listener, from). The `$SYS` topics call publish(message), and they and `metrics` read statistics.
-  // A rule change and the Broker call recheckSubscriptions(). The Broker calls acceptClients(answer) to drain or serve,
-  // and exposes consume(filter, options), `streams`, `streamReader`, `insight`, `stats` and `cluster`.
-  const engine = await createEngine(options.engine, {
+  // The message path and the sessions, from create-engine.ts. Shutdown: close().
+  // - Connection: drawTicket(), attach(request)
+  // - pubSub: publish(message), subscribe(filter, listener, from)
+  // - sys: publish(message), peerStats, stats
+  // - access (after a rule change), Broker: recheckSubscriptions()
+  // - Broker: acceptClients(answer), consume(filter, options), streams, streamReader, insight, stats, cluster,
+  //   clusterNumbers
+  // - metrics: stats, clusterNumbers
+  const engine: Engine = await createEngine(options.engine, {
     storage,
     storages,
     meta,
@@ -330,54 +425,92 @@ async function openBroker(
   });
 
   const { durability } = storage.capabilities;
-  // The Broker calls publish(message) and subscribe(filter, listener, from). It validates the arguments for the engine.
+  // Validates the application's arguments for the engine. Shutdown: close().
+  // - Broker: publish(message), subscribe(filter, listener, from)
   const pubSub = new InProcessPubSub(engine, { limits: limits.topics, clock, logger, durability });
   opened.pubSub = pubSub;
 
-  // What connections share. Only connections call these, unless a comment names another caller.
+  // What connections share.
 
-  // Connections and client readers call authenticate(credentials), as does the aedes API, and enhanced(peer) for the
-  // methods that a listener offers. Both use the methods of `access`, then of `hooks`.
+  // The authentication methods of `access`, then those of `hooks`. Shutdown: nothing to close.
+  // - Connection, ClientReader, aedes: authenticate(credentials, last)
+  // - Connection, ClientReader: enhanced(peer)
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
   const configured = both(reservedTopicsAuthorizer, access.authorizer);
-  // Connections call mayPublish(client, packet) for a PUBLISH or will. They, client readers and the aedes API call
-  // maySubscribe(client, request), and broker.judge() calls both. The connection of a bridge gets its own authorizer.
+  // Authorizes a request, and denies it after an error or a timeout. A bridge gets its own. Shutdown: nothing to close.
+  // - Connection, broker.judge(): mayPublish(client, packet)
+  // - Connection, ClientReader, aedes, broker.judge(): maySubscribe(client, request)
   const authorizer = new FailClosedAuthorizer({
     authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
     clock,
     logger,
     timeoutMs: permissionTimeoutMs,
   });
-  // Connections, client readers and broker.judge() call of(client, request) to learn why it was denied. The aedes API
-  // supplies its own reasons with explain(client, request, why), which takeExplanation(client, request) returns.
+  // Explains why a request was denied. Shutdown: nothing to close.
+  // - Connection, ClientReader, broker.judge(): of(client, request)
+  // - aedes: explain(client, request, why)
+  // - Connection, ClientReader: takeExplanation(client, request)
   const denialCause = new DenialCause(access.acl);
   const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
-  // Connections and client readers call it at each step that the application has a hook for, such as
-  // connect(client, request), publish(client, packet) and subscribe(client, request). A bridge gets its own.
+  // Calls `hooks`. A bridge gets its own. Shutdown: nothing to close.
+  // - Connection: redirect(client), connected(client), disconnected(client, end), maySend(client, message, context),
+  //   mayRedirect, seesPublish
+  // - Connection, ClientReader: connect(client, request), seesConnect, seesSubscribe, seesDeliver
+  // - Connection, aedes: publish(client, packet, invoke)
+  // - Connection, ClientReader, aedes: subscribe(client, request)
+  // - ClientReader, aedes: deliver(client, message, retain)
+  // - aedes: maySendAfter(client)
   const hookRunner = new HookRunner(hookDeps);
-  // set(deadline, ticks) and cancel(deadline), for the next deadline of a connection, such as its keep-alive.
+  // The next deadline of each connection, such as its keep-alive. Shutdown: close().
+  // - Connection: set(deadline, ticks), cancel(deadline), tick
   const timerWheel = new TimerWheel(clock);
   opened.timerWheel = timerWheel;
-  // schedule(writeBuffer) flushes that buffer at the end of the event-loop iteration. dispatcher calls flushAll()
-  // during a fan-out. `metrics` and the `$SYS` topics read its counters.
+  // Flushes the connections' write buffers at the end of an event-loop iteration, and lends them memory. Shutdown:
+  // nothing to close.
+  // - Connection: schedule(writeBuffer), take(length), extend(slab, range), giveBack(slab, range),
+  //   sharedPart(frame, offset), sharedCopy(frame, offset), slab, clock, outboundMemory, traces, and adds to the
+  //   counters
+  // - dispatcher (through a write buffer): flushAll()
+  // - largeMessages (through a write buffer), metrics: outboundMemory
+  // - metrics, sys: bytesWritten
+  // - sys: packetsWritten
   const flushScheduler = new FlushScheduler(clock, outboundMemory, traces);
-  // requestQuota(reader), before input is processed, asks for a share of the event-loop iteration. The Broker and
-  // `metrics` read its counts.
+  // Shares an event-loop iteration among the connections that have input. Shutdown: nothing to close.
+  // - Connection: requestQuota(reader), number
+  // - Broker: waiting
+  // - metrics: postponed
   const readScheduler = new ReadScheduler(clock);
-  // add(work) queues the cleanup of a closed socket, which runs when there is time.
+  // Cleans up after closed sockets when there is time. Shutdown: nothing to close.
+  // - Connection: add(work)
   const closeQueue = new TimeSlicedQueue(clock);
-  // request(reader, bytes) before a large packet is buffered, and release(reader) afterwards. `metrics` reads the
-  // total.
+  // The memory budget for large incoming packets. Shutdown: close().
+  // - Connection: request(reader, bytes), release(reader)
+  // - metrics: bytes
   const inboundMemory = new InboundMemoryBudget(clock, limits.largePacketsBytesMax);
   opened.inboundMemory = inboundMemory;
-  // connected(client, { sessionPresent }), refused(client, why), ended(client, end) and closedFor(error, client).
+  // Logs connects and disconnects, and adds them to `events`. Shutdown: nothing to close.
+  // - Connection: connected(client, session), refused(client, why), ended(client, end),
+  //   disconnectedByBroker(client, why), closedFor(error, client)
+  // - its own ended(): left(client, why), closed(client, why)
   const connectionLog = new ConnectDisconnectLog(clock, logger, events);
-  // tolerates(check, who) and warn(check, who), for a violation of a protocol rule that may be only a warning.
-  // broker.checks and `metrics` read the counts.
+  // The protocol rules whose violation may be only a warning. Shutdown: nothing to close.
+  // - Connection: tolerates(check, who), onlyWarns(check), warn(check, who)
+  // - metrics, the application (as broker.checks): countOf(check, outcome)
   const checks = new ProtocolChecks(options.checks, { clock, logger });
   const level = deps.refusalsAt ?? 'info';
-  // One object, so that each connection holds one reference instead of thirty. `refusals` and `denials` are called with
-  // say(fields, message).
+  // The rate-limited log of refused connections. Shutdown: nothing to close.
+  // - Connection, ClientReader, listeners, Broker: say(fields, message)
+  const refusals = new LimitedLog(clock, logger, { level });
+  // The rate-limited log of denied requests. Shutdown: nothing to close.
+  // - Connection, ClientReader, aedes: say(fields, message)
+  const denials = new LimitedLog(clock, logger, { level });
+  // The counts of packets and connections. Connection adds to them, and metrics and sys read them. Shutdown: nothing to
+  // close.
+  const counters = newConnectionCounters();
+  // For Connection and broker.clusterId(): reads the cluster's id from `meta`, or creates it.
+  const clusterId = clusterIdIn(meta);
+  // One object, so that each connection holds one reference instead of thirty. Connection and ClientReader also use
+  // `clientIds`, `extension` and newClientId().
   const connectionDeps: ConnectionDeps = {
     serves: 'clients',
     engine,
@@ -397,8 +530,8 @@ async function openBroker(
     clock,
     logger,
     connectionLog,
-    refusals: new LimitedLog(clock, logger, { level }), // the Broker, listeners and client readers also write to it
-    denials: new LimitedLog(clock, logger, { level }), // client readers and the aedes API also write to it
+    refusals,
+    denials,
     denialCause,
     bans,
     removedUsers: access.removedUsers,
@@ -406,9 +539,8 @@ async function openBroker(
     limitReporter,
     checks,
     limits,
-    counters: newConnectionCounters(), // `metrics` and the `$SYS` topics read them
-    clusterId: clusterIdIn(meta), // broker.clusterId() also calls it
-    // Client readers also call it, and also read `clientIds` and `extension`.
+    counters,
+    clusterId,
     newClientId: deps.newClientId ?? (() => `auto-${randomBytes(16).toString('base64url')}`),
   };
 
@@ -417,8 +549,7 @@ async function openBroker(
   //     `refusals`, `limitReporter`, the socket and packet limits, and the callback for each accepted transport;
   //   - a Connection for each client or bridge, and a ClientReader for each broker.readers.open();
   //   - the aedes API, with `hookDeps`, on first use.
-  // It also owns the `$SYS` topics and their timer. They and `metrics` read the counters of `engine` and
-  // `connectionDeps`.
+  // It also owns `sys` and its timer. It calls deps.aedesInstance.attach(broker, deps) if that instance is given.
   return await Broker.open(options, {
     engine,
     pubSub,

@@ -281,7 +281,7 @@ export class DelayedPublisher {
     this.#deps.store.unfollow();
     await this.#firing;
     assert(this.#firing === undefined, 'no publish run may be active after close');
-    await this.#deps.store.whenIdle();
+    await this.#deps.store.stopRetriesAndDrain();
   }
 
   async #store(message: Message, delaySeconds: number, origin: PacketOrigin | undefined): Promise<StoredAt> {

@@ -336,9 +336,9 @@ export class DelayedStore {
     return this.#shard.hasAbandonedAppend;
   }
 
-  /** Resolves when no append is in flight. */
-  whenIdle(): Promise<void> {
-    return this.#shard.whenIdle();
+  /** For shutdown: stops retrying appends, and resolves when none is in flight. */
+  stopRetriesAndDrain(): Promise<void> {
+    return this.#shard.stopRetriesAndDrain();
   }
 
   #count(bytes: number): void {

@@ -242,7 +242,7 @@ export interface SessionEngine {
   readonly cluster: ServingTogether | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;
   /** The `$SYS` statistics that the brokers of a cluster exchange; undefined for a standalone broker. */
-  readonly peerStats: Pick<PeerSysStats, 'node' | 'tell' | 'ofPeers'> | undefined;
+  readonly peerStats: Pick<PeerSysStats, 'node' | 'broadcast' | 'byNode'> | undefined;
   /** Announces to peers whether this broker accepts clients. */
   acceptClients(answer: 'yes' | 'no'): void;
   /**

@@ -190,9 +190,9 @@ export class CompactedShardCache<C> {
     });
   }
 
-  /** Resolves when no append is in flight. */
-  whenIdle(): Promise<void> {
-    return this.#log.whenIdle();
+  /** For shutdown: stops retrying appends, and resolves when none is in flight. */
+  stopRetriesAndDrain(): Promise<void> {
+    return this.#log.stopRetriesAndDrain();
   }
 
   #onRead(records: readonly StoredRecord[]): void {

@@ -242,7 +242,7 @@ export class ShardAppender<P> {
    * Resolves when no shard has pending batches. Used at shutdown: after the first call, unavailable storage is not
    * retried.
    */
-  whenIdle(): Promise<void> {
+  stopRetriesAndDrain(): Promise<void> {
     this.#searches = 'once';
     if (!this.#shards.some((_, shard) => this.isBusy(shard))) return Promise.resolve();
     for (const target of this.#shards) this.#searchNow(target);

@@ -38,16 +38,16 @@ export class DuplicateQos2Publish {
   /** Handles a retransmission. `known` is the state left by the first transmission. */
   receive(link: LinkToClient, packet: PublishPacket, known: IncomingPacket): void {
     assert(packet.qos === 2, 'only a QoS 2 packet can be a retransmission');
-    const isPutBack = this.#putBack(link, packet);
+    const retainedWrite = this.#retainAgain(link, packet);
     if (known.kind === 'storing') {
-      if (isPutBack !== undefined && known.ack instanceof PendingPublish)
-        this.#deps.publishPath.settlement.waitFor(known.ack, isPutBack);
+      if (retainedWrite !== undefined && known.ack instanceof PendingPublish)
+        this.#deps.publishPath.settlement.waitFor(known.ack, retainedWrite);
       return; // its acknowledgement is already pending
     }
-    const steps: Promise<unknown>[] = isPutBack === undefined ? [] : [isPutBack];
+    const steps: Promise<unknown>[] = retainedWrite === undefined ? [] : [retainedWrite];
     if (known.kind === 'restored' && isOfMessages(known.at))
       steps.push(
-        ...this.#finish(link, packet, { at: known.at, isRetained: !packet.retain || isPutBack !== undefined }),
+        ...this.#finish(link, packet, { at: known.at, isRetained: !packet.retain || retainedWrite !== undefined }),
       );
     if (steps.length === 0) {
       link.acks.acknowledge(packet.packetId, 2, ReasonCode.success);
@@ -91,7 +91,7 @@ export class DuplicateQos2Publish {
    * original order [MQTT-4.6.0-1]. A is now stored and replaces B as the retained message. When the duplicate of B
    * arrives, B must be retained again.
    */
-  #putBack(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
+  #retainAgain(link: LinkToClient, packet: PublishPacket): Promise<void> | undefined {
     const { retained } = this.#deps;
     if (!packet.retain || !retained.isRepeatOf(packet.topicName, link.session.clientId)) return undefined;
     const message = this.#rebuildMessage(link, packet, retained.timeOfNext(packet));

@@ -554,7 +554,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Stops following the log. Messages that were already appended are still settled. */
-  close(): void {
+  unfollow(): void {
     this.#follower.close();
   }
 }

@@ -81,7 +81,7 @@ test.each(['t', '$t'])('an expired message is removed even without subscribers: 
   await store.store({ ...published(store, 'stays'), topicName: 'other' });
   await clock.advanceAndSettle('2m');
   expect([store.size, (await open()).size]).toEqual([1, 1]);
-  await store.whenIdle();
+  await store.close();
 });
 
 test('expired messages are evicted as soon as the store is full', async () => {
@@ -91,7 +91,7 @@ test('expired messages are evicted as soon as the store is full', async () => {
   await clock.advanceAndSettle('2s');
   expect(store.admits(published(store, 'refused'))).toBe('full');
   expect(store.admits(published(store, 'next'))).toBe('room');
-  await store.whenIdle();
+  await store.close();
 });
 
 test.each([

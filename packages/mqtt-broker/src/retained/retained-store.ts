@@ -155,7 +155,7 @@ export class RetainedStore {
     try {
       await store.#shard.load(deps.signal);
     } catch (error) {
-      await store.whenIdle(); // with a partial trie, the expiry sweep would delete newer messages
+      await store.close(); // with a partial trie, the expiry sweep would delete newer messages
       throw error;
     }
     return store;
@@ -413,12 +413,12 @@ export class RetainedStore {
     }
   }
 
-  /** Closes the store, and resolves when no write is pending. Messages that expire afterwards are not removed. */
-  whenIdle(): Promise<void> {
+  /** Stops removing expired messages and retrying appends, and resolves when no write is pending. */
+  close(): Promise<void> {
     this.#state = 'closed';
     this.#sweep.close();
     this.#expired.close();
-    return this.#shard.whenIdle();
+    return this.#shard.stopRetriesAndDrain();
   }
 
   /** Returns the encoded retained message of the topic. The buffer identity changes when the message is replaced. */

@@ -184,9 +184,9 @@ export class Qos2SessionLog {
     return clock.now() < this.#pausedUntilMs ? Number.POSITIVE_INFINITY : entriesMax;
   }
 
-  /** Resolves when every pending step has been stored or has failed. */
-  whenIdle(): Promise<void> {
-    return this.#log.whenIdle();
+  /** For shutdown: stops retrying appends, and resolves when every pending step has been stored or has failed. */
+  stopRetriesAndDrain(): Promise<void> {
+    return this.#log.stopRetriesAndDrain();
   }
 
   /** Errors: StorageError. */

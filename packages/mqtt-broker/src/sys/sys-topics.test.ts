@@ -27,7 +27,7 @@ it('a cluster publishes totals and per-broker topics, and removes the topics of 
     publish: async ({ topicName, payload }) => {
       shown.set(topicName, payload.toString());
     },
-    peerStats: { node: 4, tell: (readings) => told.push(readings), ofPeers: () => others },
+    peerStats: { node: 4, broadcast: (readings) => told.push(readings), byNode: () => others },
   });
   sys.start();
   const clients = () => ['broker', 'brokers/4', 'brokers/7'].map((one) => shown.get(`$SYS/${one}/clients/total`));

@@ -11,7 +11,7 @@ import type { BrokerNumbers } from './broker-stats.js';
 import { addUp } from './cluster-stats.js';
 import { LoadAverages } from './load-averages.js';
 
-type ClusterReadings = Pick<PeerSysStats, 'node' | 'tell' | 'ofPeers'>;
+type ClusterReadings = Pick<PeerSysStats, 'node' | 'broadcast' | 'byNode'>;
 
 export interface SysTopicsDeps {
   readonly numbers: BrokerNumbers;
@@ -56,8 +56,8 @@ export class SysTopics {
   #round(): void {
     if (this.#state === 'closed') return;
     const own = this.#readings();
-    const told = this.#deps.engine.peerStats;
-    const below = new Map(told === undefined ? [['$SYS/broker', own]] : ofCluster(own, told));
+    const { peerStats } = this.#deps.engine;
+    const below = new Map(peerStats === undefined ? [['$SYS/broker', own]] : ofCluster(own, peerStats));
     const topics = new Map<string, string>();
     for (const [prefix, readings] of below)
       for (const [name, value] of Object.entries(readings)) topics.set(`${prefix}/${name}`, String(value));
@@ -139,10 +139,10 @@ export class SysTopics {
  * Returns the cluster totals and the statistics of each broker. Every broker publishes all of them, because peers
  * exchange statistics but do not forward `$SYS` messages.
  */
-function ofCluster(own: Readings, told: ClusterReadings): readonly (readonly [string, Readings])[] {
-  told.tell(own);
-  const peers = told.ofPeers();
-  const nodes = [...peers, [told.node, own] as const];
+function ofCluster(own: Readings, peerStats: ClusterReadings): readonly (readonly [string, Readings])[] {
+  peerStats.broadcast(own);
+  const peers = peerStats.byNode();
+  const nodes = [...peers, [peerStats.node, own] as const];
   return [
     ['$SYS/broker', addUp(own, peers.values())],
     ...nodes.map(([node, readings]) => [`$SYS/brokers/${node}`, readings] as const),
