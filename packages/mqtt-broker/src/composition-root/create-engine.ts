@@ -326,7 +326,8 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // - silence: watch(onMessage), nextSecond()
   // - queries: view(), open(topic), follow(topics, onMessage), addRetained(message), close(), isOn
   const liveTopics = new LiveTopicCounters(clock);
-  // Stores, dispatches and acknowledges each message. Shutdown: log.stopRetriesAndDrain(), unfollow().
+  // Stores, dispatches and acknowledges each message. It works until the storage closes, for a broker.publish() after
+  // close(). Shutdown: log.stopRetriesAndDrain(), unfollow().
   // - SessionPacketHandler: receive(link, packet), sendAhead(packet)
   // - duplicatePublish: redispatch(message, at), settlement.waitFor(ack, retainedWrite), log.idOf(shard)
   // - Engine, silence: publishLocal(message)

@@ -65,7 +65,8 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // - retained, delayedStore, sessionLogManager, reader, streamReader: messagesLost(range)
   // - engineStats(): unconfirmed
   const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
-  // The retained messages. Shutdown: close(), unfollow().
+  // The retained messages. close() ends the expiry and the retries; like publishPath, it accepts writes until the
+  // storage closes. Shutdown: close(), unfollow().
   // - publishPath, duplicatePublish: admits(message), store(message, onOverdue), removeOlder(message),
   //   timeOfNext(message), recordRepeat(message)
   // - publishPath: show(message), recordInTransit(message), backlog
@@ -73,7 +74,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   // - subscriptions: mayMatch(filter)
   // - retainedOnSubscribe: mayMatch(filter), settledSoon(), allKnown()
   // - retainedReader: match(filter), allKnown(), bytesOf(topic), isBeingReplaced(topic), expiryOf(message),
-  //   expire(messages)
+  //   expire(...messages)
   // - wills: settledSoon(), isChangedSince(topic, timeMs)
   // - delayed: settledSoon(), changedAtMs(topic), lastChangeMs(topic)
   // - silence: settledSoon(), match(filter)
@@ -196,8 +197,8 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, shards.ids);
   // Commits cursors and trims the log, on timers. An `owner` is a PersistentSessionDelivery, a group's backlog or a
   // replay, and `consumer` is its name in the storage. forget() deletes the cursors of an owner that has ended, and
-  // remove() those of a consumer without an owner. release() keeps them stored, for the peer that takes over. Shutdown:
-  // close().
+  // remove() those of a consumer without an owner. release() stops tracking an owner, but leaves its cursors stored, for
+  // example for a peer that takes over. Shutdown: close().
   // - startEngine(): start(callbacks)
   // - PersistentSessionDelivery, shares: moved(owner, shard)
   // - replays: moved(owner, shard), restored(owner, offsets), committedOf(owner), commit(owner),

@@ -51,7 +51,7 @@ export async function closeBroker(components: BrokerComponents): Promise<void> {
   components.timerWheel?.close();
   components.outboundMemory?.close();
   components.inboundMemory?.close();
-  components.pubSub?.close();
+  components.pubSub?.close(); // a later broker.publish() logs a warning, and is stored if the storage is still open
   components.access?.close(); // stops the watches; the last rules still apply to the wills of step 4
   components.bans?.close();
   try {
@@ -153,7 +153,7 @@ export async function closeEngine(
   engine.queueBudget.close();
   await engine.silence.close();
   await engine.delayed.close(); // also stops delayedStore from following the peers, which delayed.start() began
-  await finishAppends(); // after the last publishers, and before the snapshot records the log ends
+  await finishAppends(); // after the engine's own publishers, and before the snapshot records the log ends
 
   // 6. Persist the state of sessions and share groups, unless it is partial. `cursors` and `checkpoints` have then
   //    not started.

@@ -39,7 +39,8 @@
 //                         Connection calls it with each decoded packet after CONNECT. `lifecycle` detaches it when the
 //                         Connection closes or is taken over.
 //   Session               `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it
-//                         expires, is replaced or moves to a peer. At shutdown it is only taken offline.
+//                         expires, is replaced or moves to a peer. A shutdown disconnects it, which ends it only if its
+//                         expiry interval is 0.
 //   deliveries            `factory` creates a CleanSessionDelivery or a PersistentSessionDelivery for each Session. It
 //                         queues and sends the messages, and ends with the Session.
 //   SessionRecordWriter   `factory` creates one for each Session. It stores the Session in `sessionStore`, and ends
@@ -369,7 +370,7 @@ async function openBroker(
     onProgress,
   });
   // The client bans. ended() detects a flapping client, and bans it. Shutdown: close().
-  // - Connection, ClientReader: find(client), count(ban)
+  // - Connection (but not that of a bridge), ClientReader: find(client), count(ban)
   // - Connection: ended(clientId)
   // - Broker: find(client), onChange(listener)
   const openingBans =
