@@ -29,7 +29,7 @@ export const BACKUP_PLANTED_FAULTS = [
   },
   {
     name: 'compacted-first',
-    from: 8,
+    from: 14,
     what: 'the retained messages are read first, up to the end that their shard has at the start',
     file,
     changes: [

@@ -14,7 +14,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'wiped-votes-zero',
     what: 'a replacement disk votes for its predecessor',
-    from: 15,
+    from: 77,
     file: `${JOURNAL}/cluster/node-replica-server.ts`,
     changes: [
       [
@@ -61,7 +61,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'resends-in-one-message',
     what: 'the whole backlog of a follower is sent as one message, regardless of size',
-    from: 3,
+    from: 4,
     file: `${JOURNAL}/replication/follower-sender.ts`,
     changes: [['if (bytes > 0 && bytes + buffer.length > messageBytes) {', 'if (bytes < 0) {']],
   },
