@@ -111,7 +111,7 @@ describe('systemClock', () => {
         times.push(Date.now());
         systemClock.setTimer(periodMs, () => repeat(times, periodMs), 'aligned');
       };
-      repeat(often, 250);
+      repeat(often, 500);
       jest.advanceTimersByTime(111);
       repeat(rarely, 1000);
       jest.advanceTimersByTime(4000);

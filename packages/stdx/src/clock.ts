@@ -35,7 +35,7 @@ export interface Clock {
   readonly steps?: ClockSteps | undefined;
   /**
    * Calls `fire` once after at least `delayMs`. Supports delays above 2^31-1 ms. Periodic work passes `aligned` or
-   * `coarse`, which let the timer fire up to 250 or 750 ms early, together with the others. Each wake-up of an idle
+   * `coarse`, which let the timer fire up to 500 or 750 ms early, together with the others. Each wake-up of an idle
    * process is expensive.
    */
   setTimer(delayMs: number, fire: () => void, timing?: 'aligned' | 'coarse'): Timer;
@@ -86,7 +86,7 @@ class NodeTimer implements Timer {
   }
 }
 
-const ALIGNMENT_MS = { aligned: 250, coarse: 750 };
+const ALIGNMENT_MS = { aligned: 500, coarse: 750 };
 /** Reads the clock of Node's timers, which counts whole milliseconds. */
 const timerMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 /** Differs between processes, so that the nodes of one machine are not in step. */

@@ -134,7 +134,7 @@ export interface JournalOptions {
    * replica set is available. Default: 30,000.
    */
   readonly degradedMs?: number;
-  /** Interval between follower checks, in milliseconds. Default: 250. */
+  /** Interval between follower checks, in milliseconds. It doubles while all shards are idle. Default: 250. */
   readonly tendIntervalMs?: number;
   /**
    * How long a closing segment waits for followers to catch up, in milliseconds. A follower that catches up needs no

@@ -132,15 +132,19 @@ export class Replicator {
   }
 
   start(): void {
+    this.#schedule('active');
+  }
+
+  #schedule(writers: 'active' | 'idle'): void {
     const { clock } = this.#deps;
-    const { tendIntervalMs } = this.#options;
-    const dueMs = clock.now() + tendIntervalMs;
+    const delayMs = this.#options.tendIntervalMs * (writers === 'idle' ? 2 : 1);
+    const dueMs = clock.now() + delayMs;
     const check = (): void => {
       if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.noteStandstill();
-      this.#checkWriters();
-      if (!this.#stopped) this.start();
+      const found = this.#checkWriters();
+      if (!this.#stopped) this.#schedule(found);
     };
-    this.#timer = clock.setTimer(tendIntervalMs, check, 'aligned');
+    this.#timer = clock.setTimer(delayMs, check, 'aligned');
   }
 
   stop(): void {
@@ -298,7 +302,8 @@ export class Replicator {
     return undefined;
   }
 
-  #checkWriters(): void {
+  #checkWriters(): 'active' | 'idle' {
+    let writers: 'active' | 'idle' = 'idle';
     const nodes = this.#deps.directory.known;
     if (this.#placed.nodes !== nodes) this.#placed = placementsAmong(nodes);
     const { writable, placements, wellPlaced } = this.#placed;
@@ -311,6 +316,7 @@ export class Replicator {
         continue;
       }
       if (wellPlaced.has(quorum.segment) && quorum.isIdle && !this.#due.has(quorum)) continue;
+      writers = 'active';
       const count = this.#deps.directory.copiesFor(quorum.replication);
       const { replica } = handle.disk;
       const cacheKey = `${replica.incarnation}/${count}`;
@@ -327,6 +333,7 @@ export class Replicator {
       push.close();
       this.#pushes.delete(name);
     }
+    return writers;
   }
 
   /** Returns whether `replicas` has more writable disks on live, non-draining nodes than the current set. */

@@ -14,6 +14,7 @@ const listed = (epoch: number, state: BrokerState): ListedBroker => {
 function peersOf(
   clock: ManualClock,
   onCheck: (unheard: ReadonlyMap<number, Unreachability>) => void = nothing,
+  dial = (): Promise<'refused'> => new Promise(nothing),
 ): PeerConnectionPool {
   return new PeerConnectionPool({
     clock,
@@ -21,7 +22,7 @@ function peersOf(
     secret: 'x',
     self: { cluster: 'c', node: 1, epoch: 1 },
     tickets: { highest: 0 },
-    network: { dial: () => new Promise(nothing) },
+    network: { dial },
     unconfirmedBytesMax: 10_000,
     localSessions: () => 0,
     isImpaired: () => false,
@@ -52,6 +53,21 @@ it('a broker times out after a minute while it joins, and after 15 s once it ser
   expect([...found]).toEqual([[2, 'silent']]);
   await clock.advanceAndSettle(5_000);
   expect([...found.keys()]).toEqual([2, 3]);
+  peers.close();
+});
+
+it('a closed port is reported without waiting for the next check', async () => {
+  const clock = new ManualClock();
+  const found: Unreachability[] = [];
+  const peers = peersOf(
+    clock,
+    (unheard) => found.push(...unheard.values()),
+    () => Promise.resolve('refused'),
+  );
+  peers.monitor();
+  peers.follow([listed(2, 'serving')]);
+  await clock.advanceAndSettle(0);
+  expect(found).toEqual(['refused']);
   peers.close();
 });
 

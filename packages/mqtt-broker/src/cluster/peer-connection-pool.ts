@@ -20,7 +20,8 @@ export const SILENCE_MS = 15_000;
 const JOINING_MS_MAX = 60_000;
 /** How long the state received from a peer remains valid after its last heartbeat. */
 const CERTAIN_MS = 14_000;
-const CHECK_MS = 250;
+/** A change of a peer's reachability, or a closed port, triggers a check at once. */
+const CHECK_MS = 500;
 /** Maximum number of incoming connections that have not completed the handshake. */
 const HANDSHAKES_MAX = 64;
 

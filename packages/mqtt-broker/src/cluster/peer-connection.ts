@@ -91,7 +91,7 @@ export interface PeerConnectionDeps {
   /** Called when a message is dropped because the buffer for the peer is full. */
   readonly onDropped: (node: number) => void;
   readonly onFrame: (frame: BrokerFrame, from: PeerConnection) => void;
-  /** Called when the peer becomes reachable or unreachable. */
+  /** Called when the peer becomes reachable or unreachable, and when its port starts to refuse connections. */
   readonly onReachabilityChange: (peer: PeerConnection) => void;
 }
 
@@ -544,8 +544,12 @@ export class PeerConnection {
     assert(this.#state === 'open', 'a dismissed peer must not be dialed');
     const transport = await this.#deps.network.dial(this.#location.address, this.#takenAt);
     this.#nameMayBeWrong = false;
+    const wasRefused = this.isRefused;
     this.#port = transport === 'refused' ? 'refuses' : 'open';
-    if (transport === 'refused') return;
+    if (transport === 'refused') {
+      if (!wasRefused && this.#state === 'open') this.#deps.onReachabilityChange(this);
+      return;
+    }
     this.#takenAt = transport.peer.address;
     if (this.#isYounger)
       this.attach(await initiateHandshake(transport, { ...this.#location, inForce: this.#applied }, this.#deps));

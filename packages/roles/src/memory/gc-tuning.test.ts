@@ -24,6 +24,7 @@ it('objects that clients leave are promoted after a few hundred more clients hav
   };
   promoteLiveObjects();
   promoteNewClients(clock, () => clients, stop.signal);
+  clock.advance(400);
   come(80);
   expect(usedBy('new_space')).toBeGreaterThan(made.length * 16);
   come(80);

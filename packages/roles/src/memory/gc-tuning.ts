@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** The poll intervals for the client count, while clients are connecting and otherwise. */
-const POLL_INTERVAL_MS = { busy: 100, idle: 250 };
+const POLL_INTERVAL_MS = { busy: 100, idle: 500 };
 /** The number of new clients that triggers a minor GC. Copying their objects takes a few milliseconds. */
 const CLIENT_BATCH_SIZE = 100;
 
