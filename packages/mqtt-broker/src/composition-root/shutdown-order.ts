@@ -52,7 +52,7 @@ export async function closeBroker(components: BrokerComponents): Promise<void> {
   components.outboundMemory?.close();
   components.inboundMemory?.close();
   components.pubSub?.close(); // a later broker.publish() logs a warning, and is stored if the storage is still open
-  components.access?.close(); // stops the watches; the last rules still apply to the wills of step 4
+  components.access?.close(); // stops the watches; the last rules still apply to wills that are due
   components.bans?.close();
   try {
     // Steps 3 to 7: engine.close() is closeEngine() below. If no engine has started, only the cluster is left,
@@ -135,7 +135,7 @@ export async function closeEngine(
     logger.warn('client disconnects could not be recorded: the metadata does not respond'),
   );
 
-  // 4. Take the sessions offline.
+  // 4. Stop the groups and sessions. Step 1 has disconnected the clients, which triggered their wills.
   await groups.close(); // first, so that no message is dispatched to a member that is about to leave
   engine.wills.close(); // a due will gets its first attempt; one that awaits a retry is left to the next startup
   await engine.lifecycle.close(); // stops the sessions' timers, and awaits their last writes to sessionStore

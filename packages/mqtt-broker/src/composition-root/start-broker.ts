@@ -40,11 +40,11 @@
 //                         Connection closes or is taken over.
 //   Session               `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it
 //                         expires, is replaced or moves to a peer. A shutdown disconnects it, which ends it only if its
-//                         expiry interval is 0.
+//                         expiry interval is 0, or if it is new and its CONNACK is unsent.
 //   deliveries            `factory` creates a CleanSessionDelivery or a PersistentSessionDelivery for each Session. It
 //                         queues and sends the messages, and ends with the Session.
-//   SessionRecordWriter   `factory` creates one for each Session. It stores the Session in `sessionStore`, and ends
-//                         with it or in lifecycle.close().
+//   SessionRecordWriter   `factory` creates one for each Session that is stored. It writes to `sessionStore`, and
+//                         ends with the Session or in lifecycle.close().
 //   ClientReader          The Broker creates it with `connectionDeps`, for a client that reads streams
 //                         without MQTT. The caller of broker.readers.open() calls and closes it, as does
 //                         Broker.close(). The caller of broker.readers.listen() closes the listeners of such clients.
