@@ -197,8 +197,8 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, shards.ids);
   // Commits cursors and trims the log, on timers. An `owner` is a PersistentSessionDelivery, a group's backlog or a
   // replay, and `consumer` is its name in the storage. forget() deletes the cursors of an owner that has ended, and
-  // remove() those of a consumer without an owner. release() stops tracking an owner, but leaves its cursors stored, for
-  // example for a peer that takes over. Shutdown: close().
+  // remove() those of a consumer without an owner. release() stops tracking an owner, but leaves its cursors stored,
+  // for example for a peer that takes over. Shutdown: close().
   // - startEngine(): start(callbacks)
   // - PersistentSessionDelivery, shares: moved(owner, shard)
   // - replays: moved(owner, shard), restored(owner, offsets), committedOf(owner), commit(owner),
