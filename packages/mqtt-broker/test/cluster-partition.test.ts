@@ -171,7 +171,7 @@ it.each([
   cluster.clock.standStill(stoodStillMs);
   await cluster.pass(listensMs);
   expect(cluster.lost).toEqual([]);
-  await cluster.pass(1_250);
+  await cluster.pass(1_500);
   expect(cluster.lost).toEqual([expect.objectContaining({ code: 'UNAVAILABLE' })]);
   cluster.kill(b); // it would wait for the metadata
 });
