@@ -47,6 +47,18 @@ export const Input = ({ label, ...input }: { label: string } & ComponentProps<'i
   </label>
 );
 
+/** The field `time`: a date and time in the browser's time zone. */
+export const TimeInput = (input: { defaultValue?: string; required?: boolean }): JSX.Element => (
+  <Input
+    label={`Time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`}
+    name="time"
+    type="datetime-local"
+    step={1}
+    max="9999-12-31T23:59"
+    {...input}
+  />
+);
+
 interface SelectProps {
   readonly label: string;
   readonly name: string;

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { fieldValue, Input, Select } from '../components/submit-form.js';
+import { fieldValue, Input, Select, TimeInput } from '../components/submit-form.js';
 import { Name } from '../components/truncated-name.js';
 import { change, dryRun } from '../data/api-client.js';
 import type { KafkaGroup, KafkaGroupList } from '../data/api-types.js';
@@ -126,15 +126,7 @@ function ResetForm({ group, onChanged }: { group: KafkaGroup; onChanged: () => v
         <div class="row">
           <Select label="Stream" name="stream" choices={streams.map((name) => [name, name])} />
           <Select label="Reset to" name="target" choices={Object.entries(TARGETS)} />
-          {target === 'time' && (
-            <Input
-              label={`Time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`}
-              name="time"
-              type="datetime-local"
-              step={1}
-              max="9999-12-31T23:59"
-            />
-          )}
+          {target === 'time' && <TimeInput />}
           {target === 'offset' && <Input label="New offset" name="offset" type="number" min={0} />}
         </div>
       </form>

@@ -1,7 +1,7 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { MessageList } from '../components/message-list.js';
-import { fieldValue, Input, Select } from '../components/submit-form.js';
+import { fieldValue, Input, Select, TimeInput } from '../components/submit-form.js';
 import { get } from '../data/api-client.js';
 import type { Payload, Stream, StreamMessage, StreamMessageList } from '../data/api-types.js';
 import { route, updateQuery } from '../data/router.js';
@@ -87,17 +87,7 @@ function PositionForm(): JSX.Element {
     <form class="change position" onSubmit={submit}>
       <div class="row">
         <Select label="Start at" name="start" choices={Object.entries(STARTS)} value={start} onPick={setStart} />
-        {start === 'time' && (
-          <Input
-            label={`Time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`}
-            name="time"
-            type="datetime-local"
-            step={1}
-            max="9999-12-31T23:59"
-            defaultValue={toLocalInput(timeMs)}
-            required
-          />
-        )}
+        {start === 'time' && <TimeInput defaultValue={toLocalInput(timeMs)} required />}
         {start === 'offset' && (
           <Input label="Offset" name="offset" type="number" min={0} defaultValue={position.offset ?? ''} required />
         )}
