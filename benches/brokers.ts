@@ -74,9 +74,8 @@ export function robustmq(settings: readonly string[] = [], launcher = LAUNCHER):
   };
 }
 
-/** Returns this build, and the build that BENCH_EARLIER_SERVER names. */
-export function builds(): BrokerKind[] {
-  const earlier = process.env['BENCH_EARLIER_SERVER'];
+/** Returns this build, and the earlier one if there is one. */
+export function builds(earlier: string | undefined): BrokerKind[] {
   return [robustmq(), ...(earlier ? [{ ...robustmq([], earlier), name: EARLIER }] : [])];
 }
 

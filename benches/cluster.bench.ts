@@ -57,12 +57,11 @@ interface Contender {
 }
 
 export async function run(context: BenchContext): Promise<Report> {
-  const { quick, rounds } = context;
+  const { quick, rounds, earlier } = context;
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
   const alone = new Samples(DURABLE_ROWS, rounds);
-  const earlier = process.env['BENCH_EARLIER_SERVER'];
-  const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : []), ...nats()];
+  const contenders = [build(OURS), ...(earlier ? [build(EARLIER, earlier)] : nats())];
   pinToClientCore();
 
   for (const [contender, round] of interleave(contenders, rounds)) {

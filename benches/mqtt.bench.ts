@@ -2,12 +2,19 @@
 // measures the cost of plug-ins.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { aedes, Broker, bareForwarder, builds, flashmq, mosquitto } from './brokers.js';
+import { aedes, Broker, type BrokerKind, bareForwarder, builds, flashmq, mosquitto } from './brokers.js';
 import { measurePlugins } from './plugins.js';
 import { pinToClientCore } from './processes.js';
 import { Samples } from './samples.js';
 import { attempt, type BenchContext, interleave, type Report } from './section.js';
-import { DURABLE_ROWS, LoadGenerator, recordDurable, WORKLOADS, type WorkloadName } from './workloads.js';
+import {
+  DURABLE_ROWS,
+  LoadGenerator,
+  type Measurement,
+  recordDurable,
+  WORKLOADS,
+  type WorkloadName,
+} from './workloads.js';
 
 /** Lets a broker finish its startup work before the first measurement. */
 const SETTLE_MS = 300;
@@ -27,38 +34,51 @@ const ROWS = {
 };
 
 export async function run(context: BenchContext): Promise<Report> {
-  const { rounds, scenarios } = context;
-  // The keys of a constant. `storm` is first, on a new broker.
+  const { rounds, earlier, passes, scenarios } = context;
+  // The keys of a constant. `storm` is first, because it needs a new broker.
   const all = (Object.keys(WORKLOADS) as WorkloadName[]).filter((name) => name !== 'durable-online');
   const workloads = all.filter((name) => scenarios?.includes(name) ?? true);
   if (scenarios && workloads.length < scenarios.length) throw new Error(`--scenarios accepts: ${all.join(', ')}`);
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
-  const kinds = [...builds(), ...mosquitto(['max_inflight_messages 0']), ...flashmq(), aedes, bareForwarder];
+  const peers = () => [...mosquitto(['max_inflight_messages 0']), ...flashmq(), aedes, bareForwarder];
+  // The brokers of a group run at the same time, and take turns at each workload.
+  const groups = [builds(earlier), ...(earlier ? [] : peers().map((peer) => [peer]))];
   pinToClientCore();
-  for (const [kind, round] of interleave(kinds, rounds)) {
-    const record = samples.recorder(kind.name, round);
-    let broker: Broker | undefined;
-    for (const name of workloads) {
-      if (broker === undefined) {
-        broker = await attempt(`${kind.name}, startup`, () => Broker.start(kind));
-        await sleep(SETTLE_MS);
+  for (const [group, round] of interleave(groups, rounds)) {
+    const brokers = new Map<BrokerKind, Broker | undefined>();
+    const remove = async (kind: BrokerKind) => {
+      await brokers.get(kind)?.remove();
+      brokers.delete(kind);
+    };
+    for (const name of workloads)
+      for (const [kind, pass] of interleave(group, passes)) {
+        if (name === 'storm') await remove(kind);
+        if (!brokers.has(kind)) {
+          brokers.set(kind, await attempt(`${kind.name}, startup`, () => Broker.start(kind)));
+          await sleep(SETTLE_MS);
+        }
+        const broker = brokers.get(kind);
+        if (broker === undefined) continue;
+        const code = kind.isNative || pass > 0 ? 'warm' : 'cold';
+        const target = { port: broker.port, pids: [broker.process.pid], code } as const;
+        const result = await attempt(`${kind.name}, ${name}`, () => generator.measure(name, target));
+        // After a failure the broker may have crashed or hung, so the next workload gets a new one.
+        if (result === undefined) await remove(kind);
+        else recordResult(samples.recorder(kind.name, round), name, result);
       }
-      if (broker === undefined) break;
-      const target = { port: broker.port, pids: [broker.process.pid], code: kind.isNative ? 'warm' : 'cold' } as const;
-      const result = await attempt(`${kind.name}, ${name}`, () => generator.measure(name, target));
-      if (result === undefined) {
-        // The broker may have crashed or hung, so the next workload gets a new one.
-        await broker.remove();
-        broker = undefined;
-        continue;
-      }
-      if (name === 'durable-latency' || name === 'durable-single') recordDurable(record, name, result);
-      else record(name, result.cpuUs);
-      if (name === 'latency1') record('p99', result.p99Us);
-    }
-    await broker?.remove();
+    for (const kind of group) await remove(kind);
   }
-  const plugins = await measurePlugins(generator, workloads, rounds);
+  const plugins = earlier ? '' : await measurePlugins(generator, workloads, rounds);
   return { markdown: `${samples.byRow()}\n\n${plugins}`, comparison: samples.comparison() };
+}
+
+function recordResult(
+  record: (row: keyof typeof ROWS, value: number) => void,
+  name: Exclude<WorkloadName, 'durable-online'>,
+  result: Measurement,
+): void {
+  if (name === 'durable-latency' || name === 'durable-single') recordDurable(record, name, result);
+  else record(name, result.cpuUs);
+  if (name === 'latency1') record('p99', result.p99Us);
 }

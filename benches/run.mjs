@@ -32,6 +32,8 @@ const SECTIONS = {
 /** Slow sections that run only when they are named. */
 const ON_REQUEST = ['backup', 'silence'];
 const ROUNDS = 5;
+/** Two builds differ by less than a shared machine's speed changes within seconds, so they alternate in each round. */
+const COMPARISON_PASSES = 4;
 /** Time after the limit in which a section can finish its current measurement and report. */
 const GRACE_MS = 150_000;
 const RESULTS = join(root, 'benches/RESULTS.md');
@@ -50,7 +52,9 @@ const unknown = positionals.filter((name) => !Object.hasOwn(SECTIONS, name));
 if (unknown.length > 0) exitWithUsage(`Unknown section ${unknown}. The sections are: ${Object.keys(SECTIONS)}.`);
 if (!Number.isInteger(rounds) || rounds < 1) exitWithUsage('--rounds must be a positive integer.');
 const isFullRun = positionals.length === 0;
-const writesResults = !options.quick && options.scenarios === undefined && rounds >= ROUNDS;
+const earlier = process.env.BENCH_EARLIER_SERVER || undefined;
+const passes = earlier ? COMPARISON_PASSES : 1;
+const writesResults = !options.quick && !earlier && options.scenarios === undefined && rounds >= ROUNDS;
 const environment = describeEnvironment();
 
 // The bundles are inside the repository so that their imports resolve.
@@ -91,9 +95,9 @@ async function runSection(name) {
   const bundle = await bundleSection(name);
   const scratch = mkdtempSync(join(tmpdir(), `robustmq-bench-${name}-`));
   chmodSync(scratch, 0o755); // PostgreSQL runs as another user
-  const limitMs = Math.ceil(SECTIONS[name] * 60_000 * Math.max(1, rounds / ROUNDS));
+  const limitMs = Math.ceil(SECTIONS[name] * 60_000 * Math.max(1, rounds / ROUNDS) * (earlier ? 2 : 1));
   const reportFile = join(scratch, 'report.json');
-  const context = { quick: options.quick, rounds, scenarios: options.scenarios?.split(','), scratch };
+  const context = { quick: options.quick, rounds, earlier, passes, scenarios: options.scenarios?.split(','), scratch };
   const child = spawn(process.execPath, [bundle, JSON.stringify({ context, limitMs, reportFile })], {
     cwd: root,
     detached: true,

@@ -12,21 +12,21 @@ export interface Row {
 export class Samples<Key extends string> {
   readonly #rows: ReadonlyMap<string, Row>;
   readonly #rounds: number;
-  /** By contender and row; each list is indexed by round. */
-  readonly #values = new Map<string, Map<string, number[]>>();
+  /** By contender and row; each list is indexed by round, and then by pass. */
+  readonly #values = new Map<string, Map<string, number[][]>>();
 
   constructor(rows: Readonly<Record<Key, Row>>, rounds: number) {
     this.#rows = new Map(Object.entries(rows));
     this.#rounds = rounds;
   }
 
-  /** Returns a function that records the values of one contender in one round. */
+  /** Returns a function that records the values of one contender in one round. Each call adds a pass. */
   recorder(contender: string, round: number): (row: Key, value: number) => void {
-    const rows = this.#values.get(contender) ?? new Map<string, number[]>();
+    const rows = this.#values.get(contender) ?? new Map<string, number[][]>();
     this.#values.set(contender, rows);
     return (row, value) => {
       const values = rows.get(row) ?? [];
-      values[round] = value;
+      values[round] = [...(values[round] ?? []), value];
       rows.set(row, values);
       console.error(`round ${round + 1}, ${contender}, ${this.#rows.get(row)?.title}: ${format(value)}`);
     };
@@ -60,28 +60,32 @@ export class Samples<Key extends string> {
     return table(['Measurement', OURS, EARLIER, 'Ratio (above 1 is better)'], lines);
   }
 
-  #byRound(contender: string, row: string): readonly number[] {
+  #byRound(contender: string, row: string): readonly (readonly number[])[] {
     return this.#values.get(contender)?.get(row) ?? [];
   }
 
+  #medians(contender: string, row: string): number[] {
+    return this.#byRound(contender, row).map(median).filter(Number.isFinite);
+  }
+
   #range(contender: string, row: string): string {
-    const values = this.#byRound(contender, row).filter(Number.isFinite);
+    const values = this.#medians(contender, row);
     return range(values) + this.#roundsNote(values);
   }
 
   #peerCell(peer: string, row: string): string {
     const ratios = this.#ratios(peer, row);
     if (ratios.length === 0) return this.#range(peer, row);
-    const values = this.#byRound(peer, row).filter(Number.isFinite);
+    const values = this.#medians(peer, row);
     return `${format(median(values))} (**${median(ratios).toFixed(2)}×**)${this.#roundsNote(ratios)}`;
   }
 
-  /** Returns the ratio within each round, oriented so that a value above 1 means that our build is better. */
+  /** Returns each round's median ratio of corresponding passes. A value above 1 means that our build is better. */
   #ratios(other: string, row: string): number[] {
     const theirs = this.#byRound(other, row);
     const exponent = this.#rows.get(row)?.better === 'higher' ? 1 : -1;
     return this.#byRound(OURS, row)
-      .map((ours, round) => (ours / (theirs[round] ?? Number.NaN)) ** exponent)
+      .map((passes, round) => median(passes.map((ours, i) => (ours / (theirs[round]?.[i] ?? Number.NaN)) ** exponent)))
       .filter(Number.isFinite);
   }
 

@@ -8,6 +8,10 @@ export interface BenchContext {
   /** Whether to use tiny sizes, which only test the benchmark. */
   readonly quick: boolean;
   readonly rounds: number;
+  /** The launcher of an earlier build. It takes the place of all peers. */
+  readonly earlier?: string;
+  /** How often `mqtt` and `sessions` repeat a measurement within a round. */
+  readonly passes: number;
   /** The selected workloads of the `mqtt` section; undefined selects all. */
   readonly scenarios?: readonly string[];
   /** An empty directory that is removed after the section. */

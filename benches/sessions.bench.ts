@@ -22,6 +22,7 @@ import { attempt, type BenchContext, interleave, type Report } from './section.j
 const CONCURRENCY = 32;
 const DEVICES_ALONE = 50;
 const DEVICES_TOGETHER = 200;
+const DEVICES = DEVICES_ALONE + DEVICES_TOGETHER;
 const FULL = { warmupSessions: 5000, sessions: 10_000, backlog: 200_000, idleMs: 20_000 };
 const QUICK = { warmupSessions: 100, sessions: 200, backlog: 2000, idleMs: 100 };
 
@@ -38,30 +39,57 @@ const ROWS = {
 
 interface Trial {
   readonly name: string;
+  readonly round: number;
   readonly broker: Broker;
   readonly sizes: typeof FULL;
+  readonly passes: number;
   readonly record: (row: keyof typeof ROWS, value: number) => void;
   idleSinceMs: number;
   emptyMib: number;
 }
 
-export async function run({ quick, rounds }: BenchContext): Promise<Report> {
+type Step = (trial: Trial, pass: number) => Promise<void>;
+
+/** Within a phase, the brokers of a round take turns at each step. */
+const PHASES: readonly (readonly Step[])[] = [
+  [measureIdle],
+  [warmUp, measureCreation],
+  [measureSessionMemory],
+  [measureResumption, queueMessages, measureDevice, measureDevices, measureRestart],
+];
+/** These steps run in every pass, and the others once. */
+const REPEATED: ReadonlySet<Step> = new Set([
+  measureCreation,
+  measureResumption,
+  measureDevice,
+  measureDevices,
+  measureRestart,
+]);
+
+export async function run({ quick, rounds, earlier, passes }: BenchContext): Promise<Report> {
   const sizes = quick ? QUICK : FULL;
   const samples = new Samples(ROWS, rounds);
   const trials = new Set<Trial>();
+  const kinds = [...builds(earlier), ...(earlier ? [] : mosquitto(['persistence true']))];
   pinToClientCore();
-  for (const [kind, round] of interleave([...builds(), ...mosquitto(['persistence true'])], rounds)) {
-    const broker = await attempt(`${kind.name}, startup`, () => Broker.start(kind));
+  for (const [kind, round] of interleave(kinds, rounds)) {
+    const { name } = kind;
+    const broker = await attempt(`${name}, startup`, () => Broker.start(kind));
     if (broker === undefined) continue;
-    const record = samples.recorder(kind.name, round);
-    trials.add({ name: kind.name, broker, sizes, record, idleSinceMs: performance.now(), emptyMib: 0 });
+    const record = samples.recorder(name, round);
+    trials.add({ name, round, broker, sizes, passes, record, idleSinceMs: performance.now(), emptyMib: 0 });
   }
-  for (const phase of [measureIdle, measureCreation, measureSessionMemory, measureReturn])
-    for (const trial of trials) {
-      const succeeded = await attempt(`${trial.name}, ${phase.name}`, () => phase(trial).then(() => true));
-      if (succeeded) continue;
-      trials.delete(trial);
-      await trial.broker.remove();
+  for (const steps of PHASES)
+    for (let round = 0; round < rounds; round++) {
+      const contenders = [...trials].filter((trial) => trial.round === round);
+      for (const step of steps)
+        for (const [trial, pass] of interleave(contenders, REPEATED.has(step) ? passes : 1)) {
+          if (!trials.has(trial)) continue;
+          const succeeded = await attempt(`${trial.name}, ${step.name}`, () => step(trial, pass).then(() => true));
+          if (succeeded) continue;
+          trials.delete(trial);
+          await trial.broker.remove();
+        }
     }
   return { markdown: samples.byRow(), comparison: samples.comparison() };
 }
@@ -71,8 +99,9 @@ async function idleMib({ broker, idleSinceMs, sizes }: Trial): Promise<number> {
   return residentMib(broker.process);
 }
 
-async function createSessions(trial: Trial, prefix: string, count: number): Promise<void> {
-  await concurrently(count, CONCURRENCY, (i) => createSession(trial.broker.port, prefix + i, `${prefix}/${i}`));
+async function createSessions(trial: Trial, prefix: string, count: number, first = 0): Promise<void> {
+  const create = (i: number) => createSession(trial.broker.port, prefix + i, `${prefix}/${i}`);
+  await concurrently(count, CONCURRENCY, (i) => create(first + i));
   trial.idleSinceMs = performance.now();
 }
 
@@ -81,11 +110,15 @@ async function measureIdle(trial: Trial): Promise<void> {
   trial.record('idle', trial.emptyMib);
 }
 
-async function measureCreation(trial: Trial): Promise<void> {
-  const { broker, sizes, record } = trial;
-  await createSessions(trial, 'warmup', sizes.warmupSessions); // keeps the compiler's work out of the figure
-  const cpuUs = await cpuMicroseconds([broker.process], () => createSessions(trial, 'session', sizes.sessions));
-  record('create', cpuUs / sizes.sessions);
+/** Keeps the compiler's work out of the cost of creating a session. */
+function warmUp(trial: Trial): Promise<void> {
+  return createSessions(trial, 'warmup', trial.sizes.warmupSessions);
+}
+
+async function measureCreation(trial: Trial, pass: number): Promise<void> {
+  const count = trial.sizes.sessions / trial.passes;
+  const create = () => createSessions(trial, 'session', count, pass * count);
+  trial.record('create', (await cpuMicroseconds([trial.broker.process], create)) / count);
 }
 
 /**
@@ -97,25 +130,37 @@ async function measureSessionMemory(trial: Trial): Promise<void> {
   trial.record('memory', (((await idleMib(trial)) - trial.emptyMib) * 1024) / (warmupSessions + sessions));
 }
 
-async function measureReturn(trial: Trial): Promise<void> {
-  const { broker, sizes, record } = trial;
-  const { port } = broker;
-  const resumed = sizes.sessions / 2;
-  const resume = () => concurrently(resumed, CONCURRENCY, (i) => runClient(port, [connectPacket(`session${i}`)]));
-  record('resume', (await cpuMicroseconds([broker.process], resume)) / resumed);
+async function measureResumption({ broker, sizes, passes, record }: Trial, pass: number): Promise<void> {
+  const count = sizes.sessions / 2 / passes;
+  const resume = (i: number) => runClient(broker.port, [connectPacket(`session${pass * count + i}`)]);
+  record('resume', (await cpuMicroseconds([broker.process], () => concurrently(count, CONCURRENCY, resume))) / count);
+}
 
-  const commands = { count: DEVICES_ALONE + DEVICES_TOGETHER, topic: (i: number) => `device/${i}` };
+/** Each pass has its own devices. The first `DEVICES_ALONE` of them return one at a time. */
+async function queueMessages(trial: Trial): Promise<void> {
+  const { port } = trial.broker;
+  const commands = { count: trial.passes * DEVICES, topic: (i: number) => `device/${i}` };
   await createSessions(trial, 'device', commands.count);
   await createSession(port, 'backend', 'backlog/#');
   await publishAll(port, commands);
-  await publishAll(port, { count: sizes.backlog, topic: (i) => `backlog/${i}` });
+  await publishAll(port, { count: trial.sizes.backlog, topic: (i) => `backlog/${i}` });
   await publishAll(port, commands);
-  const waitsMs: number[] = [];
-  for (let i = 0; i < DEVICES_ALONE; i++) waitsMs.push(await receiveQueued(port, `device${i}`, 2));
-  record('device', median(waitsMs));
-  const receive = (i: number) => receiveQueued(port, `device${DEVICES_ALONE + i}`, 2);
-  record('devices', await elapsedMs(() => concurrently(DEVICES_TOGETHER, DEVICES_TOGETHER, receive)));
+}
 
+async function measureDevice({ broker, record }: Trial, pass: number): Promise<void> {
+  const waitsMs: number[] = [];
+  for (let i = 0; i < DEVICES_ALONE; i++)
+    waitsMs.push(await receiveQueued(broker.port, `device${pass * DEVICES + i}`, 2));
+  record('device', median(waitsMs));
+}
+
+async function measureDevices({ broker, record }: Trial, pass: number): Promise<void> {
+  const receive = (i: number) => receiveQueued(broker.port, `device${pass * DEVICES + DEVICES_ALONE + i}`, 2);
+  record('devices', await elapsedMs(() => concurrently(DEVICES_TOGETHER, DEVICES_TOGETHER, receive)));
+}
+
+/** Leaves the broker stopped. */
+async function measureRestart({ broker, sizes, passes, record }: Trial, pass: number): Promise<void> {
   await stop(broker.process, 'SIGTERM');
   record('restart', await elapsedMs(() => broker.restart()));
 
@@ -123,9 +168,9 @@ async function measureReturn(trial: Trial): Promise<void> {
   const beforeMib = residentMib(broker.process);
   const sockets: Socket[] = [];
   await concurrently(sizes.sessions, CONCURRENCY, async (i) => {
-    sockets.push((await openClient(port, [connectPacket(`session${i}`)])).socket);
+    sockets.push((await openClient(broker.port, [connectPacket(`session${i}`)])).socket);
   });
   record('connected', ((residentMib(broker.process) - beforeMib) * 1024) / sizes.sessions);
-  await broker.remove();
+  await (pass < passes - 1 ? stop(broker.process, 'SIGTERM') : broker.remove());
   for (const socket of sockets) socket.destroy();
 }

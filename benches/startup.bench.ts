@@ -21,7 +21,7 @@ const ROWS = {
 };
 
 export async function run(context: BenchContext): Promise<Report> {
-  const { quick, rounds } = context;
+  const { quick, rounds, earlier } = context;
   const generator = new LoadGenerator(context);
   const samples = new Samples(ROWS, rounds);
   const enqueue = ({ port, process }: Broker, count: number) => {
@@ -30,7 +30,7 @@ export async function run(context: BenchContext): Promise<Report> {
   };
   pinToClientCore();
 
-  for (const [kind, round] of interleave(builds(), rounds))
+  for (const [kind, round] of interleave(builds(earlier), rounds))
     await attempt(`${kind.name}, empty directory`, async () => {
       const startedAt = performance.now();
       const broker = await Broker.start(kind);
@@ -53,7 +53,7 @@ export async function run(context: BenchContext): Promise<Report> {
     return { name: kind.name, broker };
   };
   const filled: Awaited<ReturnType<typeof fill>>[] = [];
-  for (const kind of builds()) {
+  for (const kind of builds(earlier)) {
     const server = await attempt(`${kind.name}, backlog`, () => fill(kind), SLOW_TIMEOUT_MS);
     if (server !== undefined) filled.push(server);
   }

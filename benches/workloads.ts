@@ -70,7 +70,7 @@ export interface Target {
   /** The port of the subscribers, if they connect to another node. */
   readonly subscriberPort?: number;
   readonly pids: readonly (number | undefined)[];
-  /** A `warm` broker needs no warm-up, because it is native code. Default: `cold`. */
+  /** A `warm` broker needs no warm-up, because it is native code or has run the workload. Default: `cold`. */
   readonly code?: 'cold' | 'warm';
 }
 
