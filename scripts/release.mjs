@@ -33,7 +33,13 @@ writeFileSync(join(dist, 'SHA256SUMS'), files.map((file) => `${checksumOf(file)}
 const checks = [
   ['publint', 'run', `dist/robustmq-${version}.tgz`],
   ['helm', 'lint', '--strict', `dist/robustmq-chart-${version}.tgz`],
-  ['promtool', 'test', 'rules', 'packaging/monitoring/robustmq-alerts.test.yml'],
+  [
+    'promtool',
+    'test',
+    'rules',
+    'packaging/monitoring/robustmq-alerts.test.yml',
+    'packaging/monitoring/robustmq-alerts.hourly.test.yml',
+  ],
   ...files
     .filter((file) => file.endsWith('.deb'))
     .map((file) => ['lintian', '--fail-on=error,warning', `dist/${file}`]),

@@ -1,4 +1,4 @@
-# promtool test rules robustmq-alerts.test.yml
+# promtool test rules *.test.yml
 # Each alert is checked at one time when it is silent, and at one when it fires.
 rule_files: [robustmq-alerts.yml]
 evaluation_interval: 1m
@@ -201,18 +201,6 @@ tests:
             exp_annotations:
               summary: "The Kafka consumer group lake lags by 10m 0s in sensors"
               description: "Run robust-server kafka groups. Delete the group if it is unused."
-  - interval: 1m
-    input_series:
-      - { series: 'backup_last_success_timestamp_seconds{job="robustmq",instance="a"}', values: 60x3000 }
-    alert_rule_test:
-      - { alertname: RobustMQBackupTooOld, eval_time: 47h }
-      - alertname: RobustMQBackupTooOld
-        eval_time: 49h1m
-        exp_alerts:
-          - exp_labels: { severity: warning }
-            exp_annotations:
-              summary: "The last successful backup is 2d 1h 0m 0s old"
-              description: "Run robust-server status, and read the log of the backup job."
   - interval: 1m
     input_series:
       - { series: 'mqtt_silent_topics{job="robustmq",instance="a"}', values: 0x5 3x5 0x5 }

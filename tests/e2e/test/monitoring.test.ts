@@ -35,8 +35,10 @@ it('alerts and panels use only metrics that the reference lists', () => {
 });
 
 itWithPromtool('every alert fires when it should', () => {
-  expect(alerts.filter(({ alert }) => !read('robustmq-alerts.test.yml').includes(`alertname: ${alert}\n`))).toEqual([]);
-  expect(promtool('test', 'rules', join(directory, 'robustmq-alerts.test.yml'))).toContain('SUCCESS');
+  const files = ['robustmq-alerts.test.yml', 'robustmq-alerts.hourly.test.yml'];
+  const tests = files.map(read).join('');
+  expect(alerts.filter(({ alert }) => !tests.includes(`alertname: ${alert}\n`))).toEqual([]);
+  for (const file of files) expect(promtool('test', 'rules', join(directory, file))).toContain('SUCCESS');
 });
 
 itWithPromtool("the dashboard's queries are valid PromQL", () => {
