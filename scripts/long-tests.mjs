@@ -142,6 +142,7 @@ const OF_SERVERS = {
   'tests/e2e': {
     short: ['signals', 'dashboard'],
     longest: [
+      'archive',
       'damaged-files',
       'network-partitions',
       'cluster-recovery',
@@ -158,7 +159,6 @@ const OF_SERVERS = {
       'rolling-upgrade',
       'single-node-faults',
       'kill-cycles',
-      'archive',
       'libraries',
     ],
   },

@@ -7,7 +7,7 @@
 //   libraries/*.tgz                         for programs that import @robustmq/…
 // `--deb` adds a Debian package for this machine's architecture and its SBOM; `--compression` is passed to dpkg-deb.
 // `--platform linux-arm64` builds the archive for another platform. `--built` uses the existing build output.
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { create } from 'tar';
@@ -35,10 +35,15 @@ const { version } = manifest;
 mkdirSync(options.out, { recursive: true });
 const stage = mkdtempSync(join(options.out, '.stage-'));
 try {
-  const folder = `robustmq-${version}-${options.platform}`;
-  await pack({ platform: options.platform }, folder, `${folder}.tar.gz`);
-  await pack({}, 'package', `robustmq-${version}.tgz`); // the folder that npm expects
+  await writeArtefact(join(stage, 'package')); // the folder that npm expects
+  await pack('package', `robustmq-${version}.tgz`);
   copyFileSync(join(stage, 'package/sbom.cdx.json'), join(options.out, `robustmq-${version}.cdx.json`));
+
+  const folder = `robustmq-${version}-${options.platform}`;
+  renameSync(join(stage, 'package'), join(stage, folder));
+  for (const file of nativesOf())
+    if (!nativesOf(options.platform).includes(file)) rmSync(join(stage, folder, 'lib/native', file));
+  await pack(folder, `${folder}.tar.gz`);
 } finally {
   rmSync(stage, { recursive: true, force: true });
 }
@@ -48,8 +53,7 @@ if (options.deb) console.log(await writeDeb(options.out, options.compression));
 await packLibraries(root, join(options.out, 'libraries'));
 console.log(join(options.out, 'libraries'));
 
-async function pack(what, folder, name) {
-  await writeArtefact(join(stage, folder), what);
+async function pack(folder, name) {
   const file = join(options.out, name);
   await create({ file, cwd: stage, gzip: { level: 9 }, portable: true }, [folder]);
   console.log(`${file} (${(statSync(file).size / 1e6).toFixed(2)} MB)`);

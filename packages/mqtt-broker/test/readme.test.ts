@@ -24,7 +24,7 @@ async function fileAsPrinted(path: string): Promise<string> {
 describe('README.md', () => {
   it('shows programs that run', async () => {
     const [quickStart, ...others] = await programsIn('../README.md');
-    expect(quickStart).toContain('await createBroker('); // run by tests/e2e/test/quick-starts.test.ts
+    expect(quickStart).toContain('await createBroker('); // run by tests/e2e/src/quick-starts.ts
     expect(others).toEqual([await fileAsPrinted('./printed/access.ts')]);
   });
 
@@ -49,7 +49,7 @@ it('docs/embed.md and docs/testing.md show programs that run', async () => {
   const programs = pages.flat().map(withPackages);
   const durable = programs.findIndex((program) => program.includes('startJournal'));
   expect(durable).toBeGreaterThan(0);
-  programs.splice(durable, 1); // run by tests/e2e/test/quick-starts.test.ts, which has the journal
+  programs.splice(durable, 1); // run by tests/e2e/src/quick-starts.ts, which has the journal
   const names = (await readdir(new URL('./printed', import.meta.url))).filter((name) => name !== 'access.ts');
   expect(programs.sort()).toEqual((await Promise.all(names.map((name) => fileAsPrinted(`./printed/${name}`)))).sort());
 });

@@ -1,5 +1,5 @@
 // The release archive is small and complete, and runs wherever it is unpacked with only Node installed. The npm
-// packages install, and run the examples. These tests share one file, because packing is slow.
+// packages install, and run the examples and the quick starts. These tests share one file, because packing is slow.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
@@ -9,7 +9,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
 import { ExampleProject } from '../src/example-project.js';
-import { thirdPartyDirectories } from '../src/packed-libraries.js';
+import { installLibraries } from '../src/packed-libraries.js';
+import { testQuickStarts } from '../src/quick-starts.js';
 import { repositoryRoot, runCommand, ServerProcess } from '../src/server-process.js';
 
 const run = promisify(execFile);
@@ -18,12 +19,14 @@ describe('the archive', () => {
   let scratch: string;
   let archive: string;
   let home: string;
+  let npmPackage: string;
 
   beforeAll(async () => {
     scratch = await mkdtemp(join(tmpdir(), 'robustmq-archive-'));
     await run(process.execPath, [join(repositoryRoot, 'scripts/package.mjs'), '--built', '--out', scratch]);
     const name = (await readdir(scratch)).find((file) => file.endsWith('.tar.gz')) ?? '';
     archive = join(scratch, name);
+    npmPackage = (await readdir(scratch)).find((file) => /^robustmq-\d.*\.tgz$/.test(file)) ?? '';
     const place = join(scratch, 'a place with spaces');
     await run('mkdir', [place]);
     await run('tar', ['-xzf', archive, '-C', place]);
@@ -71,45 +74,39 @@ describe('the archive', () => {
     expect(await server.end()).toBe(0);
   }, 30_000);
 
-  it.each(['npm install', 'pnpm add'])(
-    '%s installs the package offline, with commands and libraries',
-    async (install) => {
-      const project = await mkdtemp(join(scratch, 'project-'));
-      await writeFile(join(project, 'package.json'), '{"private": true, "type": "module"}');
-      const [file = ''] = (await readdir(scratch)).filter((name) => /^robustmq-\d.*\.tgz$/.test(name));
-      const program = `
+  async function shell(project: string, command: string): Promise<string> {
+    const env = { PATH: `${join(repositoryRoot, 'node_modules/.bin')}:${process.env['PATH']}`, HOME: project };
+    return (await run('sh', ['-c', command], { cwd: project, env })).stdout;
+  }
+
+  async function expectInstalled(project: string): Promise<void> {
+    expect(await shell(project, 'node_modules/.bin/robust-server version')).toMatch(/^robust-server \d/);
+    const program = `
       import { createBroker } from 'robustmq';
       const broker = await createBroker({ port: 0 });
       console.log(broker.addresses.length);
       await broker.close();`;
-      const env = {
-        PATH: `${join(repositoryRoot, 'node_modules/.bin')}:${process.env['PATH']}`,
-        HOME: project,
-      };
-      const type = async (command: string) => (await run('sh', ['-c', command], { cwd: project, env })).stdout;
-      await type(`${install} --offline ../${file}`);
-      expect(await type('node_modules/.bin/robust-server version')).toMatch(/^robust-server \d/);
-      await writeFile(join(project, 'program.mjs'), program);
-      expect(await type('node program.mjs')).toBe('1\n');
-    },
-    90_000,
-  );
+    await writeFile(join(project, 'program.mjs'), program);
+    expect(await shell(project, 'node program.mjs')).toBe('1\n');
+  }
 
-  it.each(['npm install', 'pnpm add'])(
+  it('pnpm add installs the package offline, with commands and libraries', async () => {
+    const project = await mkdtemp(join(scratch, 'project-'));
+    await writeFile(join(project, 'package.json'), '{"private": true, "type": "module"}');
+    await shell(project, `pnpm add --offline ../${npmPackage}`);
+    await expectInstalled(project);
+  }, 90_000);
+
+  describe.each(['npm install', 'pnpm add'] as const)(
     '%s installs the separate libraries with one command',
-    async (install) => {
-      const project = await mkdtemp(join(scratch, 'project-'));
-      // Third-party packages come from the repository, so that any request to a registry fails.
-      const linked = await thirdPartyDirectories();
-      const overrides = (protocol: string) =>
-        Object.fromEntries([...linked].map(([name, directory]) => [name, `${protocol}:${directory}`]));
-      const manifest = install.startsWith('npm')
-        ? { overrides: overrides('file') }
-        : { pnpm: { overrides: overrides('link') } };
-      await writeFile(join(project, 'package.json'), JSON.stringify(manifest));
-      const env = { PATH: `${join(repositoryRoot, 'node_modules/.bin')}:${process.env['PATH']}`, HOME: project };
-      await run('sh', ['-c', `${install} --offline --ignore-scripts ../libraries/*.tgz`], { cwd: project, env });
-      const program = `
+    (install) => {
+      let project: string;
+      beforeAll(async () => {
+        project = await installLibraries(scratch, install);
+      });
+
+      it('they work together', async () => {
+        const program = `
         import { startJournal } from '@robustmq/journal-engine';
         import { startMeta } from '@robustmq/meta-raft';
         import { createBroker } from '@robustmq/mqtt-broker';
@@ -119,10 +116,12 @@ describe('the archive', () => {
         const broker = await createBroker({ storage: journal.storage, meta: meta.client });
         console.log(journal.storage instanceof ShardStorage); // false with two copies of a library
         for (const part of [broker, journal, meta]) await part.close();`;
-      const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], { cwd: project });
-      expect(stdout).toBe('true\n');
+        const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], { cwd: project });
+        expect(stdout).toBe('true\n');
+      }, 90_000);
+
+      if (install === 'npm install') describe('quick start', () => testQuickStarts(() => project));
     },
-    90_000,
   );
 
   it('the standalone libraries pass publint, and have no workspace-only references', async () => {
@@ -139,24 +138,27 @@ describe('the archive', () => {
     }
   });
 
-  describe('runs the example', () => {
+  describe('installed with npm', () => {
+    let directory: string;
     let project: ExampleProject;
     beforeAll(async () => {
-      const [file = ''] = (await readdir(scratch)).filter((name) => /^robustmq-\d.*\.tgz$/.test(name));
-      project = await ExampleProject.install(await mkdtemp(join(scratch, 'examples-')), join(scratch, file));
+      directory = await mkdtemp(join(scratch, 'examples-'));
+      project = await ExampleProject.install(directory, join(scratch, npmPackage));
     }, 90_000);
+
+    it('has commands and libraries', () => expectInstalled(directory), 90_000);
 
     const withoutNumbers = (text: string) => text.replace(/\d+/g, 'N');
     const numbersIn = (text: string) => (text.match(/\d+/g) ?? []).map(Number);
     const hasClients = ['mosquitto_pub', 'curl'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
     const withClients = hasClients ? it : it.skip;
 
-    it('storage-drivers', async () => {
+    it('runs the example storage-drivers', async () => {
       await using example = await project.start('storage-drivers');
       expect([await example.ended, example.output]).toEqual([0, example.documented]);
     }, 60_000);
 
-    it('leader-election', async () => {
+    it('runs the example leader-election', async () => {
       await using example = await project.start('leader-election');
       expect([await example.ended, withoutNumbers(example.output)]).toEqual([0, withoutNumbers(example.documented)]);
       const [first, firstToken = 0, killed, second, secondToken] = numbersIn(example.output);
@@ -165,7 +167,7 @@ describe('the archive', () => {
       expect(secondToken).toBeGreaterThan(firstToken);
     }, 120_000);
 
-    it('replicated-log', async () => {
+    it('runs the example replicated-log', async () => {
       await using example = await project.start('replicated-log');
       expect([await example.ended, withoutNumbers(example.output)]).toEqual([0, withoutNumbers(example.documented)]);
       const [, , writer, , killed, successor, lastOffset] = numbersIn(example.output);
@@ -174,7 +176,7 @@ describe('the archive', () => {
     }, 120_000);
 
     withClients(
-      'embedded-broker',
+      'runs the example embedded-broker',
       async () => {
         await using example = await project.start('embedded-broker');
         await example.prints('mqtt://');
@@ -186,7 +188,7 @@ describe('the archive', () => {
 
     const hasKcat = spawnSync('kcat', ['-V']).error === undefined;
     withClients.each(hasKcat ? ['plugin', 'kafka-consumer'] : ['plugin'])(
-      '%s',
+      'runs the example %s',
       async (name) => {
         await using example = await project.start(name, {
           ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `127.0.0.1:${await project.portFor('1883')}`,
@@ -201,7 +203,7 @@ describe('the archive', () => {
     );
 
     withClients(
-      'split-roles',
+      'runs the example split-roles',
       async () => {
         await using example = await project.start('split-roles');
         await example.prints(`is ready at mqtt://127.0.0.1:${await project.portFor('1893')}`);

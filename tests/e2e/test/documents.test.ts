@@ -1,5 +1,5 @@
 // Checks that links in the documents resolve, and that the programs accept the example files. manual.test.ts runs the
-// commands; quick-starts.test.ts and the broker tests run the example programs.
+// commands; archive.test.ts and the broker tests run the example programs.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
