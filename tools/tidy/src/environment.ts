@@ -1,7 +1,7 @@
 // The clock, randomness, the environment and the console are each used in one file only, and never in a pure core.
 
 import type { Finding } from './finding.js';
-import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-file.js';
+import { dottedName, type SourceFile, type SyntaxNode } from './source-file.js';
 
 interface OnePlace {
   readonly names: ReadonlySet<string>;
@@ -56,7 +56,7 @@ export function checkEnvironment(file: SourceFile): Finding[] {
   if (file.isTest || !/^(packages|apps)\//.test(file.path)) return [];
   const findings: Finding[] = [];
   const pure = PURE.test(file.path);
-  for (const node of walk(file.module)) {
+  for (const node of file.nodes) {
     const what = pure ? (impurity(node) ?? misplacedUse(node, file.path)) : misplacedUse(node, file.path);
     if (what !== undefined)
       findings.push({ rule: pure ? 'pure-core' : 'environment', path: file.path, line: file.firstLine(node), what });

@@ -15,19 +15,23 @@ import { checkWords } from './words.js';
 export function checkRepository(root: string): Finding[] {
   const paths = trackedFiles(root);
   const hasFile = endingsOf(paths);
-  const sources = paths
-    .filter((path) => /\.tsx?$/.test(path) && !/\/gen\/|\.d\.ts$/.test(path))
-    .map((path) => SourceFile.read(root, path));
-  const members = new Set(sources.flatMap(({ isTest, text }) => (isTest ? [] : (text.match(/#[a-z]\w*/g) ?? []))));
-  const documents = paths.filter((path) => path.endsWith('.md') && !/CHANGELOG|^\.changeset\//.test(path));
-  return [
-    ...sources.flatMap((file) => [
+  const sources = paths.filter((path) => /\.tsx?$/.test(path) && !/\/gen\/|\.d\.ts$/.test(path));
+  const members = new Set<string>();
+  // One file at a time, so that its syntax tree is freed before the next is parsed.
+  const inSources = sources.flatMap((path) => {
+    const file = SourceFile.read(root, path);
+    if (!file.isTest) for (const [member] of file.text.matchAll(/#[a-z]\w*/g)) members.add(member);
+    return [
       ...checkSizes(file),
       ...checkWords(file),
       ...checkEnvironment(file),
       ...checkStatements(file),
       ...checkComments(file, hasFile),
-    ]),
+    ];
+  });
+  const documents = paths.filter((path) => path.endsWith('.md') && !/CHANGELOG|^\.changeset\//.test(path));
+  return [
+    ...inSources,
     ...documents.flatMap((path) =>
       checkMarkdown(path, readFileSync(join(root, path), 'utf8'), {
         leadsTo: (target) => existsSync(join(root, dirname(path), target)),

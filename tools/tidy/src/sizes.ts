@@ -1,7 +1,7 @@
 // Limits on file length, function length, comment width and the number of positional parameters.
 
 import type { Finding } from './finding.js';
-import { type SourceFile, type SyntaxNode, walk } from './source-file.js';
+import type { SourceFile, SyntaxNode } from './source-file.js';
 
 const SIZE_LIMITS = { fileLines: 1000, functionLines: 70, parameters: 4 } as const;
 
@@ -75,13 +75,13 @@ function branchDepth(node: unknown): number {
 
 function* functionsOf(file: SourceFile): Generator<{ node: SyntaxNode; name: string }> {
   const names = new Map<unknown, string>();
-  for (const node of walk(file.module)) {
+  for (const node of file.nodes) {
     if (node.type === 'VariableDeclarator') names.set(node['init'], nameOf(node['id']));
     if (node.type === 'ClassMethod' || node.type === 'PrivateMethod') names.set(node, nameOf(node['key']));
     if (node.type === 'FunctionDeclaration') names.set(node, nameOf(node['identifier']));
     if (node.type === 'Constructor') names.set(node, 'constructor');
   }
-  for (const node of walk(file.module)) {
+  for (const node of file.nodes) {
     if (FUNCTIONS.has(node.type)) yield { node, name: names.get(node) ?? 'a function' };
   }
 }

@@ -27,6 +27,7 @@ export class SourceFile {
   readonly lines: readonly string[];
   readonly #bytes: Buffer;
   #module: SyntaxNode | undefined;
+  #nodes: readonly SyntaxNode[] | undefined;
   #lineEnds: readonly number[] | undefined;
   #comments: readonly Remark[] | undefined;
 
@@ -55,6 +56,12 @@ export class SourceFile {
     return this.#module;
   }
 
+  /** Every node of the syntax tree, parents before their children. */
+  get nodes(): readonly SyntaxNode[] {
+    this.#nodes ??= nodesOf(this.module);
+    return this.#nodes;
+  }
+
   /** Returns the line of a syntax tree position. swc counts bytes from 1. */
   lineAt(position: number): number {
     this.#lineEnds ??= lineEndsOf(this.#bytes);
@@ -76,7 +83,7 @@ export class SourceFile {
   /** The titles of the tests in this file. */
   get testTitles(): readonly Remark[] {
     const titles: Remark[] = [];
-    for (const node of walk(this.module)) {
+    for (const node of this.nodes) {
       if (node.type !== 'CallExpression' || !/^(it|test|describe)\b/.test(dottedName(node['callee']) ?? '')) continue;
       const [first] = node['arguments'] as { expression?: { value?: unknown } }[]; // every call has arguments
       if (typeof first?.expression?.value === 'string')
@@ -87,7 +94,7 @@ export class SourceFile {
 
   /** Finds comments by their opening characters, outside strings and regular expressions. */
   *#findComments(): Generator<Remark> {
-    const texts = [...walk(this.module)]
+    const texts = this.nodes
       .filter(({ type }) => /^(StringLiteral|TemplateElement|RegExpLiteral)$/.test(type))
       .map(({ span }) => span)
       .sort((a, b) => a.start - b.start);
@@ -139,16 +146,14 @@ function lineEndsOf(bytes: Buffer): number[] {
   return ends;
 }
 
-export function* walk(node: unknown): Generator<SyntaxNode> {
-  const pending: unknown[] = [node];
-  while (pending.length > 0) {
-    const next = pending.pop();
-    if (Array.isArray(next)) pending.push(...next);
-    else if (typeof next === 'object' && next !== null) {
-      if (isNode(next)) yield next;
-      pending.push(...Object.values(next));
-    }
+function nodesOf(tree: object): SyntaxNode[] {
+  const nodes: SyntaxNode[] = [];
+  const pending = [tree];
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+    if (isNode(next)) nodes.push(next);
+    for (const child of Object.values(next)) if (typeof child === 'object' && child !== null) pending.push(child);
   }
+  return nodes;
 }
 
 function isNode(value: object): value is SyntaxNode {

@@ -1,7 +1,7 @@
 // Rules that the compiler cannot enforce: no errors without a code, no unnamed exports, no unexplained casts.
 
 import type { Finding } from './finding.js';
-import { dottedName, type SourceFile, type SyntaxNode, walk } from './source-file.js';
+import { dottedName, type SourceFile, type SyntaxNode } from './source-file.js';
 
 /** A backstop for the number of values that an index.ts exports. Types are not limited. */
 const EXPORTS_MAX = 100;
@@ -18,7 +18,7 @@ export function checkStatements(file: SourceFile): Finding[] {
   const findings: Finding[] = [];
   const add = (rule: string, node: SyntaxNode, what: string) =>
     findings.push({ rule, path: file.path, line: file.firstLine(node), what });
-  for (const node of walk(file.module)) {
+  for (const node of file.nodes) {
     if (isBareError(node))
       add('bare-error', node, 'throw the coded error class of this package: code, reason, what to do next');
     if (dottedName(node['callee']) === 'assert' && textOf(node) === 'TemplateLiteral')
@@ -79,7 +79,7 @@ const nameOf = (node: SyntaxNode) =>
 
 function countExports(file: SourceFile): number {
   let exported = 0;
-  for (const node of walk(file.module)) {
+  for (const node of file.nodes) {
     if (node.type === 'ExportDeclaration') exported++;
     if (node.type !== 'ExportNamedDeclaration' || node['typeOnly'] === true) continue;
     const specifiers = node['specifiers'] as readonly SyntaxNode[]; // each export list has them

@@ -2,7 +2,7 @@
 // terms of a layer that it must not depend on.
 
 import type { Finding, Passage } from './finding.js';
-import { type SourceFile, walk } from './source-file.js';
+import type { SourceFile } from './source-file.js';
 
 export interface BannedWord {
   /** As a part of an identifier or file name, in lower case. */
@@ -89,7 +89,7 @@ export function checkWords(file: SourceFile): Finding[] {
       what: `a file named ${stem} says nothing: name it after its one main type`,
     });
   const seen = new Set<string>();
-  for (const node of walk(file.module)) {
+  for (const node of file.nodes) {
     if (node.type !== 'Identifier') continue;
     const name = String(node['value']);
     if (seen.has(name)) continue;

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from '@jest/globals';
 import type { ClassDeclaration, ClassMember } from '@swc/core';
-import { SourceFile, walk } from '../src/source-file.js';
+import { SourceFile } from '../src/source-file.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const DIRECTORY = 'packages/mqtt-broker/src/composition-root';
@@ -38,8 +38,8 @@ function signatureOf(member: ClassMember) {
 function methodsOf(className: string, importer: SourceFile) {
   const from = new RegExp(`import \\{[^}]*\\b${className}\\b[^}]*\\} from '(.+)\\.js'`).exec(importer.text)?.[1];
   if (from === undefined) return undefined; // a class of another package
-  const { module } = SourceFile.read(root, join(dirname(importer.path), `${from}.ts`));
-  const classes = [...walk(module)].filter(({ type }) => type === 'ClassDeclaration') as unknown as ClassDeclaration[];
+  const { nodes } = SourceFile.read(root, join(dirname(importer.path), `${from}.ts`));
+  const classes = nodes.filter(({ type }) => type === 'ClassDeclaration') as unknown as ClassDeclaration[];
   return classes.find(({ identifier }) => identifier.value === className)?.body.flatMap(signatureOf);
 }
 
