@@ -259,9 +259,11 @@ module.exports = {
   options: {
     tsPreCompilationDeps: true,
     combinedDependencies: true,
+    skipAnalysisNotInRules: true,
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '(^|/)(dist|gen|\\.run-\\w+)/' },
     enhancedResolveOptions: {
+      cachedInputFileSystem: { cacheDuration: 1_800_000 }, // no file changes during a run
       exportsFields: ['exports'],
       conditionNames: ['@robustmq/source', 'import', 'types', 'default'],
       extensions: ['.ts', '.js', '.json'],
