@@ -18,20 +18,24 @@ const folders = (current === '' ? POOLED : [current]).filter((one) => part !== '
 if (folders.length === 0) process.exit(0);
 
 const jest = createRequire(import.meta.url).resolve('jest/bin/jest');
-/**
- * A worker retains hundreds of megabytes, and by default V8 marks all of it after every 64 MiB of buffers. Other
- * versions of Node refuse to start with a V8 flag that they do not have.
- */
+/** A worker retains hundreds of megabytes, and its next test file needs the same bytecode again. */
 const FEWER_COLLECTIONS = [
-  '--external-memory-accounted-in-global-limit',
   '--initial-old-space-size=1024',
   '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
   '--no-memory-reducer',
+  '--no-flush-bytecode',
 ];
+/** By major version, because Node refuses to start with a V8 flag that it does not have. */
+const V8_FLAGS = {
+  20: FEWER_COLLECTIONS,
+  // By default V8 marks the whole heap after every 64 MiB of buffers.
+  24: [...FEWER_COLLECTIONS, '--external-memory-accounted-in-global-limit'],
+};
 const flags = [
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',
-  ...(process.versions.node.startsWith('24.') ? FEWER_COLLECTIONS : []),
+  ...(V8_FLAGS[process.versions.node.split('.')[0]] ?? []),
 ];
 /** The long subset includes a second run with this configuration, if a package has one. */
 const PEERS = 'jest.peers.config.mjs';

@@ -1,5 +1,6 @@
 // Jest's Node environment with an ordinary global object. In the default one, every use of a global such as Math or
 // Buffer goes through an interceptor and a proxy, which makes loops and `expect` several times slower.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 import { setFlagsFromString } from 'node:v8';
 import vm from 'node:vm';
@@ -10,6 +11,14 @@ const { TestEnvironment } = runner('jest-environment-node');
 
 // Optimized code is discarded with the context of each test file, so Node 20 optimizes only what runs for long.
 if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1000000');
+
+// Before Node 24, an AsyncLocalStorage that has run slows down every promise of the worker until it is disabled.
+const usedStorages = new Set();
+const { run } = AsyncLocalStorage.prototype;
+AsyncLocalStorage.prototype.run = function (...args) {
+  usedStorages.add(this);
+  return run.apply(this, args);
+};
 
 export default class Environment extends TestEnvironment {
   constructor(config, context) {
@@ -22,5 +31,11 @@ export default class Environment extends TestEnvironment {
     } finally {
       vm.createContext = createContext;
     }
+  }
+
+  async teardown() {
+    for (const storage of usedStorages) storage.disable();
+    usedStorages.clear();
+    await super.teardown();
   }
 }

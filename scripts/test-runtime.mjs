@@ -33,11 +33,28 @@ const PLAIN_STORAGE = `testExecutionContext = {
   },
 }`.replaceAll('\n', '');
 
+/**
+ * Each call of `expect` captures a stack and binds every matcher in six ways, which takes far longer than a typical
+ * comparison. This turns the body of that loop into a function, and calls it only for the matcher that is used.
+ */
+const ALL_MATCHERS = 'const err = new JestAssertionError();\n  for (const name of Object.keys(allMatchers)) {';
+const USED_MATCHER = `let err;
+const lazy = (target) => new Proxy(target, {
+  get(_, name) {
+    if (name === 'resolves' || name === 'rejects') err = new JestAssertionError();
+    if (Object.hasOwn(allMatchers, name)) bind(name);
+    return typeof target[name] === 'object' ? lazy(target[name]) : target[name];
+  },
+});
+return lazy(expectation);
+function bind(name) {`.replaceAll('\n', '');
+
 /** Compiles code into a script that evaluates to a function with these parameters. */
 function scriptOf(filename, parameters, code) {
   const known = compiled.get(filename);
   if (known?.code === code) return known.script;
-  const script = new Script(`(function (${parameters}) { ${code.replace(JEST_STORAGE, PLAIN_STORAGE)}\n})`, {
+  const faster = code.replace(JEST_STORAGE, PLAIN_STORAGE).replace(ALL_MATCHERS, USED_MATCHER);
+  const script = new Script(`(function (${parameters}) { ${faster}\n})`, {
     filename,
     importModuleDynamically: (name, _script, attributes) => running.importFrom(filename, name, attributes),
   });
