@@ -4,10 +4,12 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import { usersPrefix } from '../src/access/access-store.js';
 import type { EnhancedAuthenticator, EnhancedStep } from '../src/access/enhanced-authenticator.js';
 import { saslPrep } from '../src/access/sasl-prep.js';
 import { ScramAuthenticator } from '../src/access/scram-authenticator.js';
 import { formatScramVerifier, parseScramVerifier, scramVerifierOf } from '../src/access/scram-verifier.js';
+import { encodeUser } from '../src/access/user-record.js';
 import { AccessStore, ReasonCode } from '../src/index.js';
 import { PINGREQ } from '../src/protocol/encode.js';
 import { type MemoryLink, TestBroker, type TestBrokerOptions, TestClient } from '../src/testing/index.js';
@@ -19,10 +21,13 @@ const scram = (authenticationData: Buffer | undefined, authenticationMethod = SC
 const AGAIN = ReasonCode.reAuthenticate;
 const CONTINUE = ReasonCode.continueAuthentication;
 
+/** Hashed once, because it takes longer than a test. */
+const PENCIL = await encodeUser({ password: 'pencil', scram: 'kept', role: undefined });
+
 /** Starts a broker on which ann has a password. */
 async function start(options: Partial<TestBrokerOptions> = {}) {
   const meta = createMemoryMeta();
-  await new AccessStore(meta).setUser('ann', 'pencil');
+  await meta.put(`${usersPrefix('default')}ann`, PENCIL);
   const seen: (string | undefined)[] = [];
   const hooks = {
     authorizer: {

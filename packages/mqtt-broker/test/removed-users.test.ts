@@ -3,17 +3,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { AccessStore } from '../src/access/access-store.js';
+import { AccessStore, usersPrefix } from '../src/access/access-store.js';
 import { hashPassword } from '../src/access/password-hash.js';
+import { encodeUser } from '../src/access/user-record.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { TestBroker } from '../src/testing/index.js';
 
 const login = (username: string) => ({ username, password: 'secret' });
 
+/** Hashed once, because it takes longer than a test. */
+const SECRET = await encodeUser({ password: 'secret', scram: 'kept', role: undefined });
+
 async function withUsers(...names: string[]) {
   const meta = createMemoryMeta();
   const store = new AccessStore(meta);
-  for (const name of names) await store.setUser(name, 'secret');
+  for (const name of names) await meta.put(usersPrefix('default') + name, SECRET);
   return { meta, store };
 }
 

@@ -149,11 +149,13 @@ async function tryOnce(prng: Prng, how: (typeof DAMAGES)[number], files: readonl
   let lost = 0;
   for (const shard of SHARDS) {
     const found = await readAll(journal, shard);
+    const wrong: object[] = [];
     for (const [offset, text] of used.records.get(shard) ?? []) {
       const isNamed = named.some((range) => range.shard === shard && range.from <= offset && offset < range.to);
       if (isNamed) lost++;
-      else expect({ place, shard, offset, text: found.get(offset) }).toEqual({ place, shard, offset, text });
+      else if (found.get(offset) !== text) wrong.push({ place, shard, offset, text, found: found.get(offset) });
     }
+    expect(wrong).toEqual([]);
     // No offset is reused.
     const { firstOffset } = await journal.storage.append(shard as ShardId, [record('next')]);
     expect({ place, isBehind: firstOffset >= 120 }).toEqual({ place, isBehind: true });
