@@ -1,44 +1,64 @@
 #!/usr/bin/env node
-// Compiles all functions of the built servers into a compile cache, and writes the environment in which
-// src/server-process.ts uses it. Node's own cache has only top-level code, so every start compiles the rest again.
-// This depends on internals of Node 24. If it fails, the tests are only slower.
-import { execFileSync } from 'node:child_process';
+// Runs the built servers once, and stores the functions that they have compiled in the cache that src/server-process.ts
+// uses. Node's own cache has only top-level code, so every start compiles the rest again. A cache of all functions
+// takes longer to load than it saves. This depends on internals of Node 24. If it fails, the tests are only slower.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import module from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, 'node_modules/.cache/precompiled');
 
-if (process.execArgv.includes('--expose-internals')) compileServers();
-else if (process.versions.node.startsWith('24.')) writeCache();
+if (process.execArgv.includes('--expose-internals')) process.on('exit', storeCompiledCode);
+else if (process.versions.node.startsWith('24.')) await writeCache();
 
-/** A cache is valid only for the V8 flags that wrote it, so a child process compiles with the flags of the servers. */
-function writeCache() {
+async function writeCache() {
+  rmSync(cache, { recursive: true, force: true });
+  await runCluster();
   const [, defaults] = /\$\{ROBUSTMQ_NODE_OPTIONS-(.*?)\}/.exec(
     readFileSync(join(root, 'scripts/launcher.sh'), 'utf8'),
   );
-  // Otherwise V8 would mark the additional bytecode repeatedly, and then discard it.
-  const options = `${defaults} --initial-old-space-size=256 --no-memory-reducer --no-flush-bytecode`;
-  rmSync(cache, { recursive: true, force: true });
-  execFileSync(process.execPath, [...options.split(' '), '--expose-internals', fileURLToPath(import.meta.url)]);
+  // Most other V8 flags would invalidate this cache, and also the one that Node has for its own modules.
+  const options = `${defaults} --no-memory-reducer`;
   const environment = { NODE_COMPILE_CACHE: cache, ROBUSTMQ_NODE_OPTIONS: options };
   writeFileSync(join(cache, `${process.version}.json`), JSON.stringify(environment));
 }
 
-function compileServers() {
+/** Runs each server in one cluster, with this file preloaded, and sends a message from one broker to the other. */
+async function runCluster() {
+  const { connectAsync } = await import('mqtt');
+  const { freePort, ServerProcess } = await import('./src/server-process.ts');
+  // Without a home directory, the launcher enables no cache of its own.
+  const env = { HOME: '', ROBUSTMQ_NODE_OPTIONS: `--expose-internals --import=${import.meta.url}` };
+  const grpc = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`, '127.0.0.1:0'];
+  const shared = { 'meta.peers.1': grpc[0], 'meta.peers.2': grpc[1], 'mqtt.cluster.bind': '127.0.0.1:0' };
+  const servers = ['meta-only', 'robust-server', 'broker-only'].map(
+    (app, index) => new ServerProcess({ app, env, set: { ...shared, node_id: index + 1, 'grpc.bind': grpc[index] } }),
+  );
+  try {
+    const [, ...brokers] = await Promise.all(servers.map((server) => server.ready()));
+    const clients = await Promise.all(
+      brokers.map(({ mqtt }, index) => connectAsync(`mqtt://${mqtt}`, { clientId: `c${index}`, clean: false })),
+    );
+    for (const client of clients) await client.subscribeAsync('a/#', { qos: 1 });
+    for (const client of clients) await client.publishAsync('a/b', 'c', { qos: 1, retain: true });
+    for (const client of clients) await client.endAsync();
+    for (const { http } of brokers) await (await fetch(`http://${http}/metrics`)).text();
+  } finally {
+    for (const server of servers.reverse()) await server.end();
+  }
+}
+
+/** Runs in a server. For a file that is compiled already, V8 returns the same code with all its compiled functions. */
+function storeCompiledCode() {
   const { compileSourceTextModule } = module.createRequire(import.meta.url)('internal/modules/esm/utils');
-  const files = ['robust-server', 'meta-only', 'broker-only']
-    .map((app) => join(root, 'apps', app, 'dist'))
-    .flatMap((dist) => readdirSync(dist).map((name) => join(dist, name)))
-    .filter((file) => file.endsWith('.mjs'));
-  const compile = (file) => compileSourceTextModule(pathToFileURL(file).href, readFileSync(file, 'utf8'), {});
-  setFlagsFromString('--no-lazy');
-  const compiled = files.map(compile);
-  setFlagsFromString('--lazy');
-  // V8 reuses the code above while it is referenced, and Node stores it under the restored flags.
+  const dist = dirname(process.argv[1]);
+  // A cache is valid only for the V8 flags that wrote it, and the server has changed these.
+  setFlagsFromString('--no-expose-gc --heap-growing-percent=0 --no-optimize-for-size');
   module.enableCompileCache(cache);
-  compiled.push(...files.map(compile));
+  for (const file of readdirSync(dist).map((name) => join(dist, name)))
+    if (file.endsWith('.mjs')) compileSourceTextModule(pathToFileURL(file).href, readFileSync(file, 'utf8'), {});
+  module.flushCompileCache();
 }
