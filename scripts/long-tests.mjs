@@ -164,7 +164,7 @@ const OF_SERVERS = {
   },
   'tests/simulation': {
     short: ['sim-socket', 'session-ownership', 'planted-fault-sources'],
-    longest: ['active-active-simulation', 'meta-planted-faults', 'journal-simulation', 'simulation'],
+    longest: ['active-active-simulation', 'journal-simulation', 'simulation'],
   },
 };
 

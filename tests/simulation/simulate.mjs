@@ -7,13 +7,12 @@
 // a violation, prints the command that replays it and exits with 1. FOLDER caches the bundles for other runs of the
 // same sources.
 
-import { spawn } from 'node:child_process';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
-import { bundle } from './src/bundle.mjs';
+import { bundle, faultNamesOf } from './src/bundle.mjs';
+import { secondsOf, startSimulator } from './src/simulator.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -40,8 +39,7 @@ const { values } = parseArgs({
 const simulation =
   ['journal', 'one-broker', 'brokers', 'many-brokers', 'bridges', 'backups', 'silence'].find((name) => values[name]) ??
   'meta';
-/** Seconds of chaos per seed. Journal faults are short, so more seeds find more bugs than longer runs do. */
-values.seconds ??= { meta: '60', journal: '5', bridges: '1', backups: '8' }[simulation] ?? '30';
+values.seconds ??= secondsOf(simulation);
 
 const [seeds, from, seconds, jobs] = ['seeds', 'from', 'seconds', 'jobs'].map((name) => {
   const value = Number(values[name]);
@@ -56,20 +54,27 @@ if (!/^\d+(,\d+)*$/.test(values.timings)) {
   process.stderr.write(`--timings is ${values.timings}. It must be a list of whole numbers, such as 0,1,2.\n`);
   process.exit(2);
 }
-const runs = seeds * values.timings.split(',').length;
+const timings = values.timings.split(',').map(Number);
+
+const planted = values.plant !== undefined;
+if (planted && !['none', ...faultNamesOf(simulation)].includes(values.plant)) {
+  process.stderr.write(`--plant is ${values.plant}. It must be one of: ${faultNamesOf(simulation).join(', ')}.\n`);
+  process.exit(2);
+}
 
 const folder = values.programs ?? mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
-const program = await bundle(simulation, { folder, plant: values.plant });
+const program = await bundle(simulation, { folder, planted });
 const total = { seeds: 0, simulatedMs: 0, faults: 0, violations: 0 };
 /** Additional counters of each simulation. */
 const counts = {};
 const PER_SEED = ['seed', 'timing', 'trace', 'simulatedMs', 'nodes', 'disks', 'replication'];
 const started = process.hrtime.bigint();
-const children = new Set();
+const simulators = Array.from({ length: Math.min(jobs, seeds) }, () =>
+  startSimulator(program, { stacks: values.story }),
+);
 
-function take(line) {
-  const report = JSON.parse(line);
-  if (values.json) appendFileSync(values.json, `${line}\n`);
+function take(report) {
+  if (values.json) appendFileSync(values.json, `${JSON.stringify(report)}\n`);
   total.seeds++;
   total.simulatedMs += report.simulatedMs;
   total.faults += Object.values(report.faults).reduce((sum, count) => sum + count, 0);
@@ -82,7 +87,7 @@ function take(line) {
     return;
   }
   total.violations++;
-  if (values.until === 'violation') for (const child of children) child.kill();
+  if (values.until === 'violation') for (const simulator of simulators) simulator.stop();
   const plant = (simulation === 'meta' ? '' : ` --${simulation}`) + (values.plant ? ` --plant ${values.plant}` : '');
   const timing = report.timing > 0 ? ` --timings ${report.timing}` : '';
   process.stdout.write(
@@ -90,41 +95,21 @@ function take(line) {
   );
 }
 
-/**
- * Run the garbage collector less often and on the main thread, because helper threads would take CPU time from other
- * seeds. Errors record no stack trace unless it is needed.
- */
-const RUNTIME = [
-  '--min-semi-space-size=64',
-  '--max-semi-space-size=64',
-  '--initial-old-space-size=512',
-  '--single-threaded-gc',
-  ...(values.story ? [] : ['--stack-trace-limit=0']),
-];
-
 /** Runs every J-th seed. */
-function run(job) {
-  const count = Math.ceil((seeds - job) / jobs);
-  if (count <= 0) return Promise.resolve(0);
-  const args = [program, from + job, count, seconds, jobs, values.until, values.story ? 'story' : 'none'].map(String);
-  const child = spawn(process.execPath, [...RUNTIME, ...args, values.timings], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-    env: { ...process.env, PLANTED_FAULT: values.plant ?? '', NODE_COMPILE_CACHE: values.programs },
-  });
-  children.add(child);
-  createInterface({ input: child.stdout }).on('line', (line) => {
-    // A killed process may have written a partial line.
-    if (line.endsWith('}')) take(line);
-  });
-  return new Promise((resolve) => child.on('close', resolve));
+async function run(simulator, job) {
+  const { plant, until, story } = values;
+  const share = { from: from + job, seeds: Math.ceil((seeds - job) / jobs), stride: jobs };
+  for await (const report of simulator.run({ ...share, seconds, timings, plant, until, story })) take(report);
+  simulator.stop();
 }
 
-const codes = await Promise.all(Array.from({ length: jobs }, (_, job) => run(job)));
+const failures = (await Promise.allSettled(simulators.map(run))).flatMap(({ reason }) => reason?.message ?? []);
 if (!values.programs) rmSync(folder, { recursive: true });
-/** A killed process has no exit code, and its remaining seeds were not checked. */
-const missing = values.until === 'violation' && total.violations > 0 ? 0 : runs - total.seeds;
-const isWhole = missing === 0 && codes.every((code) => code === 0 || total.violations > 0);
-if (!isWhole) process.stdout.write(`NOT WHOLE: ${missing} seeds were not run, exit codes ${codes.join(', ')}\n`);
+const isWhole = failures.length === 0 || (values.until === 'violation' && total.violations > 0);
+if (!isWhole)
+  process.stdout.write(
+    `NOT WHOLE: ${seeds * timings.length - total.seeds} seeds were not run, ${failures.join(', ')}\n`,
+  );
 const hours = (total.simulatedMs / 3_600_000).toFixed(2);
 const wall = (Number(process.hrtime.bigint() - started) / 1e9).toFixed(1);
 const counted = Object.entries(counts).map(([name, count]) => `${count} ${name}`);

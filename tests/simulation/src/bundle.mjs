@@ -31,16 +31,15 @@ const SIMULATIONS = {
   'many-brokers': { program: 'run-side-by-side-seeds.ts', faults: SIDE_BY_SIDE_PLANTED_FAULTS },
 };
 
+export const faultNamesOf = (simulation) => SIMULATIONS[simulation].faults.map(({ name }) => name);
+
 /**
  * Returns the path of the bundle for a simulation, such as `meta` or `journal`, and reuses one that is already in
- * `folder`. `plant` names a planted fault, or is `none`. The bundle then contains all faults, and the PLANTED_FAULT
- * environment variable selects one.
+ * `folder`. With `planted`, the bundle contains all planted faults, and fault-switch.ts selects one.
  */
-export async function bundle(simulation, { folder, plant }) {
+export async function bundle(simulation, { folder, planted }) {
   const { program, faults } = SIMULATIONS[simulation];
-  if (plant !== undefined && plant !== 'none' && !faults.some(({ name }) => name === plant))
-    throw new Error(`no planted fault is called ${plant}; there are: ${faults.map(({ name }) => name).join(', ')}`);
-  const outfile = join(folder, `${simulation}${plant === undefined ? '' : '-planted'}.mjs`);
+  const outfile = join(folder, `${simulation}${planted ? '-planted' : ''}.mjs`);
   if (existsSync(outfile)) return outfile;
   await build({
     entryPoints: [join(here, program)],
@@ -52,7 +51,7 @@ export async function bundle(simulation, { folder, plant }) {
     conditions: ['@robustmq/source'],
     banner: { js: banner },
     logLevel: 'error',
-    plugins: plant === undefined ? [] : [planting(faults)],
+    plugins: planted ? [planting(faults)] : [],
   });
   return outfile;
 }
@@ -69,14 +68,8 @@ function planting(faults) {
       builder.onLoad({ filter: /\.ts$/ }, ({ path, suffix }) => {
         const names = namesIn(path);
         if (names.size === 0) return undefined;
-        const file = `./${basename(path)}`;
-        if (suffix === '') {
-          const chosen = [...names].map(
-            (name) => `process.env.PLANTED_FAULT === '${name}' ? require('${file}?${name}') : `,
-          );
-          return { contents: `export = ${chosen.join('')}require('${file}?none');`, loader: 'ts' };
-        }
         let contents = readFileSync(path, 'utf8');
+        if (suffix === '') return { contents: selector(`./${basename(path)}`, contents, [...names]) };
         for (const { name, original, planted } of changes.filter((change) => change.path === path)) {
           if (suffix !== `?${name}`) continue;
           if (contents.split(original).length !== 2)
@@ -87,4 +80,22 @@ function planting(faults) {
       });
     },
   };
+}
+
+/**
+ * Returns a module whose exports are live bindings to those of the selected variant. A fault has no effect on a binding
+ * that another module copies while it loads.
+ */
+function selector(file, source, faults) {
+  const exports = Array.from(
+    source.matchAll(/^export (?:async )?(?:class|const|function) (\w+)/gm),
+    ([, name]) => name,
+  );
+  return `
+    import { listeners } from ${JSON.stringify(join(here, 'fault-switch.ts'))};
+    import * as none from '${file}?none';
+    ${faults.map((fault, i) => `import * as variant${i} from '${file}?${fault}';`).join('\n')}
+    export let { ${exports} } = none;
+    const variants = { ${faults.map((fault, i) => `'${fault}': variant${i}`)} };
+    listeners.push((fault) => ({ ${exports} } = variants[fault] ?? none));`;
 }

@@ -5,6 +5,8 @@ export interface PlantedFault {
   readonly what: string;
   /** The seed to begin with, where those from 1 on take too long. */
   readonly from?: number;
+  /** The timing of that seed to begin with. Default: 0. */
+  readonly timing?: number;
   /** Of chaos per seed, where less than usual shows it: in what clients do when all has healed. */
   readonly seconds?: number;
   /** From the root of the repository. */

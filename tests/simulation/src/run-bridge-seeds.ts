@@ -1,5 +1,4 @@
-// Runs random histories of two brokers with a bridge between them, one line of JSON for each. Bundled by simulate.mjs,
-// with or without a planted fault.
+// Runs random histories of two brokers with a bridge between them.
 
 import { runChangeHistory } from '../../../packages/bridges/test/change-history.js';
 import { runHistory } from '../../../packages/bridges/test/history.js';

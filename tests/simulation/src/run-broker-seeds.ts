@@ -1,8 +1,6 @@
-// Runs a range of seeds of active-standby brokers, one line of JSON for each. Bundled by simulate.mjs, with or without
-// a planted fault.
+// Runs a range of seeds of active-standby brokers.
 
 import { simulateBrokers } from './brokers/broker-simulation.js';
 import { runSeeds } from './run-row.js';
 
 await runSeeds((options) => simulateBrokers({ ...options, serving: 'one at a time' }));
-process.exit(); // killed brokers leave timers behind

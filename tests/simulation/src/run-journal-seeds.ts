@@ -1,5 +1,4 @@
-// Runs a range of seeds of the journal, one line of JSON for each. Bundled by simulate.mjs, with or without a planted
-// fault.
+// Runs a range of seeds of the journal.
 
 import { simulateJournal } from '@robustmq/journal-engine/testing';
 import { runSeeds } from './run-row.js';

@@ -1,7 +1,7 @@
-/** The fields that every simulation reports for a seed. */
-interface SeedReport {
-  readonly violation: string | undefined;
-}
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import { plant } from './fault-switch.js';
+import type { Job, SeedReport } from './simulator.mjs';
 
 interface SeedOptions {
   readonly seed: number;
@@ -12,24 +12,39 @@ interface SeedOptions {
   readonly story?: (line: string) => void;
 }
 
-/** Reads its parameters from the process arguments: from, count, seconds, stride, until, story, timings. */
-export async function runSeeds(simulate: (options: SeedOptions) => Promise<SeedReport>): Promise<void> {
-  const [from = '1', count = '1', seconds = '60', stride = '1', until = 'end', story = 'none'] = process.argv.slice(2);
-  const timings = process.argv[8]?.split(',').map(Number) ?? [0];
-  let rejection: unknown;
-  process.on('unhandledRejection', (reason) => {
-    rejection ??= reason;
-    if (story === 'story')
-      process.stderr.write(`nobody handled ${reason instanceof Error ? reason.stack : String(reason)}\n`);
-  });
-  for (let i = 0; i < Number(count) * timings.length; i++) {
-    rejection = undefined;
-    const seed = Number(from) + Math.floor(i / timings.length) * Number(stride);
-    const timing = timings[i % timings.length] ?? 0;
-    const telling = story === 'story' ? { story: (line: string) => void process.stderr.write(`${line}\n`) } : {};
-    const report = await simulate({ seed, seconds: Number(seconds), timing, ...telling });
-    const violation = report.violation ?? (rejection === undefined ? undefined : `nobody handled ${String(rejection)}`);
-    process.stdout.write(`${JSON.stringify({ ...report, timing, violation })}\n`);
-    if (violation !== undefined && until === 'violation') break;
+type Simulate = (options: SeedOptions) => Promise<SeedReport>;
+
+/** Runs the jobs of the parent process (simulator.mjs), and responds to each with its reports and then `done`. */
+export async function runSeeds(simulate: Simulate): Promise<never> {
+  for (;;) {
+    const [job] = await once(process, 'message');
+    await runJob(simulate, job);
+    process.send?.('done');
   }
+}
+
+async function runJob(simulate: Simulate, job: Job): Promise<void> {
+  const { from = 1, seeds, seconds, stride = 1, timings = [0], until, story } = job;
+  const telling = story ? { story: (line: string) => void process.stderr.write(`${line}\n`) } : {};
+  plant(job.plant);
+  for (let seed = from; seed < from + seeds * stride; seed += stride)
+    for (const timing of timings) {
+      const report = await runSeed(simulate, { seed, seconds, timing, ...telling });
+      process.send?.({ ...report, timing });
+      if (report.violation !== undefined && until === 'violation') return;
+    }
+}
+
+/** An unhandled rejection is a violation too. */
+async function runSeed(simulate: Simulate, options: SeedOptions): Promise<SeedReport> {
+  let unhandled: string | undefined;
+  const onRejection = (reason: unknown) => {
+    unhandled ??= `nobody handled ${String(reason)}`;
+    options.story?.(`nobody handled ${reason instanceof Error ? reason.stack : String(reason)}`);
+  };
+  process.on('unhandledRejection', onRejection);
+  const report = await simulate(options);
+  await setImmediate(); // the last rejections must not count for the next seed
+  process.off('unhandledRejection', onRejection);
+  return { ...report, violation: report.violation ?? unhandled };
 }

@@ -1,5 +1,4 @@
-// Runs two weeks of 1,200 topics for each seed, one line of JSON for each. Bundled by simulate.mjs, with or without a
-// planted fault.
+// Runs two weeks of 1,200 topics for each seed.
 
 import { runSeeds } from './run-row.js';
 import { simulateSilence } from './silence/silence-simulation.js';

@@ -10,6 +10,7 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     name: 'stream-step-unconfirmed',
     what: 'a stream change proceeds before all brokers have completed its current step',
     from: 443,
+    timing: 8,
     file: `${CLUSTER}/stream-plan.ts`,
     changes: [['!reports.every((report) => report?.step === plan.step)', 'reports[0]?.step !== plan.step']],
   },

@@ -1,14 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
 import type { JournalSimulationReport } from '@robustmq/journal-engine/testing';
-import { reportsOf, simulate } from './run-simulation.js';
+import { JOURNAL_PLANTED_FAULTS } from '../src/journal-planted-faults.mjs';
+import { eachIsFound } from './planted-faults.js';
+import { runCommand, sharedSimulator, violationsOf } from './run-simulation.js';
 
 const SEEDS = 100;
 
+const simulate = sharedSimulator<JournalSimulationReport>('journal');
+
 describe('the replicated journal under chaos', () => {
   it(`keeps its guarantees for ${SEEDS} seeds of 5 simulated seconds, deterministically`, async () => {
-    const { run, reports } = await reportsOf<JournalSimulationReport>('--journal', '--seeds', String(SEEDS));
-    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-    expect(run.code).toBe(0);
+    const reports = await simulate({ seeds: SEEDS });
+    expect(violationsOf(reports)).toEqual([]);
     expect(reports).toHaveLength(SEEDS);
     // Each fault must occur often enough, or it is not tested.
     const share = (happened: (report: JournalSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
@@ -34,13 +37,24 @@ describe('the replicated journal under chaos', () => {
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.15]).toEqual([fault, true]);
     }
     expect(share(({ disks }) => disks > 1)).toBeGreaterThan(0.2);
-    const again = await reportsOf<JournalSimulationReport>('--journal', '--from', '3', '--seeds', '2');
-    expect(again.reports).toEqual(reports.slice(2, 4));
+    // The bundle without planted faults gives the same histories.
+    const again = await runCommand('--journal', '--from', '3', '--seeds', '2');
+    expect([again.code, again.reports]).toEqual([0, reports.slice(2, 4)]);
     expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
   });
 
   it('keeps its guarantees for seeds that exposed a rare bug', async () => {
     // Regression: files were left behind on a disk that returned.
-    expect(await simulate('--journal', '--from', '310163', '--seeds', '1')).toMatchObject({ code: 0 });
+    expect(violationsOf(await simulate({ from: 310163 }))).toEqual([]);
+  });
+});
+
+describe('a fault planted in the journal', () => {
+  eachIsFound(JOURNAL_PLANTED_FAULTS, { simulate, seeds: 600 });
+
+  it('makes the command print how to replay the violation, and exit with 1', async () => {
+    const { code, output } = await runCommand('--journal', '--plant', 'ack-before-sync', '--until', 'violation');
+    expect(output).toMatch(/VIOLATION: .*\n {2}replay: pnpm simulate .* --journal --plant ack-before-sync\n/);
+    expect(code).toBe(1);
   });
 });

@@ -3,38 +3,57 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll } from '@jest/globals';
+import { afterAll, beforeAll, expect } from '@jest/globals';
+import { bundle } from '../src/bundle.mjs';
+import { type Job, type SeedReport, type Simulator, secondsOf, startSimulator } from '../src/simulator.mjs';
 
 const PROGRAM = fileURLToPath(new URL('../simulate.mjs', import.meta.url));
 /** The bundle cache of this test file. */
-const directory = mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const folder = mkdtempSync(join(tmpdir(), 'robustmq-simulation-'));
+afterAll(() => rmSync(folder, { recursive: true }));
 
-export interface Run {
-  readonly code: number | null;
-  readonly lines: readonly string[];
+/** Resolves with a report per seed and timing. */
+export type Simulate<Report = SeedReport> = (job: Partial<Job>) => Promise<readonly Report[]>;
+
+/** Starts one process for all tests of a file. A job runs one seed by default. */
+export function sharedSimulator<Report = SeedReport>(simulation: string): Simulate<Report> {
+  let simulator: Simulator<Report>;
+  beforeAll(async () => {
+    simulator = startSimulator(await bundle(simulation, { folder, planted: true }));
+  });
+  afterAll(() => simulator.stop());
+  return async (job) => {
+    const reports: Report[] = [];
+    for await (const report of simulator.run({ seeds: 1, seconds: secondsOf(simulation), ...job }))
+      reports.push(report);
+    if (job.until !== 'violation') expect(reports).toHaveLength(job.seeds ?? 1);
+    return reports;
+  };
 }
 
-export function simulate(...args: readonly string[]): Promise<Run> {
-  return new Promise((resolve) => {
-    const child = spawn(process.execPath, [PROGRAM, ...args, '--programs', directory], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    let text = '';
-    child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
-      text += chunk;
-    });
-    child.on('close', (code) => resolve({ code, lines: text.trimEnd().split('\n') }));
-  });
+export function violationsOf(reports: readonly SeedReport[]): readonly string[] {
+  return reports.flatMap(({ seed, violation }) => (violation === undefined ? [] : `seed ${seed}: ${violation}`));
+}
+
+interface CommandResult {
+  readonly code: number | null;
+  readonly output: string;
+  readonly reports: readonly unknown[];
 }
 
 let reportFiles = 0;
 
-export async function reportsOf<Report>(
-  ...args: readonly string[]
-): Promise<{ readonly run: Run; readonly reports: readonly Report[] }> {
-  const file = join(directory, `${++reportFiles}.jsonl`);
-  const run = await simulate(...args, '--json', file);
-  const reports = readFileSync(file, 'utf8').trimEnd().split('\n');
-  return { run, reports: reports.map((line): Report => JSON.parse(line)) };
+/** Runs `pnpm simulate`, which starts a new process. With `--plant`, it reuses the bundle of sharedSimulator(). */
+export async function runCommand(...args: readonly string[]): Promise<CommandResult> {
+  const file = join(folder, `${++reportFiles}.jsonl`);
+  const child = spawn(process.execPath, [PROGRAM, ...args, '--programs', folder, '--json', file], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  let output = '';
+  child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
+    output += chunk;
+  });
+  const code = await new Promise<number | null>((resolve) => child.on('close', resolve));
+  const lines = readFileSync(file, 'utf8').trimEnd().split('\n');
+  return { code, output, reports: lines.map((line) => JSON.parse(line)) };
 }

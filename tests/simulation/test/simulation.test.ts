@@ -1,14 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
 import type { MetaSimulationReport } from '@robustmq/meta-raft/testing';
-import { reportsOf, simulate } from './run-simulation.js';
+import { PLANTED_FAULTS } from '../src/planted-faults.mjs';
+import { eachIsFound } from './planted-faults.js';
+import { runCommand, sharedSimulator, violationsOf } from './run-simulation.js';
 
 const SEEDS = 40;
 
+const simulate = sharedSimulator<MetaSimulationReport>('meta');
+
 describe('the metadata service under chaos', () => {
   it(`keeps its guarantees for ${SEEDS} seeds of 60 simulated seconds, deterministically`, async () => {
-    const { run, reports } = await reportsOf<MetaSimulationReport>('--seeds', String(SEEDS));
-    expect(run.lines.filter((line) => line.includes('VIOLATION') || line.includes('replay'))).toEqual([]);
-    expect(run.code).toBe(0);
+    const reports = await simulate({ seeds: SEEDS });
+    expect(violationsOf(reports)).toEqual([]);
     expect(reports).toHaveLength(SEEDS);
     // Each fault must occur often enough, or it is not tested.
     const share = (happened: (report: MetaSimulationReport) => boolean) => reports.filter(happened).length / SEEDS;
@@ -33,15 +36,19 @@ describe('the metadata service under chaos', () => {
     ]) {
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.2]).toEqual([fault, true]);
     }
-    const again = await reportsOf<MetaSimulationReport>('--from', '3', '--seeds', '2');
+    const again = await runCommand('--plant', 'none', '--from', '3', '--seeds', '2');
     expect(again.reports).toEqual(reports.slice(2, 4));
     expect(new Set(reports.map(({ trace }) => trace)).size).toBe(SEEDS);
   });
 
   it.each([
-    ['every new leader is isolated', '50000'],
-    ['leadership transfers fail', '51000'],
+    ['every new leader is isolated', 50000],
+    ['leadership transfers fail', 51000],
   ])('keeps them when %s', async (_, from) => {
-    expect(await simulate('--from', from, '--seeds', '3', '--seconds', '10')).toMatchObject({ code: 0 });
+    expect(violationsOf(await simulate({ from, seeds: 3, seconds: 10 }))).toEqual([]);
   });
+});
+
+describe('a fault planted in the metadata service', () => {
+  eachIsFound(PLANTED_FAULTS, { simulate, seeds: 600 });
 });

@@ -1,0 +1,4 @@
+export function bundle(
+  simulation: string,
+  options: { readonly folder: string; readonly planted: boolean },
+): Promise<string>;

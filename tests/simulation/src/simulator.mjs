@@ -1,0 +1,34 @@
+// Runs a simulation in a child process (run-row.ts). One process takes any number of jobs, because V8 needs longer to
+// optimize the code than to run a seed.
+
+import { fork } from 'node:child_process';
+import { on } from 'node:events';
+
+/** Run the garbage collector less often and on the main thread, because helper threads would add CPU time. */
+const RUNTIME = [
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=512',
+  '--single-threaded-gc',
+];
+
+/** Seconds of chaos per seed. Journal faults are short, so more seeds find more bugs than longer runs do. */
+export const secondsOf = (simulation) => ({ meta: 60, journal: 5, bridges: 1, backups: 8 })[simulation] ?? 30;
+
+/** `program` is a bundle. Its errors record a stack trace only with `stacks`. */
+export function startSimulator(program, { stacks = false } = {}) {
+  const child = fork(program, { execArgv: stacks ? RUNTIME : [...RUNTIME, '--stack-trace-limit=0'] });
+  const messages = on(child, 'message', { close: ['close'] });
+  return {
+    async *run(job) {
+      child.send(job);
+      for (;;) {
+        const { done, value } = await messages.next();
+        if (done) throw new Error(`the simulation exited with ${child.exitCode ?? child.signalCode}`);
+        if (value[0] === 'done') return;
+        yield value[0];
+      }
+    },
+    stop: () => void child.kill(),
+  };
+}
