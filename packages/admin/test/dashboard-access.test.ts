@@ -1,3 +1,5 @@
+/** @cached-scrypt */
+
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 

@@ -14,7 +14,13 @@ jest.setTimeout(60_000);
 const PATIENCE = { giveUpMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
 
 async function startNode(directory: string, { clock, meta }: { clock: ManualClock; meta: MemoryMeta }) {
-  const options = { directory, segmentBytes: 256, indexIntervalBytes: 64, offsetCommitIntervalMs: 0 };
+  const options = {
+    directory,
+    segmentBytes: 256,
+    indexIntervalBytes: 64,
+    offsetCommitIntervalMs: 0,
+    compactSegmentAgeMs: 10_000, // the suite reads the shard in every simulated second until it is compacted
+  };
   const journal = await startJournal(options, { disk: nodeDisk(), clock, meta: meta.connect() });
   const server = await JournalServer.start(journal.storage, { clock, claims: journal.claims });
   return {

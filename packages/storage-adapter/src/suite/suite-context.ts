@@ -2,6 +2,7 @@ import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect } from '@jest/globals';
+import { assert } from '@robustmq/stdx/assert';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { parseOffset } from '../contract/argument-validation.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
@@ -88,8 +89,8 @@ export class SuiteContext {
   }
 
   get storage(): ShardStorage {
-    expect(this.#storage).toBeDefined();
-    return this.#storage as ShardStorage; // set before each test
+    assert(this.#storage, 'the storage is opened before each test');
+    return this.#storage;
   }
 
   /** Closes and reopens the storage, by default with the same clock. */
