@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-// Runs the built servers once, and stores the functions that they have compiled in the cache that src/server-process.ts
-// uses. Node's own cache has only top-level code, so every start compiles the rest again. A cache of all functions
-// takes longer to load than it saves. This depends on internals of Node 24. If it fails, the tests are only slower.
+// Runs the built servers and a command once, and stores the functions that they have compiled in the caches that
+// src/server-process.ts uses. Node's own cache has only top-level code, so every start compiles the rest again. Loading
+// functions that never run costs more than the cache saves, so commands have a cache of their own.
+// This depends on internals of Node 24. If it fails, the tests are only slower.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import module from 'node:module';
 import { dirname, join } from 'node:path';
@@ -21,15 +22,18 @@ async function writeCache() {
     readFileSync(join(root, 'scripts/launcher.sh'), 'utf8'),
   );
   // Most other V8 flags would invalidate this cache, and also the one that Node has for its own modules.
-  const options = `${defaults} --no-memory-reducer`;
-  const environment = { NODE_COMPILE_CACHE: cache, ROBUSTMQ_NODE_OPTIONS: options };
-  writeFileSync(join(cache, `${process.version}.json`), JSON.stringify(environment));
+  const server = {
+    NODE_COMPILE_CACHE: join(cache, 'server'),
+    ROBUSTMQ_NODE_OPTIONS: `${defaults} --no-memory-reducer`,
+  };
+  const command = { NODE_COMPILE_CACHE: join(cache, 'command') };
+  writeFileSync(join(cache, `${process.version}.json`), JSON.stringify({ server, command }));
 }
 
-/** Runs each server in one cluster, with this file preloaded, and sends a message from one broker to the other. */
+/** Runs each server in one cluster, and a command against it, with this file preloaded. */
 async function runCluster() {
   const { connectAsync } = await import('mqtt');
-  const { freePort, ServerProcess } = await import('./src/server-process.ts');
+  const { freePort, runCommand, ServerProcess } = await import('./src/server-process.ts');
   // Without a home directory, the launcher enables no cache of its own.
   const env = { HOME: '', ROBUSTMQ_NODE_OPTIONS: `--expose-internals --import=${import.meta.url}` };
   const grpc = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`, '127.0.0.1:0'];
@@ -46,18 +50,19 @@ async function runCluster() {
     for (const client of clients) await client.publishAsync('a/b', 'c', { qos: 1, retain: true });
     for (const client of clients) await client.endAsync();
     for (const { http } of brokers) await (await fetch(`http://${http}/metrics`)).text();
+    await runCommand(['journal', 'nodes', '--set', `grpc.bind=${grpc[1]}`], { env });
   } finally {
     for (const server of servers.reverse()) await server.end();
   }
 }
 
-/** Runs in a server. For a file that is compiled already, V8 returns the same code with all its compiled functions. */
+/** For a file that this process has loaded, V8 returns the same code, with all the functions compiled since. */
 function storeCompiledCode() {
   const { compileSourceTextModule } = module.createRequire(import.meta.url)('internal/modules/esm/utils');
   const dist = dirname(process.argv[1]);
-  // A cache is valid only for the V8 flags that wrote it, and the server has changed these.
+  // A cache is valid only for the V8 flags that wrote it, and a server changes these.
   setFlagsFromString('--no-expose-gc --heap-growing-percent=0 --no-optimize-for-size');
-  module.enableCompileCache(cache);
+  module.enableCompileCache(join(cache, process.argv[2] === 'start' ? 'server' : 'command'));
   for (const file of readdirSync(dist).map((name) => join(dist, name)))
     if (file.endsWith('.mjs')) compileSourceTextModule(pathToFileURL(file).href, readFileSync(file, 'utf8'), {});
   module.flushCompileCache();

@@ -56,11 +56,19 @@ const SEVERAL_PROCESSES =
     ? { set: {}, env: {} }
     : { set: { 'mqtt.processes': processes }, env: { ROBUSTMQ_NODE: NODE_24 } };
 
-/** The environment of a faster start, if precompile.mjs has run. A test that chooses its launcher or Node omits it. */
+type Environment = Readonly<Record<string, string>>;
+
 const precompiled = join(repositoryRoot, 'node_modules/.cache/precompiled', `${process.version}.json`);
-const PRECOMPILED: Readonly<Record<string, string>> = existsSync(precompiled)
+/** The environments of a faster start, if precompile.mjs has run. They apply to the programs in apps/NAME/dist. */
+export const PRECOMPILED: Readonly<Record<'server' | 'command', Environment>> = existsSync(precompiled)
   ? JSON.parse(readFileSync(precompiled, 'utf8'))
-  : {};
+  : { server: {}, command: {} };
+
+/** A test that chooses its launcher or Node gets the defaults of the launcher. */
+function environmentOf(kind: 'server' | 'command', { launcher, env }: ServerOptions): Environment {
+  const faster = launcher === undefined && env?.['ROBUSTMQ_NODE'] === undefined ? PRECOMPILED[kind] : {};
+  return { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '', ...faster };
+}
 
 export class ServerProcess {
   readonly #child: ChildProcess;
@@ -80,17 +88,10 @@ export class ServerProcess {
     if (options.dataPath !== undefined) args.push('--data-path', options.dataPath);
     // The default data directory is relative to the working directory, so concurrent servers must not share one.
     const cwd = options.cwd ?? mkdtempSync(join(tmpdir(), 'robustmq-cwd-'));
-    const faster = options.launcher === undefined && options.env?.['ROBUSTMQ_NODE'] === undefined ? PRECOMPILED : {};
     this.#child = spawn(launcher, [...args, ...(options.args ?? [])], {
       stdio: ['ignore', 'pipe', 'pipe'],
       cwd,
-      env: {
-        PATH: process.env['PATH'] ?? '',
-        HOME: process.env['HOME'] ?? '',
-        ...faster,
-        ...several.env,
-        ...options.env,
-      },
+      env: { ...environmentOf('server', options), ...several.env, ...options.env },
     });
     this.exited = once(this.#child, 'close').then(([code, signal]) => {
       if (cwd !== options.cwd) rmSync(cwd, { recursive: true, force: true });
@@ -195,7 +196,7 @@ export async function runCommand(args: readonly string[], options: ServerOptions
   const child = spawn(launcher, args, {
     stdio: ['pipe', 'pipe', 'pipe'],
     cwd: options.cwd ?? repositoryRoot,
-    env: { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '', ...options.env },
+    env: { ...environmentOf('command', options), ...options.env },
   });
   child.stdin.on('error', () => {}); // it may exit without reading
   child.stdin.end(options.input ?? '');
