@@ -13,7 +13,7 @@ import { type Environment, readEnvironment, settingOfVariable } from './environm
 import { withLocalSecret } from './local-secret.js';
 import { expandPaths } from './path-expansion.js';
 import { configSchema, ROLES, type Settings } from './schema.js';
-import { allSettings, isTable, namedAs, settingAt, settingsIn, valueAt } from './schema-key-tree.js';
+import { allSettings, isTable, namedAs, settingAt, settingsOfKeysIn, valueAt } from './schema-key-tree.js';
 import type { Assignment } from './setting-assignment.js';
 import {
   environmentAssignments,
@@ -199,7 +199,7 @@ function merge(assignments: readonly Assignment[]): MergedSettings {
     table[path[path.length - 1] ?? ''] = value;
     origins.set(path.join('.'), origin);
   }
-  for (const { path } of settingsIn(tree)) {
+  for (const { path } of settingsOfKeysIn(tree)) {
     const value = valueAt(tree, path);
     if (value !== undefined) given.set(path.join('.'), value);
   }

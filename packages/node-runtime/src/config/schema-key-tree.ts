@@ -46,18 +46,29 @@ export interface Setting {
 /** The path placeholder for an operator-chosen name, as in `bridges.NAME.url`. */
 const ANY_NAME = 'NAME';
 
-/** Returns all settings, in schema order. */
-export function allSettings(): readonly Setting[] {
+const TOP_LEVEL = new Map<string, z.ZodType>(Object.entries(configSchema.shape));
+const converted = new Map<string, readonly Setting[]>();
+
+/** Returns the settings of a top-level key. Converting the whole schema would take a tenth of a command's time. */
+function settingsOfKey(key: string): readonly Setting[] {
+  const schema = TOP_LEVEL.get(key);
+  if (schema === undefined) return [];
   // only fields we set are read
-  known ??= [...settingsBelow(z.toJSONSchema(configSchema, { io: 'input' }) as JsonSchema, [])];
-  return known;
+  const settings = converted.get(key) ?? [
+    ...settingsBelow(z.toJSONSchema(schema, { io: 'input' }) as JsonSchema, [key]),
+  ];
+  converted.set(key, settings);
+  return settings;
 }
 
-let known: readonly Setting[] | undefined;
+/** Returns all settings, in schema order. */
+export function allSettings(): readonly Setting[] {
+  return [...TOP_LEVEL.keys()].flatMap(settingsOfKey);
+}
 
 /** Returns the setting at a path. For a key of a map, returns the map setting. */
 export function settingAt(path: readonly string[]): Setting | undefined {
-  return allSettings().find(({ path: own, kind, reserved }) => {
+  return settingsOfKey(path[0] ?? '').find(({ path: own, kind, reserved }) => {
     const covers = own.every((part, depth) => segmentMatches(part, path[depth], reserved));
     return covers && (path.length === own.length || (kind === 'map' && path.length === own.length + 1));
   });
@@ -87,15 +98,25 @@ export function namedAs(own: readonly string[], written: readonly string[]): rea
 
 /** Returns all settings, with ANY_NAME expanded to each name that occurs in the configurations. */
 export function settingsIn(...configurations: readonly object[]): readonly Setting[] {
+  return withNames(allSettings(), configurations);
+}
+
+/** Like settingsIn(), but only for the top-level keys that the configuration has. */
+export function settingsOfKeysIn(configuration: object): readonly Setting[] {
+  const keys = [...TOP_LEVEL.keys()].filter((key) => key in configuration);
+  return withNames(keys.flatMap(settingsOfKey), [configuration]);
+}
+
+function withNames(settings: readonly Setting[], configurations: readonly object[]): readonly Setting[] {
   const named = new Map<string, readonly Setting[]>();
-  return allSettings().flatMap((setting) => {
+  return settings.flatMap((setting) => {
     const depth = setting.path.indexOf(ANY_NAME);
     if (depth < 0) return setting;
     const above = setting.path.slice(0, depth);
     const table = above.join('.');
     const known = named.get(table);
     if (known !== undefined) return []; // this table has already been expanded
-    const below = allSettings().filter(({ path }) => path[depth] === ANY_NAME && isBelow(path, above));
+    const below = settings.filter(({ path }) => path[depth] === ANY_NAME && isBelow(path, above));
     const names = new Set(configurations.flatMap((one) => Object.keys(valueAt(one, above) ?? {})));
     for (const name of setting.reserved ?? []) names.delete(name);
     const all = [...names].flatMap((name) =>
