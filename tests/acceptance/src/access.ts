@@ -6,8 +6,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import { newAuthority } from '../../../packages/node-runtime/test/test-ca.js';
-import { type ClientProgram, type Listener, type Login, Refused, type Transport } from './client.js';
+import {
+  type BrokerAddress,
+  type ClientProgram,
+  type Listener,
+  type Login,
+  Refused,
+  type Transport,
+} from './client.js';
 import type { Deployment } from './deployment.js';
+import { MqttJsClient } from './mqttjs-client.js';
 import type { Scenario } from './scenario.js';
 
 const ANN: Login = { username: 'ann', password: 'correct horse' };
@@ -28,6 +36,12 @@ export async function grantAccess(deployment: Deployment): Promise<void> {
     await deployment.command(['users', 'add', username], `${password}\n`);
   await deployment.command(['acl', 'set', 'acceptance', ...RULES]);
   await deployment.command(['bans', 'add', 'user', BANNED.username, '--reason', 'sends nonsense']);
+}
+
+/** The broker caches a verified password, but hashes it for each of the concurrent first logins. */
+export async function logInOnce(broker: BrokerAddress): Promise<void> {
+  const client = new MqttJsClient('5.0');
+  for (const login of LOGINS) await (await client.listen(broker, { filters: ['none'], login })).leave();
 }
 
 const OLD: Login = { username: 'old', password: 'since 2014' };

@@ -1,7 +1,7 @@
 // Tests the guarantees of README.md and the manual with every client program, on servers with existing data.
 
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { banWhoIsConnected, CONFIGURED_ACCESS, webSocket } from './access.js';
+import { banWhoIsConnected, CONFIGURED_ACCESS, logInOnce, webSocket } from './access.js';
 import { Background } from './background.js';
 import type { Composition } from './composition.js';
 import { DELIVERY } from './delivery.js';
@@ -72,7 +72,10 @@ export function tryPromises(kind: 'servers' | 'embedded' | 'in memory', start: (
   });
 
   describe('with users, rules and topic settings, after a graceful restart', () => {
-    afterRestart(CONFIGURED, () => deployment.restartConfigured());
+    afterRestart(CONFIGURED, async () => {
+      await deployment.restartConfigured();
+      await logInOnce(deployment.broker);
+    });
     if (kind === 'servers')
       it('a ban disconnects connected clients, which can reconnect once it is lifted', () => {
         if (deployment.servers === undefined) throw new TypeError('a ban is a command of servers');
