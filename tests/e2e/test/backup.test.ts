@@ -2,11 +2,13 @@
 
 import { existsSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { systemClock } from '@robustmq/stdx/clock';
+import { pause } from '@robustmq/stdx/pause';
 import type { MqttClient } from 'mqtt';
-import { skipAloud, until } from '../../../packages/storage-adapter/test/servers.js';
+import { skipAloud } from '../../../packages/storage-adapter/test/servers.js';
 import { BackupLoad, expectRestored } from '../src/backup-load.js';
 import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
 import { commandsIn, Reader, type Typed } from '../src/manual.js';
@@ -20,6 +22,8 @@ const RESTORE = 'robust-server restore --config';
 const READY = /"msg":"ready"/;
 const DAY_SECONDS = 86_400;
 const TIMEOUT_MS = 300_000;
+/** Each poll starts a process. */
+const POLL_MS = 3_000;
 const EIGHT_DAYS_LATER = `const { now } = Date; Date.now = () => now() + ${8 * DAY_SECONDS * 1000};`;
 const KILL_AFTER_FIRST_SHARD = `
   const { promises } = require('node:fs');
@@ -45,7 +49,7 @@ beforeEach(async () => {
   const bins = ['robust-server', 'meta-only', 'broker-only'].map((app) =>
     join(repositoryRoot, 'apps', app, 'dist/bin'),
   );
-  env = { PATH: [...bins, process.env['PATH']].join(':'), HOME: directory };
+  env = { PATH: [...bins, process.env['PATH']].join(':'), HOME: homedir() };
 });
 
 afterEach(cleanUp);
@@ -101,6 +105,16 @@ class Machine {
     this.#server = this.run(`${app} start`);
     await this.#server.until(READY);
     return this.#server;
+  }
+
+  /** Repeats a command until it prints the text. */
+  async poll(line: string, text: string): Promise<void> {
+    for (;;) {
+      await pause(systemClock, POLL_MS);
+      const command = this.run(line);
+      await command.ended;
+      if (command.output.includes(text)) return;
+    }
   }
 
   async stop(): Promise<void> {
@@ -270,11 +284,7 @@ it(
     await restored.start();
     const added = await Promise.all([5, 6].map((node) => Machine.configure(node, [4, node], 'meta.join = true')));
     await Promise.all(added.map(async (machine) => (await machine.start()).until(/is a voting member/)));
-    await until(async () => {
-      const status = restored.run('robust-server status');
-      await status.ended;
-      return status.output.includes('3 replicas on disk');
-    });
+    await restored.poll('robust-server status', '3 replicas on disk');
     await restored.stop();
     await expectRestored(added[0]?.url ?? '', acknowledged);
   },
@@ -300,11 +310,7 @@ it(
     await newMeta.start();
     await newMeta.run('robust-server journal drain 6').ended;
     await Promise.all(newBrokers.map((machine) => machine.start('broker-only')));
-    await until(async () => {
-      const nodes = newMeta.run('robust-server journal nodes');
-      await nodes.ended;
-      return nodes.output.includes('node 6 is drained');
-    });
+    await newMeta.poll('robust-server journal nodes', 'node 6 is drained');
     await newMeta.stop();
     await newMeta.start('meta-only');
     await expectRestored(newBrokers[0].url, acknowledged);

@@ -150,7 +150,7 @@ const launcher = launcherOf('200089a2');
     await Promise.all([cluster.run(1, WATCH), cluster.run(2, WATCH), cluster.run(3, {}, { launcher: launcher ?? '' })]);
     // Any node may be the oldest broker.
     const reason = /until node 3 is upgraded|The oldest broker .* not upgraded/;
-    await until(async () => reason.test(await output(cluster.pathOf(2), 'silent')));
+    while (!reason.test(await output(cluster.pathOf(2), 'silent'))) await pause(systemClock, 3_000);
     expect((await silentAt(cluster.pathOf(1))).missing).toEqual([
       { node: 3, reason: expect.stringContaining('its version') },
     ]);

@@ -2,7 +2,7 @@
 // built servers, with stock clients that publish continuously.
 
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -104,7 +104,7 @@ async function sitAt(node: number): Promise<Reader> {
   );
   const env = {
     PATH: [...programs, process.env['PATH']].join(':'),
-    HOME: directory,
+    HOME: homedir(),
     ROBUSTMQ_GRPC__BIND: `${addressOf(node)}:1228`,
     ROBUSTMQ_HTTP__BIND: `${addressOf(node)}:8080`,
     ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `${addressOf(node)}:1883`,
