@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { cleanUp, cleanups } from '../src/clients.js';
 import { freePort, repositoryRoot, ServerProcess } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
@@ -115,68 +115,72 @@ it('a clock that is an hour ahead', async () => {
   await feed.endsWhole();
 }, 180_000);
 
-it('a node that pauses, and resumes after its peers have taken over', async () => {
-  const cluster = await prepare();
-  await Promise.all(NODES.map((node) => cluster.run(node)));
-  const feed = await SteadyFeed.start(cluster.addresses);
-  cluster.serverOf(3).signal('SIGSTOP');
-  await saidByOne(cluster, [1, 2], /a broker has stopped or is partitioned: its sessions are taken over/);
-  await feed.goesOn();
-  cluster.serverOf(3).signal('SIGCONT');
-  await said(cluster, [3], /its peers have taken over from this broker/);
-  await said(cluster, [3], /this node serves clients again/);
-  await feed.goesOn();
-  await feed.endsWhole();
-}, 180_000);
-
-it('foreign processes are rejected, and both they and the cluster log the reason', async () => {
+describe('identical nodes', () => {
   const secret = { 'grpc.secret': 'the secret of this cluster' };
-  const cluster = await prepare();
-  await Promise.all(NODES.map((node) => cluster.run(node, secret)));
-  const feed = await SteadyFeed.start(cluster.addresses);
-  const directory = await mkdtemp(join(tmpdir(), 'robustmq-strangers-'));
-  cleanups.push(() => rm(directory, { recursive: true, force: true }));
-  const turnsAway = async (node: number, stranger: Stranger) => {
-    const address = `127.0.0.1:${await freePort()}`;
-    const joins = node > NODES.length ? { 'meta.join': 'true', [`meta.peers.${node}`]: address } : {};
-    const own = { node_id: String(node), 'grpc.bind': address, 'mqtt.cluster.bind': '127.0.0.1:0' };
-    const server = new ServerProcess({
-      dataPath: join(directory, String(node)),
-      ...(stranger.launcher === undefined ? {} : { launcher: stranger.launcher }),
-      set: { ...cluster.peers, ...secret, ...joins, ...own, ...stranger.set },
-    });
-    cleanups.push(() => server.end('SIGKILL'));
-    const isTold = server
-      .waitFor((line) => stranger.told.test(JSON.stringify(line)))
-      .catch(() => {
-        expect(server.text).toMatch(stranger.told); // it has exited
+  let cluster: ServingTogether;
+  beforeAll(async () => {
+    cluster = await ServingTogether.start(NODES, secret);
+  });
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+  it('a node that pauses, and resumes after its peers have taken over', async () => {
+    const feed = await SteadyFeed.start(cluster.addresses);
+    cluster.serverOf(3).signal('SIGSTOP');
+    await saidByOne(cluster, [1, 2], /a broker has stopped or is partitioned: its sessions are taken over/);
+    await feed.goesOn();
+    cluster.serverOf(3).signal('SIGCONT');
+    await said(cluster, [3], /its peers have taken over from this broker/);
+    await said(cluster, [3], /this node serves clients again/);
+    await feed.goesOn();
+    await feed.endsWhole();
+  }, 180_000);
+
+  it('foreign processes are rejected, and both they and the cluster log the reason', async () => {
+    const feed = await SteadyFeed.start(cluster.addresses);
+    const directory = await mkdtemp(join(tmpdir(), 'robustmq-strangers-'));
+    cleanups.push(() => rm(directory, { recursive: true, force: true }));
+    const turnsAway = async (node: number, stranger: Stranger) => {
+      const address = `127.0.0.1:${await freePort()}`;
+      const joins = node > NODES.length ? { 'meta.join': 'true', [`meta.peers.${node}`]: address } : {};
+      const own = { node_id: String(node), 'grpc.bind': address, 'mqtt.cluster.bind': '127.0.0.1:0' };
+      const server = new ServerProcess({
+        dataPath: join(directory, String(node)),
+        ...(stranger.launcher === undefined ? {} : { launcher: stranger.launcher }),
+        set: { ...cluster.peers, ...secret, ...joins, ...own, ...stranger.set },
       });
-    await Promise.all([isTold, saidByOne(cluster, NODES, stranger.said)]);
-    await server.end('SIGKILL');
-  };
-  const wrongPeer = /expects node 1 at the address of node 2: correct its list of peers/;
-  await Promise.all([
-    turnsAway(3, {
-      told: /Node 3 has a different data directory .* give this node its own node_id/,
-      said: /"caller":3.*rejected a node with an empty directory that tried to bootstrap/,
-    }),
-    turnsAway(4, {
-      set: { 'grpc.secret': 'the secret of another one' },
-      told: /the shared secret is wrong: grpc.secret must be the same on every node/,
-      said: /the shared secret is wrong.*rejected an unauthenticated gRPC call/,
-    }),
-    turnsAway(5, {
-      set: { cluster_name: 'elsewhere' },
-      told: /to join cluster "elsewhere", but this is cluster "robustmq"/,
-      said: /to join cluster .*elsewhere.*rejected a request to join the cluster/,
-    }),
-    turnsAway(6, { set: { 'meta.peers.1': cluster.grpcOf(2) }, told: wrongPeer, said: wrongPeer }),
-  ]);
-  const tooOld = /speaks protocol 1, this node 2: run the same version on both/;
-  await turnsAway(7, { launcher: await earlierVersion(directory), told: tooOld, said: tooOld });
-  await feed.goesOn();
-  await feed.endsWhole();
-}, 180_000);
+      cleanups.push(() => server.end('SIGKILL'));
+      const isTold = server
+        .waitFor((line) => stranger.told.test(JSON.stringify(line)))
+        .catch(() => {
+          expect(server.text).toMatch(stranger.told); // it has exited
+        });
+      await Promise.all([isTold, saidByOne(cluster, NODES, stranger.said)]);
+      await server.end('SIGKILL');
+    };
+    const wrongPeer = /expects node 1 at the address of node 2: correct its list of peers/;
+    await Promise.all([
+      turnsAway(3, {
+        told: /Node 3 has a different data directory .* give this node its own node_id/,
+        said: /"caller":3.*rejected a node with an empty directory that tried to bootstrap/,
+      }),
+      turnsAway(4, {
+        set: { 'grpc.secret': 'the secret of another one' },
+        told: /the shared secret is wrong: grpc.secret must be the same on every node/,
+        said: /the shared secret is wrong.*rejected an unauthenticated gRPC call/,
+      }),
+      turnsAway(5, {
+        set: { cluster_name: 'elsewhere' },
+        told: /to join cluster "elsewhere", but this is cluster "robustmq"/,
+        said: /to join cluster .*elsewhere.*rejected a request to join the cluster/,
+      }),
+      turnsAway(6, { set: { 'meta.peers.1': cluster.grpcOf(2) }, told: wrongPeer, said: wrongPeer }),
+    ]);
+    const tooOld = /speaks protocol 1, this node 2: run the same version on both/;
+    await turnsAway(7, { launcher: await earlierVersion(directory), told: tooOld, said: tooOld });
+    await feed.goesOn();
+    await feed.endsWhole();
+  }, 180_000);
+});
 
 interface Stranger {
   readonly launcher?: string;
