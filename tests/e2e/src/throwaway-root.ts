@@ -21,11 +21,12 @@ const MOUNT = `
   mkdir -p root/package && mount --bind -o ro "$2" root/package
   ip link set lo up`;
 
-/** Removes Node and RobustMQ, if this machine has them, and frees uid 1000. */
+/** Removes Node and RobustMQ, if this machine has them, and frees uid 1000. Without package lists, apt starts faster. */
 const STRIP = `
   dpkg --purge robustmq 2>/dev/null
   rm -rf /usr/bin/node /usr/local/bin/node /usr/local/bin/np[mx] /usr/local/lib/node_modules /usr/sbin/policy-rc.d
   rm -rf /etc/robustmq /var/lib/robustmq /var/backups/robustmq /opt/robustmq /opt/node_modules /home/node /data
+  rm -rf /var/lib/apt/lists/*
   sed -i -E '/^(node|robustmq):|^[^:]*:x:1000:/d' /etc/passwd /etc/group /etc/shadow /etc/gshadow`;
 
 export function canCreateRoot(): boolean {
