@@ -51,12 +51,10 @@ const converted = new Map<string, readonly Setting[]>();
 
 /** Returns the settings of a top-level key. Converting the whole schema would take a tenth of a command's time. */
 function settingsOfKey(key: string): readonly Setting[] {
-  const schema = TOP_LEVEL.get(key);
-  if (schema === undefined) return [];
-  // only fields we set are read
-  const settings = converted.get(key) ?? [
-    ...settingsBelow(z.toJSONSchema(schema, { io: 'input' }) as JsonSchema, [key]),
-  ];
+  const [known, schema] = [converted.get(key), TOP_LEVEL.get(key)];
+  if (known !== undefined || schema === undefined) return known ?? [];
+  const json = z.toJSONSchema(schema, { io: 'input' }) as JsonSchema; // only fields we set are read
+  const settings = [...settingsBelow(json, [key])];
   converted.set(key, settings);
   return settings;
 }
