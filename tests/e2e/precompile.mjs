@@ -21,10 +21,12 @@ async function writeCache() {
   const [, defaults] = /\$\{ROBUSTMQ_NODE_OPTIONS-(.*?)\}/.exec(
     readFileSync(join(root, 'scripts/launcher.sh'), 'utf8'),
   );
-  // Most other V8 flags would invalidate this cache, and also the one that Node has for its own modules.
   const server = {
     NODE_COMPILE_CACHE: join(cache, 'server'),
+    // Most other V8 flags would invalidate this cache, and also the one that Node has for its own modules.
     ROBUSTMQ_NODE_OPTIONS: `${defaults} --no-memory-reducer`,
+    // Transparent huge pages for malloc avoid a quarter of the page faults at startup.
+    GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1',
   };
   const command = { NODE_COMPILE_CACHE: join(cache, 'command') };
   writeFileSync(join(cache, `${process.version}.json`), JSON.stringify({ server, command }));
