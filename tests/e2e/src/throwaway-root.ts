@@ -21,7 +21,7 @@ const MOUNT = `
   mkdir -p root/package && mount --bind -o ro "$2" root/package
   ip link set lo up`;
 
-/** Removes Node and RobustMQ, if this machine has them, and frees uid 1000. Without package lists, apt starts faster. */
+/** Removes Node and RobustMQ, if this machine has them, and frees uid 1000. apt starts faster without its lists. */
 const STRIP = `
   dpkg --purge robustmq 2>/dev/null
   rm -rf /usr/bin/node /usr/local/bin/node /usr/local/bin/np[mx] /usr/local/lib/node_modules /usr/sbin/policy-rc.d

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
-import { homedir, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -12,7 +12,7 @@ import { skipAloud } from '../../../packages/storage-adapter/test/servers.js';
 import { BackupLoad, expectRestored } from '../src/backup-load.js';
 import { cleanUp, cleanups, connect, DASHBOARD, received, resume } from '../src/clients.js';
 import { commandsIn, Reader, type Typed } from '../src/manual.js';
-import { freePort, repositoryRoot } from '../src/server-process.js';
+import { freePort, PRECOMPILED, repositoryRoot } from '../src/server-process.js';
 import { canMount, fill, mountSmall, unmount } from '../src/small-disk.js';
 
 const PAGE = 'docs/backup.md';
@@ -49,7 +49,7 @@ beforeEach(async () => {
   const bins = ['robust-server', 'meta-only', 'broker-only'].map((app) =>
     join(repositoryRoot, 'apps', app, 'dist/bin'),
   );
-  env = { PATH: [...bins, process.env['PATH']].join(':'), HOME: homedir() };
+  env = { PATH: [...bins, process.env['PATH']].join(':'), HOME: directory, ...PRECOMPILED.server };
 });
 
 afterEach(cleanUp);

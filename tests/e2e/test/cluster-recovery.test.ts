@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { connectMeta } from '@robustmq/meta-raft/client';
 import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD } from '../src/clients.js';
-import { freePort, repositoryRoot, ServerProcess } from '../src/server-process.js';
+import { freePort, PRECOMPILED, repositoryRoot, ServerProcess } from '../src/server-process.js';
 
 const MESSAGES = 2_000;
 
@@ -77,7 +77,7 @@ async function type(line: string, node: number, peers: readonly number[]) {
     .replace('metadata.snapshot', join(directory, 'metadata.snapshot'))
     .replace('/mnt/node2', pathOf(2));
   const bin = join(repositoryRoot, 'apps/robust-server/dist/bin');
-  const env = { ...process.env, PATH: `${bin}:${process.env['PATH']}` };
+  const env = { ...process.env, ...PRECOMPILED.command, PATH: `${bin}:${process.env['PATH']}` };
   return await new Promise<{ readonly code: unknown; readonly stdout: string; readonly stderr: string }>((resolve) => {
     execFile('sh', ['-c', typed], { env }, (error, stdout, stderr) =>
       resolve({ code: error?.code ?? 0, stdout, stderr }),

@@ -2,14 +2,21 @@
 // built servers, with stock clients that publish continuously.
 
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { homedir, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { cleanUp } from '../src/clients.js';
 import { blocksIn, commandsIn, Reader, type Typed } from '../src/manual.js';
-import { freePort, repositoryRoot, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
+import {
+  freePort,
+  PRECOMPILED,
+  repositoryRoot,
+  runCommand,
+  type ServerOptions,
+  ServerProcess,
+} from '../src/server-process.js';
 import { SteadyFeed } from '../src/steady-feed.js';
 
 const META = [1, 2, 3];
@@ -104,7 +111,8 @@ async function sitAt(node: number): Promise<Reader> {
   );
   const env = {
     PATH: [...programs, process.env['PATH']].join(':'),
-    HOME: homedir(),
+    HOME: directory,
+    ...PRECOMPILED.server,
     ROBUSTMQ_GRPC__BIND: `${addressOf(node)}:1228`,
     ROBUSTMQ_HTTP__BIND: `${addressOf(node)}:8080`,
     ROBUSTMQ_MQTT__LISTENERS__TCP__BIND: `${addressOf(node)}:1883`,
