@@ -36,7 +36,7 @@ export interface LoadOptions {
 }
 
 /** Leaves the CPU to the servers while they start, elect leaders and replicate. Wait for it with `allGoOn()`. */
-export const LIGHT: LoadOptions = { pauseMs: 1_000, window: 12 };
+export const LIGHT: LoadOptions = { pauseMs: 500, window: 6 };
 
 const TOPICS_PER_PUBLISHER = 3;
 
