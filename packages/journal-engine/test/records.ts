@@ -1,10 +1,12 @@
 // Tracks the records appended to a shard on real nodes, and checks that they are stored.
 
+import fs from 'node:fs/promises';
+import path from 'node:path';
 import { expect } from '@jest/globals';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/node-loss-plan.js';
-import type { RealNodes } from './real-nodes.js';
+import { type RealNodes, until } from './real-nodes.js';
 import { texts } from './simulated-journal.js';
 
 export class Records {
@@ -29,6 +31,19 @@ export class Records {
       this.#values.set(firstOffset, value);
       this.#next = firstOffset + 1;
     }
+  }
+
+  /** Waits until the node has every record. An append resolves on a quorum, so any one replica may lag behind. */
+  async untilStoredOn(nodes: RealNodes, node: number): Promise<void> {
+    const directory = path.join(nodes.directoryOf(node), 'segments');
+    await until(async () => {
+      await nodes.journalOf(node).checkpoint();
+      const names = (await fs.readdir(directory, { recursive: true })).filter((name) => name.endsWith('.log'));
+      // A repair may replace a file in the meantime.
+      const read = (name: string) => fs.readFile(path.join(directory, name), 'latin1').catch(() => '');
+      const stored = (await Promise.all(names.map(read))).join();
+      return [...this.#values.values()].every((value) => stored.includes(value));
+    });
   }
 
   /** Allows a gap where nodes that were declared lost may have had more records. */

@@ -61,6 +61,7 @@ it('reuses no offset that a session may have stored, regardless of what remains'
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   const records = new Records(shard);
   await records.append(nodes, 10);
+  await records.untilStoredOn(nodes, 3);
   await nodes.stop(3);
   await records.append(nodes, 60);
   const { kvs } = await nodes.meta.range({ prefix: '' });

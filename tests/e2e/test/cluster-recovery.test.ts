@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
@@ -99,10 +99,23 @@ function serving(nodes: readonly number[]): Promise<number> {
 }
 
 /** Publishes all payloads concurrently, and waits for the acknowledgements. */
-async function publish(node: number, payloads: readonly number[]): Promise<void> {
+async function publish(node: number, payloads: readonly (number | string)[]): Promise<void> {
   const feed = await connect(urlOf(node), { clientId: 'feed', reconnectPeriod: 0 });
   await Promise.all(payloads.map((payload) => feed.publishAsync('plant/press', String(payload), { qos: 1 })));
   await feed.endAsync();
+}
+
+/** Waits until `replica` has every message published so far. A quorum acknowledges, so any one replica may lag. */
+async function untilStoredOn(replica: number, activeNode: number): Promise<void> {
+  const marker = 'the last message';
+  await publish(activeNode, [marker]);
+  const journal = join(pathOf(replica), 'journal');
+  for (;;) {
+    const names = (await readdir(journal, { recursive: true })).filter((name) => /\.(wal|log)$/.test(name));
+    // The node may delete a file in the meantime.
+    const files = await Promise.all(names.map((name) => readFile(join(journal, name)).catch(() => '')));
+    if (files.some((bytes) => bytes.includes(marker))) return;
+  }
 }
 
 /** Receives the queued messages of a session until all have arrived. */
@@ -151,7 +164,9 @@ async function startThree(): Promise<number> {
 
 describe('when a majority of nodes is lost', () => {
   it('one command restores MQTT with the remaining data; new nodes get replicas, and then any one node may fail', async () => {
-    await publish(await startThree(), numbers(0, MESSAGES));
+    const first = await startThree();
+    await publish(first, numbers(0, MESSAGES));
+    await untilStoredOn(1, first);
     await Promise.all([lose(2), lose(3)]);
 
     const looked = await type(RECOVER, 1, THREE);
@@ -178,7 +193,9 @@ describe('when a majority of nodes is lost', () => {
   }, 300_000);
 
   it('a stopped node recovers too, also after meta repair; a lost node that returns is rejected', async () => {
-    await publish(await startThree(), numbers(0, 100));
+    const first = await startThree();
+    await publish(first, numbers(0, 100));
+    await untilStoredOn(1, first);
     const alive = await type(`${RECOVER} --lost 2,3`, 1, THREE);
     expect(alive).toMatchObject({ code: 64, stderr: expect.stringContaining('is reachable at') });
     await Promise.all(THREE.map((node) => running.get(node)?.end('SIGKILL')));
@@ -224,6 +241,7 @@ describe('when all nodes are lost', () => {
       code: 0,
     });
     await publish(first, numbers(100, 100));
+    await untilStoredOn(2, first);
     await Promise.all(THREE.map((node) => running.get(node)?.end('SIGKILL')));
 
     const restore =

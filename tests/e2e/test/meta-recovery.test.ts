@@ -69,7 +69,10 @@ describe('meta repair', () => {
     const peers = Object.fromEntries(endpoints.slice(0, 3).map((endpoint, i) => [`meta.peers.${i + 1}`, endpoint]));
     const nodes = [1, 2, 3].map((id) => start(id, { ...peers, 'grpc.bind': endpoints[id - 1] ?? '' }));
     await Promise.all(nodes.map((node) => node.ready()));
-    await clientOf(second).put('kept', Buffer.from('x'));
+    const survivor = clientOf(second);
+    await survivor.put('kept', Buffer.from('x'));
+    // The other two nodes form a quorum, so node 2 may lag.
+    while ((await survivor.get('kept', { consistency: 'serializable' })) === undefined);
 
     const flags = ['--data-path', pathOf(2), '--set', 'node_id=2'];
     const busy = await runCommand(['meta', 'repair', ...flags], { app: 'meta-only' });
