@@ -197,6 +197,8 @@ export class Acl implements Authorizer {
 
   /** Returns the first rule that applies to the request. */
   #decidingRule(client: ClientIdentity, action: Action, topic: string, concerns: Concerns): ClientRule | undefined {
+    // Without rules, do not allocate a cache. An existing one must still learn that the rules have changed.
+    if (this.#count === 0 && !this.#byClient.has(client)) return undefined;
     const { names } = this.#cacheOf(client);
     return this.#rules[action].firstOf(topic, client, ({ permission, username, filter }) => {
       if (!appliesToUser(username, client.username)) return undefined;

@@ -100,7 +100,7 @@ interface Flight {
   readonly inflight: DurableInflight;
 }
 
-/** Immutable list shared by all offline sessions. start() creates a new list. */
+/** Immutable list shared by all sessions that have nothing in flight at start(), or are offline. */
 const NOTHING_TO_RESEND = Object.freeze([] as Inflight[]) as Inflight[];
 const NOTHING = { deliveries: [], done: [] } as const;
 const PLAIN_GRANT = { retainAsPublished: false, subscriptionIdentifiers: undefined } as const;
@@ -118,7 +118,7 @@ export class PersistentSessionDelivery
   cursorState: CursorOwner['cursorState'] = 'kept';
   committedAt: CursorOwner['committedAt'];
   readonly #deps: PersistentSessionDeliveryDeps;
-  /** Undefined while the client is offline and no message is in flight. */
+  /** Created on first use, because most clients are idle. Released when it is empty and the client is offline. */
   #flight: Flight | undefined;
   readonly #positions: UnreadOffsetTracker;
   /** Undefined while the client is offline. */
@@ -149,6 +149,7 @@ export class PersistentSessionDelivery
     const window = new SendWindow(this.#deps.options.inflightMax, this.#deps.stats);
     for (const { packetId, stage, qos } of inflight.values())
       window.ids.occupy(packetId, PacketIdState[stage === 'sent' ? (`qos${qos}` as const) : 'released']);
+    if (this.#link !== undefined) window.open(this.#link.port.receiveMaximum);
     return { window, inflight };
   }
 
@@ -277,7 +278,7 @@ export class PersistentSessionDelivery
   /** Returns, by shard, the offset below which unacknowledged QoS 1 messages may have been sent. */
   sentBelow(): number[] {
     const below: number[] = [];
-    for (const { qos, source, at } of this.#inflight.values())
+    for (const { qos, source, at } of this.#flight?.inflight.values() ?? [])
       if (qos === 1 && source === 'own' && at !== undefined)
         below[at.shard] = Math.max(below[at.shard] ?? 0, at.offset + 1);
     return Array.from(below, (offset) => offset ?? 0);
@@ -305,17 +306,21 @@ export class PersistentSessionDelivery
     assert(this.#resend === NOTHING_TO_RESEND, 'the resend list must be empty after detach');
     this.#link = link;
     if (!this.#positions.awaitsScan) this.#positions.arrive();
-    this.#window.open(link.port.receiveMaximum);
-    assert(this.#window.ids.inUse === this.#inflight.size, 'each in-flight message must have a packet id');
+    if (this.#flight !== undefined) this.#resumeHandshakes(link, this.#flight);
+    this.#maybeRead();
+  }
+
+  #resumeHandshakes(link: DeliveryLink, { window, inflight }: Flight): void {
+    window.open(link.port.receiveMaximum);
+    assert(window.ids.inUse === inflight.size, 'each in-flight message must have a packet id');
     this.#resend = [];
-    for (const entry of [...this.#inflight.values()]) {
+    for (const entry of [...inflight.values()]) {
       if (entry.stage === 'released') sendPubrel(link, entry.packetId); // PUBREL before PUBLISH
       if (entry.stage === 'released' || entry.stage === 'releasing')
-        this.#window.spend(); // an unfinished handshake uses send quota
+        window.spend(); // an unfinished handshake uses send quota
       else this.#resend.push(entry);
-      if (entry.step === 'failed') this.#inflight.logStage(entry);
+      if (entry.step === 'failed') inflight.logStage(entry);
     }
-    this.#maybeRead();
   }
 
   leave(): void {
@@ -511,10 +516,11 @@ export class PersistentSessionDelivery
 
   /** Returns whether there is something to resend or read, and the client can accept it. */
   #canRead(): boolean {
-    if (this.#link === undefined || this.#window.quota === 0 || this.#link.port.congested) return false;
+    if (this.#link === undefined || this.#link.port.congested) return false;
     const [first] = this.#resend;
     // An `unsent` message cannot be sent until its packet id is stored in the session log.
-    return first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
+    const hasWork = first === undefined ? this.#positions.hasUnread && !this.isDeferred : first.stage !== 'unsent';
+    return hasWork && this.#window.quota > 0;
   }
 
   beforeReading(): Promise<void> | undefined {
