@@ -146,7 +146,7 @@ it('a stopping node is unready at once but accepts clients for a while; a second
   const second = await stop();
   expect(second.stdout).toBe(`process ${server.pid} is already stopping …\nstopped\n`);
   expect((await first).stdout).toBe(`stopping process ${server.pid} …\nstopped\n`);
-  expect(await server.exited).toEqual({ code: 0, signal: null });
+  expect({ ...(await server.exited), stderr: server.text }).toEqual({ code: 0, signal: null, stderr: '' });
 }, 90_000);
 
 it('an operator drains and resumes nodes from any node, and no client reconnects twice', async () => {

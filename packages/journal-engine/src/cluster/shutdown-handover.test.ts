@@ -26,3 +26,30 @@ it('does not wait if the metadata has no quorum, and logs that', async () => {
   ]);
   expect(clock.pendingTimers).toBe(0);
 });
+
+it.each([
+  ['does not wait for an unreplicated shard, which no peer can take over', 1, 0],
+  ['waits until the time limit for a replicated shard that lacks a quorum on the peers', 3, 8_000],
+])('%s', async (_name, replication, waitsMs) => {
+  const clock = new ManualClock();
+  const replicaOn = (node) => ({ node, disk: 0, incarnation: `disk-${node}` });
+  const views = [1, 2, 3].map((node) => ({ replica: replicaOn(node), standing: 'live', mode: 'serves' }));
+  const deps = {
+    node: 1,
+    clock,
+    queue: { stop: () => {}, running: 0 },
+    rounds: { stop: async () => {} },
+    shards: { all: () => [] },
+    directory: { load: async () => views, copiesFor: (wanted) => wanted },
+    registry: {
+      load: async () => ({
+        shards: [{ record: { uid: 7, replication } }],
+        segments: new Map([[7, [{ state: 'open', replicas: [replicaOn(1)] }]]]),
+      }),
+    },
+  };
+  const startedMs = clock.now();
+  const waited = new Handover(deps as unknown as HandoverDeps).run().then(() => clock.now() - startedMs);
+  for (let step = 0; step <= 80; step++) await clock.advanceAndSettle(step === 0 ? 0 : 100);
+  expect(await waited).toBe(waitsMs);
+});

@@ -103,6 +103,7 @@ export class Handover {
       if (log.isReplicated) return isReplaceable(copiesWithout(registration.current.record.replication), others);
     const loaded = await registry.load();
     return loaded.shards.some(({ record: { uid, replication = 1 } }) => {
+      if (replication === 1) return false; // peers never take over an unreplicated shard
       const open = loaded.segments.get(uid)?.at(-1);
       const isHeld = open?.state === 'open' && open.replicas.some((replica) => replica.node === node);
       if (!isHeld || !isReplaceable(copiesWithout(replication), others)) return false;
