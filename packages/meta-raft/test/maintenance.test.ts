@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { credentials, Metadata, Server, ServerCredentials, type ServiceError, status } from '@grpc/grpc-js';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import {
@@ -19,6 +19,7 @@ import {
   type SnapshotResponse,
 } from '../src/gen/etcdserverpb/rpc.js';
 import { type MetaService, restoreSnapshot, startMeta } from '../src/index.js';
+import { SpaceGuard } from '../src/storage/disk-space-guard.js';
 
 type Stub<Request, Response> = (
   request: Request,
@@ -42,6 +43,8 @@ let lease: LeaseClient;
 let maintenance: MaintenanceClient;
 
 beforeEach(async () => {
+  // A periodic check of the free space could clear an alarm before the request that is expected to clear it.
+  jest.spyOn(SpaceGuard.prototype, 'start').mockResolvedValue();
   directory = await mkdtemp(join(tmpdir(), 'meta-maintenance-'));
   disk = new SimDisk(createPrng('maintenance'));
   server = new Server();
