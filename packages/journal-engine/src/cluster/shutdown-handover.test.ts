@@ -32,7 +32,7 @@ it.each([
   ['waits until the time limit for a replicated shard that lacks a quorum on the peers', 3, 8_000],
 ])('%s', async (_name, replication, waitsMs) => {
   const clock = new ManualClock();
-  const replicaOn = (node) => ({ node, disk: 0, incarnation: `disk-${node}` });
+  const replicaOn = (node: number) => ({ node, disk: 0, incarnation: `disk-${node}` });
   const views = [1, 2, 3].map((node) => ({ replica: replicaOn(node), standing: 'live', mode: 'serves' }));
   const deps = {
     node: 1,
@@ -40,7 +40,7 @@ it.each([
     queue: { stop: () => {}, running: 0 },
     rounds: { stop: async () => {} },
     shards: { all: () => [] },
-    directory: { load: async () => views, copiesFor: (wanted) => wanted },
+    directory: { load: async () => views, copiesFor: (wanted: number) => wanted },
     registry: {
       load: async () => ({
         shards: [{ record: { uid: 7, replication } }],
