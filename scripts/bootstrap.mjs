@@ -5,7 +5,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -17,6 +17,8 @@ const START_LOCK = 'node_modules/.start-lock.yaml';
 const SERVERS = ['robust-server', 'meta-only', 'broker-only'];
 /** Selects the test packages that are not in the pool of scripts/jest.mjs. */
 const OF_SERVERS = ['--filter=./tests/*', '--filter=!./tests/dashboard'];
+/** Listed at the end of a test run, because a failed build or type check is not among the test results. */
+const failedCommands = [];
 
 requireNode();
 if (task === 'start') {
@@ -31,9 +33,9 @@ if (task === 'start') {
   runExample(rest[0]);
 } else {
   installAll();
-  if (task === 'test') finish('short', await testShort(rest));
-  else if (task === 'test-long') finish('all', await testLong(rest));
-  else if (task === 'test-all') finish('all', [...(await testShort(rest)), ...(await testLong(rest))]);
+  if (task === 'test') await runTests('short', [testShort]);
+  else if (task === 'test-long') await runTests('all', [testLong]);
+  else if (task === 'test-all') await runTests('all', [testShort, testLong]);
   else if (task === 'package' || task === 'release')
     run(process.execPath, [join(root, `scripts/${task}.mjs`), ...rest], process.cwd());
   else
@@ -130,11 +132,19 @@ function isOlderThanSources(built) {
   return [...sources, 'pnpm-lock.yaml', 'patches', 'scripts'].some((path) => isNewer(join(root, path)));
 }
 
+async function runTests(summary, parts) {
+  for (const part of parts) await part(rest);
+  for (const command of failedCommands) console.log(`failed: ${command}`);
+  run(process.execPath, [join(root, 'scripts/summary.mjs'), summary]);
+  process.exit(failedCommands.length > 0 ? 1 : 0);
+}
+
 /** Arguments go to Turborepo, which then runs each selected package separately. */
 async function testShort(args) {
   await removeResults('short');
-  if (args.length > 0) return [await testEach('short', args)];
-  return [await testPool('short'), await testEach('short', OF_SERVERS)];
+  if (args.length > 0) return testEach('short', args);
+  await testPool('short');
+  await testEach('short', OF_SERVERS);
 }
 
 /**
@@ -143,14 +153,18 @@ async function testShort(args) {
  */
 async function testLong(args) {
   await removeResults('long');
-  const build = await turbo(['build', '--concurrency=2']);
+  await turbo(['build', '--concurrency=2']);
   await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')]);
   const priority = constants.priority.PRIORITY_LOW;
   const background = [runTool('pnpm', ['typecheck'], { priority })];
-  if (args.length > 0) return [build, await testEach('long', args), ...(await Promise.all(background))];
-  background.push(testEach('long', ['--filter=@robustmq/simulation'], priority));
-  const servers = await testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']);
-  return [build, servers, await testPool('long'), ...(await Promise.all(background))];
+  if (args.length > 0) {
+    await testEach('long', args);
+  } else {
+    background.push(testEach('long', ['--filter=@robustmq/simulation'], priority));
+    await testEach('long', [...OF_SERVERS, '--filter=!@robustmq/simulation']);
+    await testPool('long');
+  }
+  await Promise.all(background);
 }
 
 /** Results of an earlier run would be counted twice. */
@@ -168,16 +182,11 @@ function testEach(part, args, priority) {
   return turbo(['test', '--concurrency=1', '--continue', ...args], { env: { TESTED_PART: part }, priority });
 }
 
-function finish(part, statuses) {
-  run(process.execPath, [join(root, 'scripts/summary.mjs'), part]);
-  process.exit(statuses.some((status) => status !== 0) ? 1 : 0);
-}
-
 function turbo(args, options) {
   return runTool('turbo', ['run', ...args, '--output-logs=new-only'], options);
 }
 
-/** Runs a development dependency, and resolves with its exit code. */
+/** Runs a development dependency. */
 function runTool(name, args, options) {
   return runProgram(join(root, 'node_modules/.bin', name), args, options);
 }
@@ -198,7 +207,7 @@ async function runProgram(program, args, { env, priority } = {}) {
   await once(child, 'spawn');
   if (priority !== undefined) setPriority(child.pid, priority);
   const [status] = await once(child, 'exit');
-  return status ?? 1;
+  if (status !== 0) failedCommands.push([basename(program), ...args].join(' '));
 }
 
 function run(command, args, cwd = root) {
