@@ -58,6 +58,7 @@ export async function startJournalNode(options: JournalNodeOptions, deps: Journa
   const { storage, claims, onLeft, close: closeJournal } = journal;
   const service = mountJournalService({ clusterName, nodeId }, { ...deps, storage, claims, onLeft, clock });
   const close = async (): Promise<void> => {
+    await journal.handOver();
     service.close();
     await closeJournal().finally(() => transport.close());
   };

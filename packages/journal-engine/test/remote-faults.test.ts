@@ -287,6 +287,16 @@ describe('when a node is offline or unresponsive', () => {
     });
   });
 
+  it('a stopping node passes no further call to its storage, even if the client reconnects', async () => {
+    const { storage, server, remote, shard } = await tested({ giveUpMs: 1000, requestTimeoutMs: 300 });
+    await remote.append(shard, [record('a')]);
+    server.closeService();
+    expect(await codeOf(remote.createShard('late', { cleanup: 'keep' }))).toBe('UNAVAILABLE');
+    expect(['UNAVAILABLE', 'UNKNOWN_OUTCOME']).toContain(await codeOf(remote.append(shard, [record('late')])));
+    expect(await storage.listShards('')).toEqual(['shard']);
+    expect(await texts(storage, shard)).toEqual(['a']);
+  });
+
   it('group offsets are still committed, and no node can later apply a stale commit', async () => {
     const { server, remote, shard } = await tested();
     server.kill();

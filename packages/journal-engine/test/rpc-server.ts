@@ -59,6 +59,11 @@ export class JournalServer {
     this.#server.forceShutdown();
   }
 
+  /** Closes the service, but keeps listening, like a node that is still closing its other roles. */
+  closeService(): void {
+    this.#close();
+  }
+
   close(): void {
     this.#close();
     this.#server.forceShutdown();

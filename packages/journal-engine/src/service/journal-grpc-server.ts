@@ -77,7 +77,10 @@ export interface JournalServiceDeps {
 }
 
 export interface JournalService {
-  /** Ends all streams, so that their clients reconnect. Call it before closing the storage. */
+  /**
+   * Ends all streams and rejects new calls with UNAVAILABLE, so that clients retry on another node or after the
+   * restart. Call it after the journal's handOver(), and before closing the storage.
+   */
   close(): void;
 }
 
@@ -97,6 +100,7 @@ class ServedJournal implements JournalService {
   readonly #claims: ServedClaims | undefined;
   readonly #appends = new Set<AppendStream>();
   readonly #tails = new Set<TailStream>();
+  #isClosed = false;
 
   constructor(options: JournalServiceOptions, { storage, claims, onLeft, clock, metrics }: JournalServiceDeps) {
     onLeft?.((shard) => {
@@ -135,6 +139,7 @@ class ServedJournal implements JournalService {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const stream of this.#appends) stream.stop();
     for (const stream of this.#tails) stream.stop({ code: status.UNAVAILABLE, details: 'the node is stopping' });
   }
@@ -212,7 +217,7 @@ class ServedJournal implements JournalService {
     serve: (request: Request, storage: ShardStorage, by: Claim | undefined) => Promise<Response>,
   ) {
     return (call: ServerUnaryCall<Request, Response>, answer: sendUnaryData<Response>): void => {
-      const refusal = checkCall(call.metadata, this.#options);
+      const refusal = this.#check(call.metadata);
       if (refusal) {
         answer(refusal);
         return;
@@ -224,9 +229,15 @@ class ServedJournal implements JournalService {
     };
   }
 
+  /** The gRPC server outlives the journal, and a claim's storage does not know that the journal has closed. */
+  #check(metadata: Metadata) {
+    if (this.#isClosed) return toRpcFailure(new StorageError('UNAVAILABLE', 'the node is stopping'));
+    return checkCall(metadata, this.#options);
+  }
+
   #refuses(call: { readonly metadata: Metadata; emit(event: 'error', refusal: object): boolean }, open: number) {
     const refusal =
-      checkCall(call.metadata, this.#options) ??
+      this.#check(call.metadata) ??
       (open >= STREAMS_MAX
         ? toRpcFailure(new StorageError('OVERLOADED', `the limit of ${open} streams is reached`))
         : undefined);
