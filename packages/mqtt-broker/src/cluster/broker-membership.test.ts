@@ -17,11 +17,7 @@ const settled = async () => {
 };
 
 /** `late` delays the watch events under a prefix until the promise resolves. */
-async function join(
-  node: number,
-  late?: { readonly prefix: string; readonly until: Promise<void> },
-  heard = { onChange: () => {}, onLost: () => {} },
-) {
+async function join(node: number, late?: { readonly prefix: string; readonly until: Promise<void> }, overrides = {}) {
   const client = meta.connect();
   const watch: MetaClient['watch'] = async function* (selector, options) {
     for await (const batch of client.watch(selector, options)) {
@@ -35,9 +31,11 @@ async function join(
     storages: [],
     clock,
     logger: nullLogger,
+    onChange: () => {},
+    onLost: () => {},
   };
   const place = { node, address: `node${node}` };
-  const joined = await BrokerMembership.join(place, { ...deps, ...heard });
+  const joined = await BrokerMembership.join(place, { ...deps, ...overrides });
   assert(joined, 'nothing else runs on the node');
   return joined;
 }
@@ -68,6 +66,27 @@ describe('a stopped broker', () => {
     expect(other.isListed(ended.epoch)).toBe(false);
     expect(other.all.map(({ node }) => node)).toEqual([1, 3]);
     open();
+    await other.leave();
+  });
+
+  it.each([
+    ['causes a warning if its eviction fails', false, 1],
+    ['causes no warning if its eviction fails on a peer that has stopped too', true, 0],
+  ])('%s', async (_name, hasStopped, warnings) => {
+    await first.leave();
+    const ended = await join(2);
+    const { until, open } = gate();
+    const fence = jest.fn(() => until.then(() => Promise.reject(new Error('the storage is closed'))));
+    const warn = jest.fn();
+    const storages = [{ claim: async () => {}, fence }];
+    const other = await join(3, undefined, { storages, logger: { ...nullLogger, warn } });
+    await ended.leave();
+    await settled();
+    expect(fence).toHaveBeenCalled();
+    if (hasStopped) await other.leave();
+    open();
+    await settled();
+    expect(warn).toHaveBeenCalledTimes(warnings);
     await other.leave();
   });
 

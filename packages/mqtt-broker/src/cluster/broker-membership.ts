@@ -369,6 +369,7 @@ export class BrokerMembership {
     try {
       await this.#evict(instance);
     } catch (error) {
+      if (this.#closed === 'yes') return; // a remaining broker evicts it
       logger.warn(
         { node: instance.node, error: errorMessage(error) },
         'a stopped broker could not be evicted from the broker list; retrying',
