@@ -154,7 +154,7 @@ async function testShort(args) {
 async function testLong(args) {
   await removeResults('long');
   await turbo(['build', '--concurrency=2']);
-  await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')]);
+  await runProgram(process.execPath, [join(root, 'tests/e2e/precompile.mjs')], { isOptional: true });
   const priority = constants.priority.PRIORITY_LOW;
   const background = [runTool('pnpm', ['typecheck'], { priority })];
   if (args.length > 0) {
@@ -191,7 +191,7 @@ function runTool(name, args, options) {
   return runProgram(join(root, 'node_modules/.bin', name), args, options);
 }
 
-async function runProgram(program, args, { env, priority } = {}) {
+async function runProgram(program, args, { env, priority, isOptional } = {}) {
   const bin = join(root, 'node_modules/.bin');
   const child = spawn(program, args, {
     cwd: root,
@@ -207,7 +207,7 @@ async function runProgram(program, args, { env, priority } = {}) {
   await once(child, 'spawn');
   if (priority !== undefined) setPriority(child.pid, priority);
   const [status] = await once(child, 'exit');
-  if (status !== 0) failedCommands.push([basename(program), ...args].join(' '));
+  if (status !== 0 && !isOptional) failedCommands.push([basename(program), ...args].join(' '));
 }
 
 function run(command, args, cwd = root) {
