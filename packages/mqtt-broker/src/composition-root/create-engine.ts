@@ -1,4 +1,4 @@
-// Creates and connects the components of the engine. start-broker.ts explains the notation of the comments.
+// Creates and connects the components of the engine.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -91,7 +91,6 @@ export interface CreateEngineDeps {
   readonly sessionMeta: MetaClient;
   readonly clock: Clock;
   readonly logger: Logger;
-  // start-broker.ts creates the next seven, and names their callers.
   readonly permissions: CurrentPermissions;
   readonly traces: PacketTraces;
   readonly events: EventLog;
@@ -116,8 +115,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const otherStorages = Object.keys(storages);
   const newBacklog = () => new Backlog(cluster.backlogs.storage, { bytesMax, messagesMax });
 
-  // load-stored-state.ts creates these, and names their callers. No callback may refer to `recoveredState`: it would
-  // keep every recovered session record in memory.
+  // No callback may refer to `recoveredState`: it would keep every recovered session record in memory.
   const {
     losses,
     retained,
@@ -150,68 +148,23 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const { ids, streams, retired } = shards;
   const endOf = (shard: number) => dispatched.endOf(shard);
   const knownEndOf = (shard: number) => dispatched.knownEndOf(shard);
-  // The sessions by client id, and a lock for each client id. Shutdown: nothing to close.
-  // - lifecycle: add(session), remove(session), get(clientId), values(), withLock(clientId, step), settled()
-  // - connectCoordinator, sender, adoption, rewindClient(): get(clientId), withLock(clientId, step)
-  // - SessionPacketHandler: withLock(clientId, step)
-  // - forwarded, delayed, endClient(), queries, cluster: get(clientId)
-  // - recovery, checkpoints, recheck, queries: values()
-  // - cursors, resumeAfterScan: deliveries()
-  // - silence: connectMsOf(clientId)
-  // - cluster: ticketOf(clientId)
-  // - connectCoordinator, cluster: durable
-  // - recovery, engineStats(): size
+  // The sessions by client id, and a lock for each client id.
   const registry = new SessionRegistry();
 
   // Matching a message to its subscribers, and delivery.
 
   const prng = createPrng(deps.seed ?? 'share');
-  // The subscriptions by filter. Shutdown: nothing to close.
-  // - subscriptions: add(filter, subscription), remove(filter, session), dismiss(session)
-  // - subscriptions, groups: addShared(name, subscription), removeShared(name, member)
-  // - dispatcher: match(topic), forgetReceivers()
-  // - dispatcher, PersistentSessionDelivery, rewindClient(): filtersOf(topic)
-  // - PersistentSessionDelivery, checkpoints: subscribersOf(filter)
-  // - groups: groupOf(name)
-  // - shares: groupsOf(member)
-  // - routing: recordLink(session)
-  // - streamChanges, cluster: forgetMatches(filter)
-  // - groups, engineStats(): sharedSize
-  // - engineStats(): size
+  // The subscriptions by filter.
   const index = new SubscriptionIndex<Session, GroupMember>({
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
-  // Counts delivered and dropped messages. Shutdown: nothing to close.
-  // - dispatcher, shares, forwarded, replays, retainedReader, deliveries, SessionPacketHandler:
-  //   onDelivered(bytes, clients), drop(reason, message, count), traces
-  // - dispatcher, shares, forwarded, SessionPacketHandler: onCongested(limit, message)
-  // - publishPath, delayed, wills: drop(reason, message)
-  // - publishPath: traces
-  // - deliveries, shares: onQueueFull(limit, message, who)
-  // - deliveries, replays, engineStats(): the counters
+  // Counts delivered and dropped messages.
   const stats = new DeliveryStats({ limitReporter, events, traces });
-  // The memory budget of the queues. Shutdown: close().
-  // - CleanSessionDelivery, shares: reserve(bytes), release(bytes), crowds(message, backlog), bytes, arriving, kinds
-  // - largeMessages: crowds(message, backlog), kinds
-  // - publishPath: pauseIfTight(publisher, message), isTight, and sets `arriving`
-  // - engineStats(): bytes, kinds
+  // The memory budget of the queues.
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
-  // Where the messages of offline subscribers are in the log. Shutdown: nothing to close.
-  // - dispatcher, shares: record(filters, at)
-  // - PersistentSessionDelivery, shares: of(filters)
-  // - backlogScan: beginScan(), beginNext(), unscanned(shard), scanned(shard, to, found), endScan()
-  // - checkpoints: restore(offsets, ranges), addUnscanned(ranges), firstUnscanned(shard), isScanning, additions, drops
-  // - cursors: dropUnneeded()
-  // - streamChanges: addShard()
-  // - adoption: needsScan
+  // Where the messages of offline subscribers are in the log.
   const offlineIndex = new OfflineIndex({ clock, logger }, ids.length);
-  // Picks the member of a share group that receives a message. Shutdown: close().
-  // - dispatcher: dispatch(message, group, at), needsCursor(group), backlogOf(group), isCoordinator
-  // - groups: needsCursor(group), backlogOf(group), backlogs(), wake(backlog), onCapacity(member), pause(),
-  //   forget(name), storesAll, and sets `isCoordinator`
-  // - backlogScan: backlogOf(group), isCoordinator
-  // - routing: onCapacity(member)
-  // - cluster: onAnyCapacity()
+  // Picks the member of a share group that receives a message.
   const shares = new ShareDispatcher({
     options,
     clock,
@@ -224,25 +177,13 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     storesAll: cluster.admitsPeers,
     groupsOf: (member) => index.groupsOf(member),
   });
-  // The listeners of broker.subscribe(). Shutdown: nothing to close.
-  // - dispatcher: listen(filter, listener), notify(message), size
+  // The listeners of broker.subscribe().
   const inProcessSubscribers = new InProcessSubscribers(new LimitedLog(clock, logger, { level: 'warn' }));
-  // Subscriptions that changed while the messages of peers were in flight. Shutdown: nothing to close.
-  // - subscriptions: replaced(session, before, after), ended(session, subscription), releaseLive(filter),
-  //   isLowered(session, filter), sinceRaised(session, record, filter)
-  // - dispatcher: pathOf(session, topic, at)
-  // - routing: onDisconnected(session)
+  // Subscriptions that changed while the messages of peers were in flight.
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
-  // Pauses the publisher of a large QoS 0 message. Shutdown: close().
-  // - dispatcher: fill(port, message)
+  // Pauses the publisher of a large QoS 0 message.
   const largeMessages = new LargeMessageBackpressure(queueBudget);
-  // Passes a message to the delivery of each matching Session. Shutdown: nothing to close.
-  // - publishPath: match(topic), audience(match), groupsOf(match), hasListeners(), dispatch(message, match, at),
-  //   dispatchBy(path, message, match, arrival)
-  // - backlogScan: match(topic), offsetListsFor(match)
-  // - queries: match(topic), groupsOf(match)
-  // - recheck: receiversChanged()
-  // - Engine: listen(filter, listener)
+  // Passes a message to the delivery of each matching Session.
   const dispatcher = new Dispatcher({
     index,
     shares,
@@ -254,16 +195,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     changedSubscriptions,
   });
-  // The subscriptions that replay a stream. end() deletes a cursor, and release() keeps it. Shutdown: close().
-  // - subscriptions: whyInvalid(session, request), shardOf(session, request, record), begin(session, request, mode),
-  //   granted(session, record), endsBefore(session, filter, ends), end(session, filter), release(session)
-  // - routing: resume(session), commit(session)
-  // - sender: commit(session)
-  // - recovery, receiver: pinned(clientId, records)
-  // - publishPath: onStored(message, at)
-  // - streamChanges: onStreamsChanged()
-  // - queries: of(session, filter), oldestWaiting(session)
-  // - engineStats(): size
+  // The subscriptions that replay a stream. end() deletes a cursor, and release() keeps it.
   const replays = new ReplaySubscriptions({
     storage,
     reader,
@@ -277,16 +209,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     knownEndOf,
     cursors,
   });
-  // The iterators of broker.consume(). Shutdown: close().
-  // - Engine: consume(filter, options)
-  // - streamReader: waitForGrowth(shard, signal)
-  // - publishPath: onGrown(shard)
-  // - streamChanges: wakeAll()
+  // The iterators of broker.consume().
   const consumers = new InProcessConsumers({ storage, clock, reader, streams, ids, endOf, knownEndOf });
-  // Reads streams by offset, as broker.readers.streams. Shutdown: nothing to close.
-  // - the application, such as the Kafka server: streams(), bounds(stream), endOf(stream),
-  //   offsetAtTime(stream, timeMs), read(stream, from, maxRecords), waitForGrowth(stream, signal), isExpired(record)
-  // - queries: streams()
+  // Reads streams by offset, as broker.readers.streams.
   const streamReader = new StreamReader({
     storage,
     clock,
@@ -297,16 +222,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     waitForGrowth: consumers.waitForGrowth.bind(consumers),
     onLost: (range) => losses.messagesLost(range),
   });
-  // The retained messages that a persistent session is still due. Shutdown: nothing to close.
-  // - recovery, receiver: restored(session)
-  // - routing: started(session)
-  // - PersistentSessionDelivery: settle(session)
-  // - retainedReader: onComplete(session, subscription)
+  // The retained messages that a persistent session is still due.
   const pendingRetained = new UndeliveredRetainedTracker(logger);
-  // Sends retained messages page by page. Shutdown: nothing to close.
-  // - subscriptions: begin(session, subscription), stop(session, filter)
-  // - retainedOnSubscribe: begin(session, subscription)
-  // - routing: resume(session), forget(session)
+  // Sends retained messages page by page.
   const retainedReader = new PagedRetainedDelivery({
     retained,
     stats,
@@ -314,34 +232,15 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     options: { retainedPageMessages },
     onComplete: pendingRetained.onComplete,
   });
-  // Decides when a new subscription gets its retained messages. Shutdown: nothing to close.
-  // - subscriptions, routing: send(session, subscriptions)
-  // - sender: recordForHandover(subscriptionRecord)
+  // Decides when a new subscription gets its retained messages.
   const retainedOnSubscribe = new RetainedOnSubscribe({ retained, retainedReader, logger });
 
   // Publishing.
 
-  // Counts messages by topic. Shutdown: close().
-  // - publishPath: count(message, counters), countUnwatched(message, counters), isOn
-  // - silence: watch(onMessage), nextSecond()
-  // - queries: view(), open(topic), follow(topics, onMessage), addRetained(message), close(), isOn
+  // Counts messages by topic.
   const liveTopics = new LiveTopicCounters(clock);
   // Stores, dispatches and acknowledges each message. It works until the storage closes, for a broker.publish() after
-  // close(). Shutdown: log.stopRetriesAndDrain(), unfollow().
-  // - SessionPacketHandler: receive(link, packet), sendAhead(packet)
-  // - duplicatePublish: redispatch(message, at), settlement.waitFor(ack, retainedWrite), log.idOf(shard)
-  // - Engine, silence: publishLocal(message)
-  // - wills: publishWill(message, producer)
-  // - delayed: publishOnce(message, producer)
-  // - cluster: onPeerMessage(bytes, from)
-  // - follower, catchUp, streamChanges: onGrown(shard, end)
-  // - follower: pages.onPage(shard, page), pages.demandOf(shard), log.isBusy(shard)
-  // - streamChanges: log.addShard(shard)
-  // - cursors, unreleased, logEnds(): settledEnds()
-  // - writesSettled(), hasAbandonedAppend(): log.settled() and log.hasAbandonedAppend
-  // - Engine, logSize(), engineStats(): the counters
-  // - its own `log`: onStored(publish, shard, offset, when), onRepeated(publish, shard, offset), onReleased(publish),
-  //   onFailed(publish, error), onOverdue(publish)
+  // close().
   const publishPath = new PublishPath({
     clock,
     logger,
@@ -362,12 +261,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       consumers.onGrown(at.shard);
     },
   });
-  // Accepts `$delayed/` messages, and publishes them when they are due. Shutdown: close().
-  // - SessionPacketHandler: receive(link, packet, delaySeconds)
-  // - Engine: publishLocal(message, delaySeconds)
-  // - startEngine(): start(persistPacketId, duty)
-  // - cluster: reschedule()
-  // - engineStats(): fired
+  // Accepts `$delayed/` messages, and publishes them when they are due.
   const delayed = new DelayedPublisher({
     store: delayedStore,
     publishPath,
@@ -380,11 +274,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     logger,
   });
-  // Raises an alarm when a topic stops. Shutdown: close().
-  // - startEngine(), cluster: onBrokersChanged()
-  // - cluster: onFrame(content, from)
-  // - the application, through queries: configure(entries), report(), watched(query), forget(filter), resume(filter)
-  // - engineStats(): counts
+  // Raises an alarm when a topic stops.
   const silence = new SilenceWatch(
     {
       storage,
@@ -400,17 +290,15 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     options.watch,
   );
-  // Handles a QoS 2 PUBLISH whose packet id is already in use. Shutdown: nothing to close.
-  // - SessionPacketHandler: receive(link, packet, earlierPacket)
+  // Handles a QoS 2 PUBLISH whose packet id is already in use.
   const duplicatePublish = new DuplicateQos2Publish({ clock, publishPath, retained, storage });
-  // Waits for the appends of peers. Shutdown: close().
-  // - startEngine(), streamChanges: follow(shard, shardId)
+  // Waits for the appends of peers.
   const follower = new PeerAppendFollower({ storage, clock, publishPath, dispatched });
-  // For routing and streamChanges: resolves when all current publishes and retained writes are stored or have failed.
+  // Resolves when all current publishes and retained writes are stored or have failed.
   const writesSettled = () => Promise.all([publishPath.log.settled(), retained.settled()]);
-  // For rewinder, sender, cursors and snapshotIfDue(): whether an append's outcome is left to the next startup.
+  // Whether an append's outcome is left to the next startup.
   const hasAbandonedAppend = () => publishPath.log.hasAbandonedAppend || delayedStore.hasAbandonedAppend;
-  // For sessionLog and checkpoints: the cumulative growth of the log. `bytes` includes the messages read from peers.
+  // The cumulative growth of the log. `bytes` includes the messages read from peers.
   const logSize = () => ({
     records: dispatched.ends().reduce((sum, end) => sum + end, 0),
     bytes: publishPath.storedBytes + reader.bytesRead,
@@ -418,46 +306,30 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Sessions and their subscriptions.
 
-  // The log of QoS 2 handshakes. Shutdown: stopRetriesAndDrain().
-  // - PersistentSessionDelivery, unreleased: appendStep(session, step, outcome)
-  // - unreleased: appendInbound(session, packetId, at)
-  // - lifecycle, rewinder, receiver: appendState(state)
-  // - recovery: snapshot(logEnds, states)
-  // - rewinder: snapshotNow(readState)
-  // - snapshotIfDue(): snapshotIfDue(logEnds, readStates, entriesMax)
+  // The log of QoS 2 handshakes.
   const sessionLog = new Qos2SessionLog(
     { storage, clock, logger, entriesMax: options.sessionLogEntriesMax, messageBytes: () => logSize().bytes },
     recoveredState,
   );
-  // The sessions that have QoS 2 state. Shutdown: nothing to close.
-  // - PersistentSessionDelivery, SessionPacketHandler, factory: begin(session)
-  // - unreleased: sessions()
-  // - recovery, rewinder, snapshotIfDue(): states()
+  // The sessions that have QoS 2 state.
   const qos2Tracker = new Qos2SessionTracker();
-  // The QoS 2 packets that await their PUBREL. Shutdown: nothing to close.
-  // - SessionPacketHandler: release(session, packetId, onReleased), forgetIfReused(session, packet, content)
-  // - cursors: persistBelow(offsets)
-  // - delayed: persist(session, packetId, at)
+  // The QoS 2 packets that await their PUBREL.
   const unreleased = new UnreleasedPackets(sessionLog, {
     clock,
     sessions: () => qos2Tracker.sessions(),
     starts: shards.starts,
     endOf: (shard) => (shard === DELAYED_SHARD ? delayedStore.end : publishPath.settledEnds()[shard]),
   });
-  // For recovery, rewinder and snapshotIfDue(): the offsets up to which a snapshot of sessionLog is complete.
+  // The offsets up to which a snapshot of sessionLog is complete.
   const logEnds = () => ({ ends: publishPath.settledEnds(), delayedEnd: delayedStore.end });
-  // Waits until this broker has dispatched up to some log ends. Shutdown: nothing to close.
-  // - receiver, adoption: to(ends)
-  // - groups: all()
+  // Waits until this broker has dispatched up to some log ends.
   const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
-  // Resumes the persistent sessions after a scan, a few at a time. Shutdown: nothing to close.
-  // - backlogScan: begin()
+  // Resumes the persistent sessions after a scan, a few at a time.
   const resumeAfterScan = new PortionedLoop<PersistentSessionDelivery>(clock, {
     items: () => registry.deliveries(),
     visit: (delivery) => delivery.onSearched(),
   });
-  // Rebuilds offlineIndex from the log. Shutdown: close().
-  // - startEngine(), adoption, groups: run()
+  // Rebuilds offlineIndex from the log.
   const backlogScan = new BacklogScan({
     clock,
     logger,
@@ -469,13 +341,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onFinished: () => resumeAfterScan.begin(),
   });
   const scanBacklog = () => void backlogScan.run(); // logs its own failures
-  // Stores offlineIndex, so that a start scans less of the log. Shutdown: close().
-  // - cursors: writeIfDue(), cleanUp()
-  // - recovery: loadOwn()
-  // - adoption: load(epoch)
-  // - groups: loadStopped(), restoreGroup(backlog, offsets)
-  // - recovery, receiver: resumePoint(checkpoint, storedSession, offsets), restoreSession(session, resumePoint)
-  // - receiver, rewinder: onArrived()
+  // Stores offlineIndex, so that a start scans less of the log.
   const checkpoints = new IndexCheckpoints({
     clock,
     logger,
@@ -491,23 +357,14 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     sessions: () => registry.values(),
     groups: () => groups.owners(), // created below
   });
-  // Delivers what a remote group coordinator sends for a local member. Shutdown: close().
-  // - groups: onForwarded(content, from)
-  // - routing: onCapacity(session), onDisconnected(session)
+  // Delivers what a remote group coordinator sends for a local member.
   const forwarded = new ForwardedMessageDelivery({
     clock,
     stats,
     lowWatermarks,
     sessionOf: (clientId) => registry.get(clientId),
   });
-  // The members of the share groups, across the cluster. Shutdown: close(), owners().
-  // - subscriptions: register(name, subscription, age), joined(name), left(name, session)
-  // - routing, recheck: connected(session)
-  // - cluster: onFrame(frame, from), onBrokersChanged()
-  // - recovery: restore(onProgress)
-  // - cursors: review(), owners(), hasAllCursors
-  // - checkpoints: owners()
-  // - engineStats(): foreign
+  // The members of the share groups, across the cluster.
   const groups: GroupCoordinator = new GroupCoordinator({
     clock,
     logger,
@@ -527,8 +384,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     onTaken: scanBacklog,
   });
   // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. release() frees a lock, and
-  // leave() keeps it for a session that moves to a peer. Shutdown: close().
-  // - subscriptions: acquire(filter, owner), release(filter, owner), leave(filter, owner), settled()
+  // leave() keeps it for a session that moves to a peer.
   const exclusive = new ExclusiveSubscriptionLocks({
     meta: cluster.meta,
     tenant,
@@ -537,13 +393,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     cluster,
     isStored: async (clientId, filter) => hasExclusive(await sessionStore.readWithSubscriptions(clientId), filter),
   });
-  // Handles SUBSCRIBE and UNSUBSCRIBE. Shutdown: nothing to close.
-  // - SessionPacketHandler: subscribe(link, packet, refusals), unsubscribe(link, packet), needsPeers(packet),
-  //   acquireExclusive(session, packet, refusals), leaveUnused(session, packet)
-  // - recovery, receiver: restore(session, records)
-  // - receiver, fetcher: reacquireExclusive(session)
-  // - routing: withdrawAll(session, continuesWhere), release(session, peersKnow)
-  // - recheck: withdrawWhere(session, filters, matches)
+  // Handles SUBSCRIBE and UNSUBSCRIBE.
   const subscriptions: SubscribeHandler = new SubscribeHandler({
     options,
     clock,
@@ -561,17 +411,11 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     exclusive,
     onGranting: (port) => recheck.granting(port), // created below
   });
-  // Retries the deletion of an ended session's record. Shutdown: close().
-  // - lifecycle, routing: remove(recordWriter)
+  // Retries the deletion of an ended session's record.
   const recordCleanup = new StaleRecordCleanup(clock, logger);
-  // The writes of a client that a handover must await. Shutdown: nothing to close.
-  // - routing, wills: add(clientId, promise)
-  // - lifecycle, sender: settled(clientId)
+  // The writes of a client that a handover must await.
   const pendingWrites = new PendingWrites(clock, logger);
-  // Tells the message path when a session starts, goes offline or ends. Shutdown: nothing to close.
-  // - lifecycle: onDetached(session, link), onEnded(session, link), onReleased(session, peersKnow)
-  // - SessionPacketHandler: onStarted(session), onLeaving(session)
-  // - deliveries, recheck: onCapacity(session)
+  // Tells the message path when a session starts, goes offline or ends.
   const routing = new SessionRouting({
     index,
     subscriptions,
@@ -588,10 +432,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     pendingWrites,
     writesSettled,
   });
-  // Withdraws the subscriptions whose permission was revoked. Shutdown: nothing to close.
-  // - Engine: begin()
-  // - connectCoordinator: precheck(session, port), recheck(session)
-  // - subscriptions: granting(port)
+  // Withdraws the subscriptions whose permission was revoked.
   const recheck = new SubscriptionRecheck({
     events,
     clock,
@@ -605,9 +446,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
       routing.onCapacity(session);
     },
   });
-  // Publishes wills. `onDone()` is called if a will completes later. Shutdown: close().
-  // - lifecycle: replace(session, newWill), connectionLost(session, offlineMs, onDone), publish(session, onDone),
-  //   resumeLate(session, onDone), persistDue(session), cancelDelay(session), discard(session)
+  // Publishes wills. `onDone()` is called if a will completes later.
   const wills = new WillPublisher({
     clock,
     logger,
@@ -620,8 +459,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     stats,
     onSent: (clientId, stored) => pendingWrites.add(clientId, stored),
   });
-  // Applies an operator's rewind, or completes an interrupted one. Shutdown: nothing to close.
-  // - rewindClient(), lifecycle: complete(session)
+  // Applies an operator's rewind, or completes an interrupted one.
   const rewinder = new SessionRewinder({
     clock,
     sessionLog,
@@ -633,23 +471,10 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     hasAbandonedAppend,
     logEnds,
   });
-  // Drains and reports the old link of a client id that reconnects. Shutdown: nothing to close.
-  // - lifecycle: lastPackets(link), report(link, newOwner), onEnded(link, reason)
+  // Drains and reports the old link of a client id that reconnects.
   const clientIdTakeover = new ClientIdTakeover({ clock, logger, events });
   // The state machine of a session. disconnect() takes a session offline, and detach() does so after it takes the lock
   // of the client id. discard() deletes a session, and release() drops only the local copy, because a peer owns it.
-  // Shutdown: close().
-  // - connectCoordinator: takeOver(session, newOwner), connect(session, request, isWanted), admit(link, ticket),
-  //   disconnect(link, reason), discard(session), release(session), isStoredAsConnected(clientId), isClosed
-  // - recovery: restored(session, record), claimAsStandalone(session), startTimers(onProgress)
-  // - receiver: receive(session, record), adopt(session, lostAtMs, onClaimed), release(session)
-  // - sender: takeOver(session, newOwner), handOver(session, requesterEpoch, transfer), isClosed
-  // - fetcher: resolveOwner(session)
-  // - SessionPacketHandler: detach(link, reason)
-  // - SessionRecordWriter: fenced(session)
-  // - rewindClient(): detach(link, reason), saveOffline(session), isClosed
-  // - endClient(): detach(link, reason), expireNow(session)
-  // - engineStats(): online, onlineMost, expired
   const lifecycle = new SessionLifecycle({
     clock,
     logger,
@@ -664,11 +489,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     recordCleanup,
     pendingWrites,
   });
-  // Creates each Session, with its delivery and SessionRecordWriter, which call these arguments.
-  // Shutdown: nothing to close.
-  // - connectCoordinator: create(clientId, lifetime)
-  // - recovery, receiver: restore(storedSession, positions), consumerOf(clientId)
-  // - adoption: consumerOf(clientId)
+  // Creates each Session, with its delivery and SessionRecordWriter.
   const factory = new SessionFactory({
     options,
     clock,
@@ -691,14 +512,9 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Migration of sessions between brokers, and CONNECT.
 
-  // Limits waits for the metadata. Shutdown: nothing to close.
-  // - connectCoordinator, rewindClient(): untilWritable()
-  // - receiver: waitFor(promise)
-  // - cluster: check()
+  // Limits waits for the metadata.
   const writeTimeout = new MetadataWriteTimeout({ clock, cluster, store: sessionStore });
-  // Installs a session from another broker. Shutdown: nothing to close.
-  // - fetcher: receive(clientId, transferredSession)
-  // - adoption: adopt(storedSession, stoppedBroker, offsets)
+  // Installs a session from another broker.
   const receiver = new SessionReceiver({
     clock,
     lifecycle,
@@ -714,8 +530,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     catchUp,
     checkpoints,
   });
-  // Sends a session to the peer that asks for it. Shutdown: nothing to close.
-  // - cluster: handOver(request, reply)
+  // Sends a session to the peer that asks for it.
   const sender = new SessionSender({
     clock,
     logger,
@@ -728,11 +543,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     retainedOnSubscribe,
     hasAbandonedAppend,
   });
-  // Takes over the sessions of stopped brokers. Shutdown: close().
-  // - startEngine(): run(epoch)
-  // - cluster: check()
-  // - fetcher: hasNothingOf(clientId), instanceOf(holder), adoptPrepared(clientId, holder), adopt(clientId, epoch)
-  // - Engine: taken
+  // Takes over the sessions of stopped brokers.
   const adoption = new OrphanSessionAdoption({
     clock,
     logger,
@@ -752,8 +563,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     },
     onProgress,
   });
-  // Gets the session of a CONNECT from another broker. Shutdown: nothing to close.
-  // - connectCoordinator: fetch(request, ticket)
+  // Gets the session of a CONNECT from another broker.
   const fetcher = new SessionFetcher({
     clock,
     cluster,
@@ -783,8 +593,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     registry,
     lifecycle,
   };
-  // Admits a CONNECT, and creates its SessionPacketHandler. Shutdown: nothing to close.
-  // - Connection, through Engine: drawTicket(), attach(request)
+  // Admits a CONNECT, and creates its SessionPacketHandler.
   const connectCoordinator = new ConnectCoordinator({
     sessionsMax: options.sessionsMax,
     cluster,
@@ -800,8 +609,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Recovery and snapshots of the sessions.
 
-  // Restores the sessions at startup. Shutdown: nothing to close.
-  // - startEngine(): run(recoveredState)
+  // Restores the sessions at startup.
   const recovery = new SessionRecovery({
     registry,
     lifecycle,
@@ -815,7 +623,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     snapshot: () => sessionLog.snapshot(logEnds(), qos2Tracker.states()),
     onProgress,
   });
-  // For cursors and closeEngine(): writes a snapshot to sessionLog if one is due.
+  // Writes a snapshot to sessionLog if one is due.
   const snapshotIfDue = async (entriesMax?: number) => {
     if (hasAbandonedAppend()) return; // a snapshot would claim that all appends are accounted for
     await sessionLog.snapshotIfDue(logEnds(), () => qos2Tracker.states(), entriesMax);
@@ -823,10 +631,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
 
   // Administration.
 
-  // Changes the streams while the broker runs. Shutdown: close().
-  // - the application, as broker.streams: set(streams), status
-  // - startEngine(): start()
-  // - cluster: check()
+  // Changes the streams while the broker runs.
   const streamChanges = new StreamChanges({
     options,
     storage,
@@ -862,13 +667,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     rewinder,
     writeTimeout,
   };
-  // The operator's queries and actions, as broker.insight. Shutdown: nothing to close.
-  // - the application, mainly the admin API: clients(query), client(clientId), subscriptions(query), filters(),
-  //   queue(clientId, query), endClient(clientId, what), rewindClient(clientId, options), events(query),
-  //   eventsCompleteSinceMs(kind), topics(query), topic(topic), messages(topic, number), follow(topics, onMessage),
-  //   publishers(query), receivers(message), flowTo(topics), close(), retained, bridges, streams, silence, traces,
-  //   portions
-  // - Broker: compareRights(comparison)
+  // The operator's queries and actions, as broker.insight.
   const queries = new EngineQueries({
     clock,
     events,
@@ -886,7 +685,6 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });
-  // For Engine.stats, which broker.stats, the metrics and the `$SYS` topics read.
   const readStats = () =>
     engineStats({
       registry,
@@ -969,7 +767,6 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     snapshotIfDue,
     toClose,
   });
-  // start-broker.ts names the callers of the Engine. Its close() is closeEngine().
   return new Engine({
     delayMaxSeconds: options.delayMaxSeconds,
     cluster,

@@ -1,5 +1,4 @@
-// Creates the components that hold the engine's stored state, loads them, and joins the cluster. start-broker.ts
-// explains the notation of the comments.
+// Creates the components that hold the engine's stored state, loads them, and joins the cluster.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -61,29 +60,10 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const failure = new AbortController();
   const { signal } = failure;
 
-  // Logs and stores the ranges of lost messages. Shutdown: close().
-  // - retained, delayedStore, sessionLogManager, reader, streamReader: messagesLost(range)
-  // - engineStats(): unconfirmed
+  // Logs and stores the ranges of lost messages.
   const openingLosses = DataLossReporter.open({ meta, tenant, clock, logger, onProgress });
   // The retained messages. close() ends the expiry and the retries; like publishPath, it accepts writes until the
-  // storage closes. Shutdown: close(), unfollow().
-  // - publishPath, duplicatePublish: admits(message), store(message, onOverdue), removeOlder(message),
-  //   timeOfNext(message), recordRepeat(message)
-  // - publishPath: show(message), recordInTransit(message), backlog
-  // - duplicatePublish: isRepeatOf(topic, clientId), storeOlder(message, sinceMs)
-  // - subscriptions: mayMatch(filter)
-  // - retainedOnSubscribe: mayMatch(filter), settledSoon(), allKnown()
-  // - retainedReader: match(filter), allKnown(), bytesOf(topic), isBeingReplaced(topic), expiryOf(message),
-  //   expire(...messages)
-  // - wills: settledSoon(), isChangedSince(topic, timeMs)
-  // - delayed: settledSoon(), changedAtMs(topic), lastChangeMs(topic)
-  // - silence: settledSoon(), match(filter)
-  // - queries: get(topic), match(filter), count(filter), first(query, timeSlices), bytesOf(topic), expiryOf(message),
-  //   changedAtMs(topic), removedTopics(), removeOlder(message), timeOfNext(message), size
-  // - cluster: pendingWrites()
-  // - writesSettled(): settled()
-  // - startEngine(): follow(awaitPeerWrites)
-  // - engineStats(): size, bytes
+  // storage closes.
   const openingRetained = openingLosses.then((losses) =>
     RetainedStore.open({
       options: { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax },
@@ -97,14 +77,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
       signal,
     }),
   );
-  // The delayed messages that are not yet published. Shutdown: stopRetriesAndDrain().
-  // - delayed: admits(message), store(message, delaySeconds, origin), takeDue(nowMs, maxCount), putBack(entry),
-  //   read(entry), remove(entry), mark(entry, message, origin), unmark(mark), shift(byMs), follow(epoch, onAdded),
-  //   unfollow(), stopRetriesAndDrain(), backlog, nextDueAtMs, nextKey, messagesMax, marks
-  // - unreleased, logEnds(): end
-  // - loadStoredState(): id
-  // - hasAbandonedAppend(): hasAbandonedAppend
-  // - engineStats(): size, bytes
+  // The delayed messages that are not yet published.
   const openingDelayedStore = openingLosses.then((losses) =>
     DelayedStore.open({
       options: { tenant, delayedMessagesMax, delayedBytesMax },
@@ -121,8 +94,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const stores = [openingLosses, openingRetained, openingDelayedStore] as const;
   const loading = Promise.all(stores);
   // Opens the message shards, and calls cluster.join(conditions, report). `shards`, `layout` and `plan` describe the
-  // shards, and hold nothing to close. Components only read them, except streamChanges, which calls
-  // layout.appending(assign), shards.add(slots) and shards.route(plan).
+  // shards, and hold nothing to close. Only streamChanges modifies them.
   const join = () =>
     openShardsAndJoin(options, { storage, otherStorages, meta, sessionMeta, cluster, clock, logger, onProgress });
   // Load the slow data before joining. Once this broker has joined, peers wait for it on every new filter.
@@ -136,26 +108,13 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     abortStartup,
   );
 
-  // The session records in the metadata. Shutdown: expedite(clock, onUnresponsive).
-  // - SessionRecordWriter: read(clientId), write(clientId, changes, revision),
-  //   remove(clientId, subscriptions, revision)
-  // - sessionLogManager: load(onProgress), write(clientId, changes, revision)
-  // - adoption: ownedBy(isHolder, onProgress), read(clientId), readMany(clientIds), readWithSubscriptions(clientId),
-  //   write(clientId, changes, revision)
-  // - fetcher: read(clientId)
-  // - exclusive: readWithSubscriptions(clientId)
-  // - writeTimeout: endCalls(error), oldestCall, writeWaitedMs
-  // - layout, on its own instance: load(onProgress), write(clientId, changes, revision)
-  // - plausibleClocks(), on its own instance: lastTime()
+  // The session records in the metadata.
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
     logger,
     lingers: gathersWrites,
   });
-  // Opens and recovers the session logs, of this broker and of stopped brokers. Shutdown: nothing to close.
-  // - loadStoredState(): open(epoch, sessionStore)
-  // - adoption: recover(epoch, firstEpochOf), remove(epoch), endsNow()
-  // - catchUp: endsNow()
+  // Opens and recovers the session logs, of this broker and of stopped brokers.
   const sessionLogManager = new SessionLogManager({
     storage,
     logger,
@@ -169,53 +128,17 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
 
   // Access to the stored messages, cursors and share groups.
 
-  // The offsets below which the brokers agree that the log may be trimmed. Shutdown: nothing to close.
-  // - startEngine(): publish(ends)
-  // - cursors: beginTrim(), agree(neededOffsets, knowsAll)
-  // - receiver, rewinder, groups, forwarded: lowerTo(positions)
-  // - adoption: of(epoch), forget(epoch)
+  // The offsets below which the brokers agree that the log may be trimmed.
   const lowWatermarks = new LowWatermarks({ meta: cluster.meta, tenant, cluster });
-  // How far each shard is dispatched, and how far it is known to be written. Shutdown: nothing to close.
-  // - publishPath: moveTo(at)
-  // - publishPath, follower, fetcher: recordEnd(at)
-  // - streamChanges: addShard(start)
-  // - publishPath, shares, checkpoints, PersistentSessionDelivery: endOf(shard), ends()
-  // - cursors, replays, consumers, follower, queries: endOf(shard), knownEndOf(shard)
-  // - changedSubscriptions, groups: ends(), knownEnds()
-  // - subscriptions: knownEnds(), knownEndOf(shard)
-  // - streamReader: knownEndOf(shard)
-  // - factory, catchUp, rewinder, receiver, sender, cluster, logSize(), startEngine(): ends()
+  // How far each shard is dispatched, and how far it is known to be written.
   const dispatched = new DispatchedOffsets(shards.ends);
   const onLost = losses.messagesLost.bind(losses);
-  // Reads the message shards through a page cache. Shutdown: nothing to close.
-  // - PersistentSessionDelivery, shares, replays, publishPath: read(shard, range), onFailed(consumer, error)
-  // - consumers, backlogScan, rewindClient(): read(shard, range)
-  // - PersistentSessionDelivery: readAt(at, consumer)
-  // - publishPath: accept(shard, page)
-  // - PersistentSessionDelivery, queries, engineStats(): counter
-  // - backlogScan, logSize(): bytesRead
+  // Reads the message shards through a page cache.
   const reader = new CachedPageReader({ storage, clock, logger, limitReporter, onLost }, shards.ids);
   // Commits cursors and trims the log, on timers. An `owner` is a PersistentSessionDelivery, a group's backlog or a
   // replay, and `consumer` is its name in the storage. forget() deletes the cursors of an owner that has ended, and
   // remove() those of a consumer without an owner. release() stops tracking an owner, but leaves its cursors stored,
-  // for example for a peer that takes over. Shutdown: close().
-  // - startEngine(): start(callbacks)
-  // - PersistentSessionDelivery, shares: moved(owner, shard)
-  // - replays: moved(owner, shard), restored(owner, offsets), committedOf(owner), commit(owner),
-  //   commitAllShards(owner), forget(owner), release(owner)
-  // - groups: read(consumer, record), find(consumer), restored(owner, offsets), committedOf(owner),
-  //   commitAllShards(owner), release(owner), remove(consumer)
-  // - routing: commit(owner), forget(owner), release(owner)
-  // - rewinder: committedOf(owner), commit(owner), commitAllShards(owner)
-  // - recovery: readAll(consumers), restored(owner, offsets)
-  // - receiver: read(consumer, record), restored(owner, offsets)
-  // - adoption: peekAll(consumers)
-  // - sender: suspend(owner)
-  // - lifecycle: resume(owner)
-  // - subscriptions: committedOf(owner)
-  // - streamChanges: addShard(start)
-  // - checkpoints: storedMessages
-  // - engineStats(): countStored(counter)
+  // for example for a peer that takes over.
   const cursors = new CursorCommitter({
     storage,
     clock,
@@ -226,11 +149,9 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     lowWatermarks,
     shards,
   });
-  // What a group coordinator leaves for its successor. Shutdown: leave(backlogs).
-  // - groups: take(), of(name, ends)
+  // What a group coordinator leaves for its successor.
   const handoverRecord = new HandoverRecord(cluster.fencedMeta(meta), { tenant, logger });
-  // The names of the groups that have a cursor. Shutdown: nothing to close.
-  // - groups: read(), add(name), remove(name)
+  // The names of the groups that have a cursor.
   const groupNames = new StoredGroupNames(cluster.fencedMeta(meta), tenant);
   return {
     losses,

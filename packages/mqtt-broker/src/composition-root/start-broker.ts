@@ -6,48 +6,11 @@
 //   startup-order.ts       starts the engine, and has the callbacks that `cursors` and `cluster` call
 //   shutdown-order.ts      everything that is closed, in order
 //
-// Components are created in dependency order. A component calls its arguments, the per-client objects below, and what
-// those expose. For example, `dispatcher` gets the later `flushScheduler` from a connection's write buffer. Otherwise
-// it reaches a later component through a callback, which no constructor calls. A component creates and closes its
-// private helpers.
+// Components are created in dependency order. A component reaches a later one only through a callback, which no
+// constructor calls. Each component creates and closes its private helpers.
 //
-// The comment above a component gives its purpose, the calls that shutdown-order.ts makes ("Shutdown"), and every
-// public method as `- callers: method(arguments), field`. A caller may omit an optional argument.
-// tools/tidy/test/composition-root.test.ts compares the methods of this package's classes and the shutdown calls with
-// the code. It does not check the callers.
-//
-// Callers are named by their variables in these files. A call from a private helper, or through a callback that a
-// component receives here, counts as that component's. `sys` is the `$SYS` topics and `aedes` the aedes API, which the
-// Broker creates, as it does the listeners. `metrics` as a caller is a callback that is registered with `metrics`.
-//
-// The arguments have these meanings:
-//
-//   link, port   a SessionPacketHandler, and its Connection
-//   at, ends     a shard and an offset, and an offset for each shard
-//   name         a share group's name and filter
-//   from         a peer, a start offset, or the brokers whose messages a listener receives
-//   epoch        the number of one run of a broker
-//   ticket       the position of a CONNECT in the cluster-wide order, which decides who gets a contested client id
-//   producer     the id, epoch and sequence number with which the storage recognizes a repeated append
-//
-// These objects exist once per client, so components create them:
-//
-//   Connection            The Broker creates it with an accepted transport and `connectionDeps`. The transport calls it
-//                         with the client's bytes. It closes with its transport, or in Broker.close(). Its private
-//                         helper PacketHandler decodes and authorizes the packets.
-//   SessionPacketHandler  `connectCoordinator` creates it with the Session and `sessionPacketHandlerDeps`. The
-//                         Connection calls it with each decoded packet after CONNECT. `lifecycle` detaches it when the
-//                         Connection closes or is taken over.
-//   Session               `factory` creates it for a CONNECT or from a stored record. `lifecycle` ends it when it
-//                         expires, is replaced or moves to a peer. A shutdown disconnects it, which ends it only if its
-//                         expiry interval is 0, or if it is new and its CONNACK is unsent.
-//   deliveries            `factory` creates a CleanSessionDelivery or a PersistentSessionDelivery for each Session. It
-//                         queues and sends the messages, and ends with the Session.
-//   SessionRecordWriter   `factory` creates one for each Session that is stored. It writes to `sessionStore`, and
-//                         ends with the Session or in lifecycle.close().
-//   ClientReader          The Broker creates it with `connectionDeps`, for a client that reads streams
-//                         without MQTT. The caller of broker.readers.open() calls and closes it, as does
-//                         Broker.close(). The caller of broker.readers.listen() closes the listeners of such clients.
+// The Broker owns the connections. `lifecycle` owns the sessions, and a session's delivery and record writer end with
+// it. A shutdown disconnects a session, and ends it only if its expiry interval is 0 or its first CONNACK is unsent.
 
 import { randomBytes } from 'node:crypto';
 import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
@@ -195,7 +158,7 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
 export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
   const resolved = resolveBrokerOptions(options);
   for (const warning of resolved.warnings) deps.logger?.warn(warning);
-  // Keeps a second broker of this process off the same storages. It has no other caller. Shutdown: release().
+  // Keeps a second broker of this process off the same storages.
   const storageLock = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant: resolved.engine.tenant,
     succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
@@ -216,49 +179,12 @@ async function openBroker(
 ): Promise<Broker> {
   // The message storages. The engine's `storage` passes each call to the one that has the shard. The caller of
   // startBroker() closes them, after the Broker.
-  // - cluster: claim(claim, onFenced), fence(claim)
-  // - loadStoredState(), streamChanges, silence, checkpoints, sessionLogManager: createShard(shard, config),
-  //   listShards(prefix), describeShard(shard)
-  // - loadStoredState(), checkpoints, sessionLogManager: deleteShard(shard)
-  // - retained, delayedStore: createShard(shard, config), follow(shard, from, listener)
-  // - publishPath, retained, delayedStore, sessionLog, checkpoints, silence: append(shard, records, options),
-  //   describeShard(shard), read(shard, options)
-  // - wills, delayed: append(shard, records, options)
-  // - reader, streamReader, queries, plausibleClocks(): describeShard(shard), read(shard, options)
-  // - sessionLogManager, duplicatePublish: read(shard, options)
-  // - replays, consumers, streamReader, queries, rewindClient(): describeShard(shard), offsetAtTime(shard, timeMs)
-  // - cursors, sessionLog, checkpoints: trim(shard, before)
-  // - cursors: commitOffsets(consumer, offsets, options), committedOffsetsOf(consumers), deleteGroup(consumer)
-  // - cursors, replays: committedOffsets(consumer)
-  // - follower: watch(shard, listener)
-  // - plausibleClocks(): listShards(prefix)
-  // - openBroker(): capabilities
   const { storage, storages } = deps;
-  // The metadata stores. `sessions` has the records of sessionStore, and a fence that cluster writes. Some callers go
-  // through `cluster.meta` or cluster.fencedMeta(). The caller of startBroker() closes them, after the Broker.
-  // - cluster: get(key), range(selector), put(key, value), delete(selector), transact(transaction), watch(selector),
-  //   grantLease(ttlMs), revokeLease(id)
-  // - access, bans, losses, streamChanges: range(selector), watch(selector)
-  // - loadStoredState(), streamChanges, sessionStore, lowWatermarks: get(key), range(selector), transact(transaction)
-  // - exclusive, clusterId(): get(key), transact(transaction)
-  // - access: transact(transaction)
-  // - loadStoredState(), bans, losses, handoverRecord, groupNames, clockSteps: put(key, value)
-  // - lowWatermarks, handoverRecord, groupNames: delete(selector)
-  // - handoverRecord: get(key)
-  // - groupNames, clockSteps: range(selector)
-  // - bans: grantLease(ttlMs)
+  // The metadata stores. `sessions` has the records of sessionStore, and a fence that cluster writes.
+  // The caller of startBroker() closes them, after the Broker.
   const { meta, sessions } = deps;
-  // The application's callbacks. Shutdown: nothing to close.
-  // - hookRunner: redirect(client), onConnect(client, request), onConnected(client), onDisconnected(client, end),
-  //   onPublish(message, client), onSubscribe(request, client), onDeliver(message, client, delivery)
-  // - authenticate(), enhanced(): authenticators, enhancedAuthenticators
-  // - authorizer, permissions: authorizer
-  // - Broker, aedes: aedes
   const { hooks = {} } = deps;
-  // The metrics registry, which calls each `read` when it is scraped. Shutdown: nothing to close.
-  // - Broker, access, bans: counter(description, read), gauge(description, read)
   const { metrics = nullMetrics } = deps;
-  // Any component that receives `logger` or a clock may call all of its methods. `prng` only seeds the engine.
   const { logger = nullLogger, prng, onProgress } = deps;
   const { cluster: place, datedBy = place === undefined ? 'this machine' : 'several machines' } = deps;
   const { soleUntilMs, soleUntilWallMs } = deps;
@@ -266,7 +192,7 @@ async function openBroker(
   const { tenant } = options.engine;
   const sessionMeta = sessions ?? meta;
 
-  // Logs and stores the steps of the system time. Only the clock calls it, with each step. Shutdown: close().
+  // Logs and stores the steps of the system time.
   if (!deps.keepsClockSteps)
     opened.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
   // These clocks are corrected if the system time is implausible. The engine gets `stored`; this file uses `access`.
@@ -275,22 +201,11 @@ async function openBroker(
 
   // Diagnostics.
 
-  // Records the packets of the clients and topics that an operator traces. Shutdown: close().
-  // - the application, as broker.insight.traces: begin(options), end(id), delete(id), entriesOf(id, page), running
-  // - Connection (through flushScheduler), events, publishPath (through stats): note(client, entry), isOn
-  // - Connection, and each caller of stats.onDelivered(): publish(client, direction, message), isOn
-  // - queries: close()
+  // Records the packets of the clients and topics that an operator traces.
   const traces = deps.reached?.events.traces ?? new PacketTraces(clock);
-  // The recent events, such as refusals and dropped messages. Shutdown: nothing to close.
-  // - limitReporter, connectionLog, stats, clientIdTakeover, recheck, silence, rewindClient(): add(kind, fields, count)
-  // - Connection, ClientReader, listeners, aedes (all through limitReporter): add(kind, fields)
-  // - queries: find(query), completeSinceMs(kind)
+  // The recent events, such as refusals and dropped messages.
   const events = deps.reached?.events ?? new EventLog(clock, traces);
-  // Counts and logs the limits that were reached. Shutdown: nothing to close.
-  // - Broker, listeners, Connection, SessionPacketHandler, cluster, retained, delayedStore, reader, stats,
-  //   subscriptions, connectCoordinator: report(limit, who)
-  // - metrics, the application (as broker.limits): countOf(limit)
-  // - Connection, ClientReader, listeners, aedes: events
+  // Counts and logs the limits that were reached.
   const limitReporter = deps.reached ?? new LimitViolationReporter(clock, logger, events);
 
   // The cluster, access control and the engine.
@@ -298,66 +213,18 @@ async function openBroker(
   const claimed = [storage, ...Object.values(storages ?? {})];
   // This broker's membership with its lease, which join() creates, and its connections to the peers, which start()
   // opens. On a single node, `cluster.meta` is a private in-memory store, not `meta`, and the clock is the caller's
-  // uncorrected one, on which `soleUntilWallMs` is measured. Shutdown: close().
-  // - openBroker(), for `ownership`: ownershipCheck()
-  // - ownership: certainUntilMs, certainUntilWallMs
-  // - loadStoredState(): join(conditions, report), fencedMeta(meta), meta, epoch, admitsPeers
-  // - startEngine(): start(peerHandlers), whenReady(), serve(), lost, epoch, admitsPeers, isClosed
-  // - dispatcher, for publishPath: subscribedPeers(topic, isShared)
-  // - retained: awaitRetainedWrites()
-  // - delayed: isRemembered(epoch), epoch, oldest
-  // - silence: peerOf(epoch), epoch, node, listed, oldest
-  // - groups: peerOf(epoch), isListed(epoch), isRemembered(epoch), epoch, listed, firstListed, unreachable, isSettled,
-  //   isSettling
-  // - shares: admitsPeers
-  // - lowWatermarks: fencedMeta(meta), meta, epoch, listed, isSettled
-  // - exclusive: fencedMeta(meta), mayAct(epoch), meta, epoch
-  // - checkpoints: isListed(epoch), isRemembered(epoch), epoch, listed, isSettled, admitsPeers
-  // - streamChanges: reportStreams(report), isListed(epoch), epoch, listed, isSettled, admitsPeers
-  // - adoption: forget(epoch) once its sessions are adopted, isListed(epoch), isRemembered(epoch), epoch, listed,
-  //   ended, isSettling
-  // - connectCoordinator: takeover.allocateTicket(), takeover.begin(clientId, ticket), takeover.end(clientId, ticket),
-  //   remoteSessions
-  // - fetcher: takeover.request(request, ticket), isListed(epoch), epoch, ended
-  // - lifecycle: epoch, mayBeEvicted, tickets.highest
-  // - writeTimeout: probeMeta(), isMetaUnresponsive
-  // - subscriptions, changedSubscriptions, Engine: announcer.hold(filter, kind), announcer.release(filter, kind)
-  // - subscriptions, for a session that moves to a peer: announcer.leave(filter, kind, nowMs)
-  // - queueBudget, and through newBacklog() retained, delayedStore and publishPath: backlogs
-  // - Engine: acceptClients(answer), admitsPeers, isClosed
-  // - Broker, through engine.cluster: node, listed, unreachable, peers
-  // - metrics and broker.othersServeWell, through engine.clusterNumbers: peers, messagesReceived, takeover.given,
-  //   takeover.taken, takeover.pendingRequests, announcer.announcing
-  // - sys, through engine.peerStats: peerStats.broadcast(readings), peerStats.byNode(), peerStats.node
+  // uncorrected one, on which `soleUntilWallMs` is measured.
   const cluster = place
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
     : singleNodeCluster({ clock: deps.clock, logger, limitReporter, soleUntilMs, soleUntilWallMs });
   opened.cluster = cluster;
   // Whether another broker may have replaced this one. While that is uncertain, publishPath stores more messages.
-  // Shutdown: nothing to close.
-  // - Connection, SessionPacketHandler, publishPath: refresh()
-  // - publishPath: isCertain
   const ownership: ReplacedBrokerCheck = cluster.ownershipCheck();
-  // The memory for bytes that clients have not yet read. Shutdown: close().
-  // - Connection (through flushScheduler): take(), give(block), hold(buffer), release(buffer), copyForAll(bytes),
-  //   deferredShare(ordinaryBytes), share, bytes, behind
-  // - largeMessages (through flushScheduler): share
-  // - queueBudget: bytes, and sets `queuedBytes`
-  // - metrics (through flushScheduler): bytes, blockedClients
+  // The memory for bytes that clients have not yet read.
   const outboundMemory = new OutboundMemoryPool(clock, Math.max(options.engine.queuedNodeBytesMax, SOCKETS_BYTES_MIN));
   opened.outboundMemory = outboundMemory;
 
-  // The authentication methods and the ACL. It watches their files and metadata. Shutdown: close().
-  // - openBroker(): onRules(listener)
-  // - reportWarnings(): warnings()
-  // - authenticate(), enhanced(): authenticators, enhanced, byListener
-  // - authorizer: authorizer.mayPublish(client, topic, packet), authorizer.maySubscribe(client, filter, request)
-  // - permissions: acl.mayPublish(client, topic), acl.maySubscribe(client, filter, request),
-  //   acl.mayRead(client, topic), acl.readsPart(client), acl.publishedBy(client), acl.whyDenied(client, action, topic)
-  // - denialCause: acl.whyDenied(client, action, topic)
-  // - denialCause, ClientReader (through the Broker): acl.mayShare(client, filter)
-  // - Connection, ClientReader: removedUsers.isRemovedSince(generation, username), removedUsers.generation
-  // - Broker: reload(rules), rulesWith(ruleSet, rules), removedUsers.onChange(listener), files
+  // The authentication methods and the ACL. It watches their files and metadata.
   const openingAccess: Promise<Access> = openAccess(auth, {
     meta,
     tenant,
@@ -369,35 +236,16 @@ async function openBroker(
     admissionTimeoutMs: limits.admissionTimeoutMs,
     onProgress,
   });
-  // The client bans. ended() detects a flapping client, and bans it. Shutdown: close().
-  // - Connection (but not that of a bridge), ClientReader: find(client), count(ban)
-  // - Connection: ended(clientId)
-  // - Broker: find(client), onChange(listener)
+  // The client bans. ended() detects a flapping client, and bans it.
   const openingBans =
     deps.bans ?? BanEnforcer.open(options.flapping, { meta, tenant, clock, logger, metrics, onProgress });
   const [access, bans] = await bothOpen(openingAccess, openingBans);
   opened.access = access;
   opened.bans = bans;
-  // Checks whether an earlier permission still holds. Shutdown: nothing to close.
-  // - wills, delayed: mayPublish(who, message)
-  // - recheck, SessionPacketHandler, Connection: maySubscribe(client, filter, request)
-  // - deliveries, ClientReader, recheck, rewindClient(), queries: mayRead(client, topic)
-  // - recheck: readsPart(client)
-  // - Connection, SessionPacketHandler, ClientReader: changes
-  // - access (after a rule change), Broker: changed()
-  // - Broker: add(authorizer) for aedes, under(acl) to preview rules
-  // - queries, to preview rules: mayPublish(who, message), maySubscribe(client, filter, request), publishedBy(client),
-  //   whyDenied(client, action, topic)
+  // Checks whether an earlier permission still holds.
   const permissions = new PolicyPermissions(access.acl, hooks.authorizer);
 
-  // The message path and the sessions, from create-engine.ts. Shutdown: close().
-  // - Connection: drawTicket(), attach(request)
-  // - pubSub: publish(message), subscribe(filter, listener, from)
-  // - sys: publish(message), peerStats, stats
-  // - access (after a rule change), Broker: recheckSubscriptions()
-  // - Broker: acceptClients(answer), consume(filter, options), streams, streamReader, insight, stats, cluster,
-  //   clusterNumbers
-  // - metrics: stats, clusterNumbers
+  // The message path and the sessions, from create-engine.ts.
   const engine: Engine = await createEngine(options.engine, {
     storage,
     storages,
@@ -426,92 +274,53 @@ async function openBroker(
   });
 
   const { durability } = storage.capabilities;
-  // Validates the application's arguments for the engine. Shutdown: close().
-  // - Broker: publish(message), subscribe(filter, listener, from)
+  // Validates the application's arguments for the engine.
   const pubSub = new InProcessPubSub(engine, { limits: limits.topics, clock, logger, durability });
   opened.pubSub = pubSub;
 
   // What connections share.
 
-  // The authentication methods of `access`, then those of `hooks`. Shutdown: nothing to close.
-  // - Connection, ClientReader, aedes: authenticate(credentials, last)
-  // - Connection, ClientReader: enhanced(peer)
+  // The authentication methods of `access`, then those of `hooks`.
   const { authenticate, enhanced } = authenticationChains({ auth, listeners, access, hooks });
   const configured = both(reservedTopicsAuthorizer, access.authorizer);
-  // Authorizes a request, and denies it after an error or a timeout. A bridge gets its own. Shutdown: nothing to close.
-  // - Connection, broker.judge(): mayPublish(client, packet)
-  // - Connection, ClientReader, aedes, broker.judge(): maySubscribe(client, request)
+  // Authorizes a request, and denies it after an error or a timeout. A bridge gets its own.
   const authorizer = new FailClosedAuthorizer({
     authorizer: hooks.authorizer ? both(configured, hooks.authorizer) : configured,
     clock,
     logger,
     timeoutMs: permissionTimeoutMs,
   });
-  // Explains why a request was denied. Shutdown: nothing to close.
-  // - Connection, ClientReader, broker.judge(): of(client, request)
-  // - aedes: explain(client, request, why)
-  // - Connection, ClientReader: takeExplanation(client, request)
+  // Explains why a request was denied.
   const denialCause = new DenialCause(access.acl);
   const hookDeps: HookRunnerDeps = { hooks, clock, logger, timeoutMs: permissionTimeoutMs };
-  // Calls `hooks`. A bridge gets its own. Shutdown: nothing to close.
-  // - Connection: redirect(client), connected(client), disconnected(client, end), maySend(client, message, context),
-  //   mayRedirect, seesPublish
-  // - Connection, ClientReader: connect(client, request), seesConnect, seesSubscribe, seesDeliver
-  // - Connection, aedes: publish(client, packet, invoke)
-  // - Connection, ClientReader, aedes: subscribe(client, request)
-  // - ClientReader, aedes: deliver(client, message, retain)
-  // - aedes: maySendAfter(client)
+  // Calls `hooks`. A bridge gets its own.
   const hookRunner = new HookRunner(hookDeps);
-  // The next deadline of each connection, such as its keep-alive. Shutdown: close().
-  // - Connection: set(deadline, ticks), cancel(deadline), tick
+  // The next deadline of each connection, such as its keep-alive.
   const timerWheel = new TimerWheel(clock);
   opened.timerWheel = timerWheel;
-  // Flushes the connections' write buffers at the end of an event-loop iteration, and lends them memory. Shutdown:
-  // nothing to close.
-  // - Connection: schedule(writeBuffer), take(length), extend(slab, range), giveBack(slab, range),
-  //   sharedPart(frame, offset), sharedCopy(frame, offset), slab, clock, outboundMemory, traces, and adds to the
-  //   counters
-  // - dispatcher (through a write buffer): flushAll()
-  // - largeMessages (through a write buffer), metrics: outboundMemory
-  // - metrics, sys: bytesWritten
-  // - sys: packetsWritten
+  // Flushes the connections' write buffers at the end of an event-loop iteration, and lends them memory.
   const flushScheduler = new FlushScheduler(clock, outboundMemory, traces);
-  // Shares an event-loop iteration among the connections that have input. Shutdown: nothing to close.
-  // - Connection: requestQuota(reader), number
-  // - Broker: waiting
-  // - metrics: postponed
+  // Shares an event-loop iteration among the connections that have input.
   const readScheduler = new ReadScheduler(clock);
-  // Cleans up after closed sockets when there is time. Shutdown: nothing to close.
-  // - Connection: add(work)
+  // Cleans up after closed sockets when there is time.
   const closeQueue = new TimeSlicedQueue(clock);
-  // The memory budget for large incoming packets. Shutdown: close().
-  // - Connection: request(reader, bytes), release(reader)
-  // - metrics: bytes
+  // The memory budget for large incoming packets.
   const inboundMemory = new InboundMemoryBudget(clock, limits.largePacketsBytesMax);
   opened.inboundMemory = inboundMemory;
-  // Logs connects and disconnects, and adds them to `events`. Shutdown: nothing to close.
-  // - Connection: connected(client, session), refused(client, why), ended(client, end),
-  //   disconnectedByBroker(client, why), closedFor(error, client)
-  // - its own ended(): left(client, why), closed(client, why)
+  // Logs connects and disconnects, and adds them to `events`.
   const connectionLog = new ConnectDisconnectLog(clock, logger, events);
-  // The protocol rules whose violation may be only a warning. Shutdown: nothing to close.
-  // - Connection: tolerates(check, who), onlyWarns(check), warn(check, who)
-  // - metrics, the application (as broker.checks): countOf(check, outcome)
+  // The protocol rules whose violation may be only a warning.
   const checks = new ProtocolChecks(options.checks, { clock, logger });
   const level = deps.refusalsAt ?? 'info';
-  // The rate-limited log of refused connections. Shutdown: nothing to close.
-  // - Connection, ClientReader, listeners, Broker: say(fields, message)
+  // The rate-limited log of refused connections.
   const refusals = new LimitedLog(clock, logger, { level });
-  // The rate-limited log of denied requests. Shutdown: nothing to close.
-  // - Connection, ClientReader, aedes: say(fields, message)
+  // The rate-limited log of denied requests.
   const denials = new LimitedLog(clock, logger, { level });
-  // The counts of packets and connections. Connection adds to them, and metrics and sys read them. Shutdown: nothing to
-  // close.
+  // The counts of packets and connections.
   const counters = newConnectionCounters();
-  // For Connection and broker.clusterId(): reads the cluster's id from `meta`, or creates it.
+  // Reads the cluster's id from `meta`, or creates it.
   const clusterId = clusterIdIn(meta);
-  // One object, so that each connection holds one reference instead of thirty. Connection and ClientReader also use
-  // `clientIds`, `extension` and newClientId().
+  // One object, so that each connection holds one reference instead of thirty.
   const connectionDeps: ConnectionDeps = {
     serves: 'clients',
     engine,
@@ -545,12 +354,7 @@ async function openBroker(
     newClientId: deps.newClientId ?? (() => `auto-${randomBytes(16).toString('base64url')}`),
   };
 
-  // The application calls the Broker, and closes it. The Broker creates and closes what comes and goes while it runs:
-  //   - a listener for each of `options.listeners`, in order. openListener() receives these options, `clock`, `logger`,
-  //     `refusals`, `limitReporter`, the socket and packet limits, and the callback for each accepted transport;
-  //   - a Connection for each client or bridge, and a ClientReader for each broker.readers.open();
-  //   - the aedes API, with `hookDeps`, on first use.
-  // It also owns `sys` and its timer. It calls deps.aedesInstance.attach(broker, deps) if that instance is given.
+  // The Broker owns what comes and goes while it runs: listeners, connections, readers and the aedes API.
   return await Broker.open(options, {
     engine,
     pubSub,
