@@ -26,3 +26,45 @@ export const nullLogger: Logger = {
   error: nothing,
   child: () => nullLogger,
 };
+
+/** `console`, or a subset of its methods. Levels without a method are not logged. */
+export type ConsoleLike = Partial<Pick<Console, 'debug' | 'info' | 'warn' | 'error'>>;
+
+/** A pino logger (such as Fastify's) or `console`. */
+export type LoggerOption = Logger | ConsoleLike;
+
+/** Adapts the `logger` option of a library. Without one, nothing is logged. */
+export function toLogger(given: LoggerOption | undefined): Logger {
+  if (given === undefined) return nullLogger;
+  return 'child' in given && typeof given.child === 'function' ? given : consoleLogger(given, {});
+}
+
+/** Returns a logger that writes warnings and errors to stderr, prefixed with `name`. */
+export function stderrLogger(name: string): Logger {
+  const line =
+    (level: string): Console['warn'] =>
+    (message: string, ...fields: unknown[]) => {
+      // biome-ignore lint/suspicious/noConsole: this is the default logger
+      console.error(`${name}, ${level}: ${message}`, ...fields);
+    };
+  return consoleLogger({ warn: line('warning'), error: line('error') }, {});
+}
+
+function consoleLogger(target: ConsoleLike, always: object): Logger {
+  const method =
+    (name: keyof ConsoleLike): LogMethod =>
+    (first: object | string, message?: string) => {
+      const fields = typeof first === 'string' ? always : { ...always, ...first };
+      const text = typeof first === 'string' ? first : (message ?? '');
+      if (Object.keys(fields).length === 0) target[name]?.(text);
+      else target[name]?.(text.replaceAll('%', '%%'), fields); // escape console format specifiers
+    };
+  return {
+    trace: () => {}, // console.trace() would print a stack trace
+    debug: method('debug'),
+    info: method('info'),
+    warn: method('warn'),
+    error: method('error'),
+    child: (fields) => consoleLogger(target, { ...always, ...fields }),
+  };
+}
