@@ -66,6 +66,9 @@ catalogs:
     level:
       specifier: 10.0.0
       version: 10.0.0
+    lru-cache:
+      specifier: 11.5.3
+      version: 11.5.3
     memory-level:
       specifier: 3.1.0
       version: 3.1.0
@@ -392,6 +395,9 @@ importers:
       '@robustmq/wal':
         specifier: workspace:*
         version: link:../wal
+      lru-cache:
+        specifier: 'catalog:'
+        version: 11.5.3
       yargs:
         specifier: 'catalog:'
         version: 18.2.0
@@ -518,6 +524,9 @@ importers:
       '@robustmq/wal':
         specifier: workspace:*
         version: link:../wal
+      lru-cache:
+        specifier: 'catalog:'
+        version: 11.5.3
     devDependencies:
       '@aws-sdk/client-s3':
         specifier: 'catalog:'
@@ -555,6 +564,9 @@ importers:
       '@robustmq/stdx':
         specifier: workspace:*
         version: link:../stdx
+      lru-cache:
+        specifier: 'catalog:'
+        version: 11.5.3
     devDependencies:
       '@jest/globals':
         specifier: 'catalog:'
@@ -694,6 +706,9 @@ importers:
       jose:
         specifier: 'catalog:'
         version: 6.2.17
+      lru-cache:
+        specifier: 'catalog:'
+        version: 11.5.3
       ws:
         specifier: 'catalog:'
         version: 8.23.0
@@ -859,6 +874,9 @@ importers:
       level:
         specifier: 'catalog:'
         version: 10.0.0
+      lru-cache:
+        specifier: 'catalog:'
+        version: 11.5.3
     devDependencies:
       '@aws-sdk/client-s3':
         specifier: 'catalog:'

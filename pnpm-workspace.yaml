@@ -26,6 +26,7 @@ catalog:
   jest: 30.5.2
   jose: 6.2.17
   level: 10.0.0
+  lru-cache: 11.5.3
   memory-level: 3.1.0
   mqtt: 5.16.0
   mqtt-packet: 9.0.2
