@@ -13,7 +13,7 @@ import { Teardown } from './teardown.js';
 
 const TICK_MS = 100;
 
-export class IdleRun {
+export class IdleConnectionsRun {
   readonly #plan: IdlePlan;
   readonly #deps: RunDeps;
   readonly #connections: { readonly connection: MqttConnection; readonly clientId: string }[] = [];

@@ -7,7 +7,7 @@ import { Counters } from './counters.js';
 import { type CpuTime, readCpuTime, readResidentBytes } from './cpu-usage.js';
 import { BenchError } from './errors.js';
 import { InterruptibleWait } from './interruptible-wait.js';
-import { SequenceAudit } from './message-loss-detector.js';
+import { MessageLossDetector } from './message-loss-detector.js';
 import type { ConnectionDeps } from './mqtt-connection.js';
 import { PublishScheduler } from './publish-scheduler.js';
 import { Publisher } from './publisher.js';
@@ -55,7 +55,7 @@ export class LoadRun {
   readonly #deps: RunDeps;
   readonly #clock: Clock;
   readonly #counters = new Counters();
-  readonly #audit: SequenceAudit;
+  readonly #audit: MessageLossDetector;
   readonly #publishers: Publisher[] = [];
   readonly #subscribers: Subscriber[] = [];
   readonly #scheduler: PublishScheduler;
@@ -68,7 +68,7 @@ export class LoadRun {
     this.#plan = checkLoadPlan(plan);
     this.#deps = deps;
     this.#clock = deps.clock;
-    this.#audit = new SequenceAudit(streamsOf(plan), plan.sides === 'both' ? 'zero' : 'any');
+    this.#audit = new MessageLossDetector(streamsOf(plan), plan.sides === 'both' ? 'zero' : 'any');
     this.#wait = new InterruptibleWait(deps.clock, deps.stopSignal);
     this.#scheduler = new PublishScheduler(this.#publishers, deps.clock, { rate: plan.rate, originMs: deps.originMs });
     this.#ramp = new ConnectionRamp(

@@ -5,7 +5,7 @@ import { type RunContext, runMain } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { parseCommandLine, type Request } from './command-line.js';
 import { BenchError } from './errors.js';
-import { IdleRun } from './idle-connections-run.js';
+import { IdleConnectionsRun } from './idle-connections-run.js';
 import { LoadRun, type RunDeps } from './load-run.js';
 import { ProgressLine } from './progress-line.js';
 import { count, type Report, reportAsJson, reportAsTable } from './report.js';
@@ -34,7 +34,9 @@ async function measure({ work, target, brokerPids }: Request, stopSignal: AbortS
   const onProgress = (progress: Parameters<RunDeps['onProgress']>[0]) => progressLine.show(progress);
   const deps: RunDeps = { target, clock, originMs, brokerPids, stopSignal, onProgress };
   try {
-    return await (work.kind === 'load' ? new LoadRun(work.plan, deps).run() : new IdleRun(work.plan, deps).run());
+    return await (work.kind === 'load'
+      ? new LoadRun(work.plan, deps).run()
+      : new IdleConnectionsRun(work.plan, deps).run());
   } finally {
     progressLine.clear();
   }

@@ -8,7 +8,7 @@ const TRACKED_GAPS_MAX = 500_000;
 
 export type FirstMessage = 'zero' | 'any';
 
-export class SequenceAudit {
+export class MessageLossDetector {
   /** For each stream, the next expected sequence number: one more than the highest seen so far. */
   readonly #next: Float64Array;
   readonly #skipped = new Map<number, Set<number>>();

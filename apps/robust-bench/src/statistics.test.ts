@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { ticksOfMachine, ticksOfProcess } from './cpu-usage.js';
 import { Histogram } from './histogram.js';
-import { SequenceAudit } from './message-loss-detector.js';
+import { MessageLossDetector } from './message-loss-detector.js';
 import { blankPayload, dueMsOf, isMarked, markOf, publisherOf, sequenceOf, stampPayload } from './payload.js';
 
 describe('Histogram', () => {
@@ -75,14 +75,14 @@ describe('the payload', () => {
   });
 });
 
-describe('SequenceAudit', () => {
+describe('MessageLossDetector', () => {
   it('agrees with a naive reference implementation', () => {
     const arrivals = fc.array(fc.tuple(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 0, max: 40 })), {
       maxLength: 200,
     });
     fc.assert(
       fc.property(arrivals, (list) => {
-        const audit = new SequenceAudit(3, 'zero');
+        const audit = new MessageLossDetector(3, 'zero');
         const seen = [new Set<number>(), new Set<number>(), new Set<number>()];
         let duplicates = 0;
         let outOfOrder = 0;
@@ -105,13 +105,13 @@ describe('SequenceAudit', () => {
   });
 
   it('starts at the first received sequence if the publisher started earlier', () => {
-    const audit = new SequenceAudit(1, 'any');
+    const audit = new MessageLossDetector(1, 'any');
     for (const sequence of [1000, 1001, 1003]) audit.record(0, sequence);
     expect(audit).toMatchObject({ unique: 3, missing: 1, duplicates: 0 });
   });
 
   it('tracks only the newest 500,000 gaps', () => {
-    const audit = new SequenceAudit(1, 'zero');
+    const audit = new MessageLossDetector(1, 'zero');
     audit.record(0, 2_000_000);
     expect(audit.missing).toBe(2_000_000);
     expect(audit.record(0, 1_999_999)).toBe('first');

@@ -1,6 +1,6 @@
 import type { PacketReader } from '@robustmq/mqtt-broker/client';
 import type { Counters } from './counters.js';
-import type { SequenceAudit } from './message-loss-detector.js';
+import type { MessageLossDetector } from './message-loss-detector.js';
 import { type ConnectionDeps, type ConnectionReceiver, MqttConnection } from './mqtt-connection.js';
 import { dueMsOf, isMarked, markOf, publisherOf, sequenceOf } from './payload.js';
 import type { Publisher } from './publisher.js';
@@ -16,7 +16,7 @@ export interface SubscriberOwner {
 interface SubscriberDeps extends ConnectionDeps {
   readonly plan: LoadPlan;
   readonly counters: Counters;
-  readonly audit: SequenceAudit;
+  readonly audit: MessageLossDetector;
   readonly owner: SubscriberOwner;
   /**
    * The publishers in this process. The subscriber updates their delivery counts. Empty if the publishers run in
@@ -27,7 +27,7 @@ interface SubscriberDeps extends ConnectionDeps {
   readonly originMs: number;
 }
 
-/** Returns the number of streams (publisher-subscriber pairs) in a plan. SequenceAudit numbers them from 0. */
+/** Returns the number of streams (publisher-subscriber pairs) in a plan. MessageLossDetector numbers them from 0. */
 export function streamsOf({ topology, publishers, subscribers }: LoadPlan): number {
   if (topology === 'pairwise') return subscribers;
   return topology === 'shared' ? publishers : publishers * subscribers;

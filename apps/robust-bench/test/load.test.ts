@@ -4,7 +4,7 @@ import { createBroker } from '@robustmq/mqtt-broker';
 import { systemClock } from '@robustmq/stdx/clock';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
 import type { Counters } from '../src/counters.js';
-import { IdleRun } from '../src/idle-connections-run.js';
+import { IdleConnectionsRun } from '../src/idle-connections-run.js';
 import { LoadRun, type RunDeps } from '../src/load-run.js';
 import { ProgressLine } from '../src/progress-line.js';
 import { type LoadReport, reportAsJson, reportAsTable } from '../src/report.js';
@@ -171,7 +171,7 @@ describe('a load against RobustMQ', () => {
   it('holds idle connections', async () => {
     await using broker = await startBroker();
     const plan = { ...IDLE_DEFAULTS, connections: 50, holdMs: 100, subscribe: 'one topic' } as const;
-    const report = await new IdleRun(plan, depsFor(broker.addresses[0]?.port ?? 0)).run();
+    const report = await new IdleConnectionsRun(plan, depsFor(broker.addresses[0]?.port ?? 0)).run();
     expect(report).toMatchObject({ connected: 50, stillOpen: 50, disconnects: 0, failure: undefined });
     expect(report.handshakeUs.count).toBe(50);
     expect(reportAsTable(report)).toMatch(/connected\s+50 of 50/);

@@ -10,7 +10,7 @@ import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { findEvents } from '../src/operations/events.js';
 import { rebalanceClients } from '../src/operations/nodes.js';
 import { runOperation } from '../src/operations/run-operation.js';
-import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
+import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
 
 /** Node 2 times out on the queries for which `isSlow` holds. Its responses are not validated. */
 function clusterWith(isSlow: (question: string) => boolean, answer: object = {}) {
@@ -23,7 +23,7 @@ function clusterWith(isSlow: (question: string) => boolean, answer: object = {})
     throw new Error('no response within 2000 ms');
   };
   const nodes = { list: async () => [{ nodeId: 2 }], isRegistered: () => true, ask, local: 2 };
-  const cluster = new ClusterQueries(clock, () => nodes as unknown as ClusterNodes); // no other member is used
+  const cluster = new PeerQueryFanOut(clock, () => nodes as unknown as ClusterNodes); // no other member is used
   return { clock, asked, cluster };
 }
 

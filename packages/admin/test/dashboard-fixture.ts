@@ -12,8 +12,8 @@ import { httpRequest } from '../src/api-schemas/v2/index.js';
 import { serveDashboard } from '../src/http-api/dashboard.js';
 import { newCode } from '../src/http-api/login-sessions.js';
 import { protectedRoutes } from '../src/http-api/protected-routes.js';
-import { History } from '../src/peer-queries/metrics-history.js';
-import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
+import { MetricsHistory } from '../src/peer-queries/metrics-history.js';
+import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
 import { createQueryHandler } from '../src/peer-queries/peer-query-handlers.js';
 
 export interface FixtureOptions {
@@ -87,10 +87,10 @@ export class DashboardFixture implements AsyncDisposable {
         const { sessions } = running.broker.stats;
         return { state: 'serves', clients: running.broker.connectionCount, sessions, unheard: [], runs: true };
       };
-      asks.set(id, createQueryHandler({ ...node, history: new History(node), summary }));
+      asks.set(id, createQueryHandler({ ...node, history: new MetricsHistory(node), summary }));
       const { handler: others, identify } = serveDashboard(
         node,
-        new ClusterQueries(node.clock, () => nodesOf(asks, silent)),
+        new PeerQueryFanOut(node.clock, () => nodesOf(asks, silent)),
       );
       const refuses = protectedRoutes({ config: node.config, token: 'secret', identify });
       const { health, metrics } = node;

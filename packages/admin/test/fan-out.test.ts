@@ -5,12 +5,12 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Config } from '@robustmq/node-runtime';
 import { ClusterNodes } from '@robustmq/roles';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { ClusterQueries } from '../src/peer-queries/peer-query-fan-out.js';
+import { PeerQueryFanOut } from '../src/peer-queries/peer-query-fan-out.js';
 
 const unasked = () => Promise.reject(new Error('nobody asks'));
 const own = { broker: unasked, clients: () => ({ total: 7, clients: [] }), ask: unasked, change: unasked };
 const clientsOf = (nodes: ClusterNodes) =>
-  new ClusterQueries(new ManualClock(), () => nodes).query('connections', { matching: '' });
+  new PeerQueryFanOut(new ManualClock(), () => nodes).query('connections', { matching: '' });
 
 it('a node that has not read the metadata yet does not answer for its peers', async () => {
   const address = { host: '127.0.0.1', port: 1228 };

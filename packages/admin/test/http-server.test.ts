@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { createMetrics, Health, loadConfig, StartSteps } from '@robustmq/node-runtime';
+import { createMetrics, Health, loadConfig, StartupShutdownSequence } from '@robustmq/node-runtime';
 import type { Node } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -31,7 +31,7 @@ function nodeOn(given: ReadonlyMap<string, unknown>): { readonly node: Node; rea
     metrics: createMetrics(),
     addresses: new Map(),
     health: new Health({ checks: [] }),
-    steps: new StartSteps({ deadlineMs: 1000 }),
+    steps: new StartupShutdownSequence({ deadlineMs: 1000 }),
     facts: {},
     app: { name: 'robust-server' },
     reloadable: [],

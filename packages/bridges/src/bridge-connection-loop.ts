@@ -7,7 +7,7 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { type BridgeStats, newBridgeStats } from './contract/bridge-stats.js';
 import { BridgeError } from './errors.js';
-import type { Resend, ResendCount } from './queue/resend-dead-letters.js';
+import type { DeadLetterResender, ResendCount } from './queue/resend-dead-letters.js';
 
 /** An open connection to the target of a bridge. */
 export interface OpenSession {
@@ -35,7 +35,7 @@ export interface BridgeDeps {
   readonly isOutdated: () => Promise<boolean>;
   /** Whether the queue must be prepared again. A stream change waits for that, so it also ends a backoff. */
   readonly hasStreamChanged?: () => Promise<boolean>;
-  readonly resend: Pick<Resend, 'request'>;
+  readonly resend: Pick<DeadLetterResender, 'request'>;
   /** Called when this node takes over the bridge, and whenever the bridge connects or disconnects while it owns it. */
   readonly onConnectionState?: ((state: '0' | '1') => void) | undefined;
 }

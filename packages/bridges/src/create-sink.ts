@@ -4,13 +4,13 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { maskUrl } from '@robustmq/stdx/url-secrets';
 import type { Sink } from './contract/sink-interface.js';
 import type { TlsFiles } from './contract/tls-files.js';
-import { Routes } from './contract/topic-routes.js';
+import { TopicRoutes } from './contract/topic-routes.js';
 import { BridgeError } from './errors.js';
 import { KafkaSink } from './kafka/kafka-sink.js';
 import type { Address } from './kafka/requests.js';
 import { literalNames, mayBeTopicName } from './kafka/topic-name-validation.js';
 import { dialSocket } from './mqtt/dial-socket.js';
-import { Columns } from './postgres/column-mapping.js';
+import { ColumnMapping } from './postgres/column-mapping.js';
 import { PostgresSink } from './postgres/postgres-sink.js';
 import { WebhookSink } from './webhook/webhook-sink.js';
 
@@ -51,7 +51,7 @@ export function checkSink({ url, out, table, columns = {} }: SinkSettings): void
       `${maskUrl(first)} has an unsupported scheme: use mqtt, mqtts, ws, wss, http, https, postgres, kafka or kafkas`,
     );
   if (target === 'Kafka') {
-    checkKafka(url, Routes.of(out).names);
+    checkKafka(url, TopicRoutes.of(out).names);
     return;
   }
   if (url.length > 1)
@@ -59,7 +59,7 @@ export function checkSink({ url, out, table, columns = {} }: SinkSettings): void
   if (target === 'web server') return;
   if (table === undefined || Object.keys(columns).length === 0)
     throw new BridgeError('INVALID_COLUMN', `a database needs table and columns, such as columns = { ${EXAMPLE} }`);
-  new Columns(columns);
+  new ColumnMapping(columns);
 }
 
 /** Errors: INVALID_URL, INVALID_ROUTE. */
@@ -102,7 +102,7 @@ export function createSink(
         addresses: settings.url.map(kafkaAddress),
         tls: first.startsWith('kafkas:') ? tls : undefined,
         user: username === undefined ? undefined : { name: username, password },
-        topics: literalNames(Routes.of(settings.out).names),
+        topics: literalNames(TopicRoutes.of(settings.out).names),
       },
       { clock, dial: dialSocket },
     );

@@ -6,11 +6,11 @@ import { hash32 } from '@robustmq/stdx/hash32';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Bridge } from './bridge-connection-loop.js';
 import { PRESETS, type Preset, presetViolation } from './contract/cloud-broker-limits.js';
 import type { Sink } from './contract/sink-interface.js';
-import { Routes, unshared } from './contract/topic-routes.js';
+import { TopicRoutes, unshared } from './contract/topic-routes.js';
 import { checkSink, createSink, type SinkSettings } from './create-sink.js';
 import { BridgeError } from './errors.js';
 import { MqttSession } from './mqtt/bridge-session.js';
@@ -32,7 +32,7 @@ import {
   type QueueOptions,
   routesOf,
 } from './queue/queue-preparation.js';
-import { Resend } from './queue/resend-dead-letters.js';
+import { DeadLetterResender } from './queue/resend-dead-letters.js';
 import { SinkSession } from './sinks/sink-session.js';
 
 /** The `bridges.NAME` settings, as loaded by node-runtime. */
@@ -64,10 +64,10 @@ export interface StartBridgesDeps extends QueueDeps {
 
 /** Errors: INVALID_ROUTE, INVALID_URL, INVALID_COLUMN. */
 export function checkBridge(settings: BridgeSettings): void {
-  const shared = Routes.of(settings.out).filters.find((filter) => unshared(filter) !== filter);
+  const shared = TopicRoutes.of(settings.out).filters.find((filter) => unshared(filter) !== filter);
   if (shared !== undefined)
     throw new BridgeError('INVALID_ROUTE', `${shared}: $share/ is allowed only in "in" routes; remove it from "out"`);
-  const all = Routes.of(settings.in).filters;
+  const all = TopicRoutes.of(settings.in).filters;
   // Filters that exceed the Event Grid limits must not prevent startup. The bridge reports them when it connects.
   const filters = settings.preset === 'azure-event-grid' ? [] : all;
   const violation = presetViolation(PRESETS[settings.preset], { username: settings.username, filters });
@@ -186,8 +186,8 @@ function optionsOf(name: string, settings: BridgeSettings, clusterId: string) {
     username,
     password,
     tls: { ca, cert, key, alpn },
-    out: Routes.of(settings.out),
-    in: Routes.of(settings.in),
+    out: TopicRoutes.of(settings.out),
+    in: TopicRoutes.of(settings.in),
     clusterId,
     preset,
     pathId: settings.path ? clusterId : undefined,
@@ -202,13 +202,13 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const options = optionsOf(name, settings, clusterId);
   const retained: RetainedHistory = { record: undefined, failures: 0 };
   let history = { ...newHistory(), retained };
-  const refused = new LimitedLog(clock, logger, { level: 'warn' });
+  const refused = new RateLimitedLog(clock, logger, { level: 'warn' });
   const onRejected = (topic: string, why: string) =>
-    refused.say({ bridge: name, topic }, `a message was rejected: ${why}`);
-  const stalled = new LimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
-  const onStalled = (why: string) => stalled.say({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
+    refused.log({ bridge: name, topic }, `a message was rejected: ${why}`);
+  const stalled = new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 3, windowMs: 600_000 });
+  const onStalled = (why: string) => stalled.log({ bridge: name }, `a bridge cannot deliver some messages: ${why}`);
   const newSink = deps.createSink ?? createSink;
-  const resend = new Resend(name, options.out, deps);
+  const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
   return new Bridge(name, {
     clock,

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
-import { Columns, columnWarnings, RowConversionError } from '../src/postgres/column-mapping.js';
+import { ColumnMapping, columnWarnings, RowConversionError } from '../src/postgres/column-mapping.js';
 import { sinkMessage } from './sink-message.js';
 
 const valueIn = (payload: string, path: string) =>
-  new Columns({ a: `\${${path}}` }).rowOf(sinkMessage(payload)).slice('{"a":'.length, -1);
+  new ColumnMapping({ a: `\${${path}}` }).rowOf(sinkMessage(payload)).slice('{"a":'.length, -1);
 
 it.each([
   ['json.values[1]', '{"values": [1, 2]}', '2'],

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { PRESETS } from '../src/contract/cloud-broker-limits.js';
-import { Routes } from '../src/index.js';
+import { TopicRoutes } from '../src/index.js';
 import { checkConnection } from '../src/mqtt/check-connection.js';
 import { isBrokerUrl } from '../src/mqtt/dial-socket.js';
 import { ScriptedBroker } from './scripted-broker.js';
@@ -58,7 +58,7 @@ it('a check leaves no session on the remote broker', async () => {
   const login = { urls: ['mqtt://cloud'], clientId: 'a', username: undefined, password: undefined, tls: {} };
   const options = { ...login, keepAliveSeconds: 60, notify: true, clusterId: 'edge', preset: PRESETS.none };
   const deps = { clock: new ManualClock(), dial: async () => two.cloud.openStream() };
-  expect(await checkConnection({ ...options, in: Routes.of(['x']) }, deps)).toContain(
+  expect(await checkConnection({ ...options, in: TopicRoutes.of(['x']) }, deps)).toContain(
     'it allows the subscription to x',
   );
   await two.idle();

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseTopicTemplate, quoteTopic } from '@robustmq/mqtt-broker/client';
 import fc from 'fast-check';
-import { Routes } from '../src/contract/topic-routes.js';
+import { TopicRoutes } from '../src/contract/topic-routes.js';
 
-const topicOf = (lines: string[], topic: string) => Routes.of(lines).find(topic)?.topic;
+const topicOf = (lines: string[], topic: string) => TopicRoutes.of(lines).find(topic)?.topic;
 
 describe('routes', () => {
   it('forward a topic unchanged or renamed', () => {
@@ -25,12 +25,15 @@ describe('routes', () => {
   });
 
   it('return the values of the wildcards', () => {
-    expect(Routes.of(['+/climate/#']).find('hall/climate')?.wildcards).toEqual(['hall', undefined]);
-    expect(Routes.of(['+/climate/#']).find('hall/climate/a/b')?.wildcards).toEqual(['hall', 'a/b']);
+    expect(TopicRoutes.of(['+/climate/#']).find('hall/climate')?.wildcards).toEqual(['hall', undefined]);
+    expect(TopicRoutes.of(['+/climate/#']).find('hall/climate/a/b')?.wildcards).toEqual(['hall', 'a/b']);
   });
 
   it('subscribe once for overlapping filters', () => {
-    expect(Routes.of(['-x/debug', 'x/a -> y', `x/# -> z/\${1}`, 'x/#', 'other/+']).filters).toEqual(['x/#', 'other/+']);
+    expect(TopicRoutes.of(['-x/debug', 'x/a -> y', `x/# -> z/\${1}`, 'x/#', 'other/+']).filters).toEqual([
+      'x/#',
+      'other/+',
+    ]);
   });
 
   it.each([
@@ -44,7 +47,7 @@ describe('routes', () => {
     [['sensors/#', '-sensors/debug/#'], /"-sensors\/debug\/#" never applies, because "sensors\/#"/],
   ])('warn of %j', (lines, why) => {
     const warnings: string[] = [];
-    Routes.of(lines, (warning) => warnings.push(warning));
+    TopicRoutes.of(lines, (warning) => warnings.push(warning));
     expect(warnings).toEqual([expect.stringMatching(why)]);
   });
 
@@ -57,7 +60,9 @@ describe('routes', () => {
     fc.assert(
       fc.property(text(), text(), (from, to) => {
         const warnings: string[] = [];
-        const routes = Routes.of([`${quoteTopic(from)} -> ${quoteTopic(to)}`], (warning) => warnings.push(warning));
+        const routes = TopicRoutes.of([`${quoteTopic(from)} -> ${quoteTopic(to)}`], (warning) =>
+          warnings.push(warning),
+        );
         expect([routes.find(from)?.topic, warnings]).toEqual([to, []]);
         expect(topicOf([`-${quoteTopic(from)}`, '#'], from)).toBeUndefined();
       }),
@@ -87,6 +92,6 @@ describe('routes', () => {
     ['-$share/g/a', /without \$share/],
     ['', /the filter is empty/],
   ])('reject %j', (line, why) => {
-    expect(() => Routes.of([line])).toThrow(why);
+    expect(() => TopicRoutes.of([line])).toThrow(why);
   });
 });

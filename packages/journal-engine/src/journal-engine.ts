@@ -30,18 +30,18 @@ import { SegmentRepair } from './retention/segment-repair.js';
 import { ShardTrimmer } from './retention/shard-trimmer.js';
 import { KeyTagIndexCache } from './secondary-index/key-tag-index-cache.js';
 import { KeyTagReader } from './secondary-index/key-tag-reader.js';
-import { SegmentIndexes } from './segment/index-cache.js';
+import { IndexCache } from './segment/index-cache.js';
 import type { ObjectStore } from './segment/object-store.js';
 import { Segment } from './segment/segment.js';
 import type { SegmentFiles } from './segment/segment-file-handles.js';
 import { TieredSegmentReader } from './segment/tiered-segment-reader.js';
 import { ShardMover } from './shard/move-to-healthy-disk.js';
 import { type HomeDisk, OpenShardHandles, type ShardHandle } from './shard/open-shard-handles.js';
-import { Roller } from './shard/segment-roller.js';
+import { SegmentRoller } from './shard/segment-roller.js';
 import { ShardLog } from './shard/shard-log.js';
 import type { ShardLogState } from './shard/shard-log-initial-state.js';
 import { ShardReader } from './shard/shard-reader.js';
-import { assertClaim, type StorageClaims } from './shard/writer-fencing.js';
+import { assertClaim, type WriterFencing } from './shard/writer-fencing.js';
 import { AbortableStore } from './tier/abortable-store.js';
 import { OrphanObjectCollector } from './tier/orphan-object-collector.js';
 import { SegmentUploader } from './tier/segment-uploader.js';
@@ -75,7 +75,7 @@ export interface JournalEngineDeps {
   readonly prng: Prng;
   readonly logger: Logger;
   readonly registry: JournalMetadataStore;
-  readonly claims: StorageClaims;
+  readonly claims: WriterFencing;
   readonly meta: MetaClient;
   readonly transport: ReplicaTransport;
   /** The object store. If undefined, all segments stay on disk. */
@@ -87,8 +87,8 @@ export class JournalEngine {
   readonly disks: NodeDiskSet;
   readonly reader: ShardReader;
   readonly labels: KeyTagReader;
-  readonly claims: StorageClaims;
-  readonly roller: Roller;
+  readonly claims: WriterFencing;
+  readonly roller: SegmentRoller;
   readonly mover: ShardMover;
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;
@@ -112,7 +112,7 @@ export class JournalEngine {
     this.#objects = deps.objects && new AbortableStore(deps.objects);
     this.tiered = new TieredSegmentReader(this.#objects, { cacheBytes: options.tierCacheBytes, logger });
     const { tiered: tier } = this;
-    const indexes = new SegmentIndexes(files, options.indexIntervalBytes, tier);
+    const indexes = new IndexCache(files, options.indexIntervalBytes, tier);
     this.disks = this.#newDisks(indexes);
     this.replication = this.#newReplication(indexes);
 
@@ -174,7 +174,7 @@ export class JournalEngine {
     void this.compactor.compactIfDirty(handle);
   }
 
-  #newDisks(indexes: SegmentIndexes): NodeDiskSet {
+  #newDisks(indexes: IndexCache): NodeDiskSet {
     const { options, clock, logger, transport } = this.#deps;
     const { shards } = this;
     const ofEach = { ...options, tailCacheBytes: shareOf(options, 'tailCacheBytes') };
@@ -184,9 +184,9 @@ export class JournalEngine {
     return new NodeDiskSet(disks, this.#deps);
   }
 
-  #newRoller(): Roller {
+  #newRoller(): SegmentRoller {
     const { clock, logger, prng } = this.#deps;
-    return new Roller({
+    return new SegmentRoller({
       clock,
       logger,
       shards: this.shards,
@@ -242,7 +242,7 @@ export class JournalEngine {
     });
   }
 
-  #newTierer(store: ObjectStore, indexes: SegmentIndexes): TieringScheduler {
+  #newTierer(store: ObjectStore, indexes: IndexCache): TieringScheduler {
     const { options, clock, logger, files, registry } = this.#deps;
     let isStopped = () => false;
     const uploader = new SegmentUploader({ ...options, store, files, indexes, isStopped: () => isStopped() });
@@ -263,7 +263,7 @@ export class JournalEngine {
     return tierer;
   }
 
-  #newReplication(indexes: SegmentIndexes): NodeReplication {
+  #newReplication(indexes: IndexCache): NodeReplication {
     const { options, clock, logger, prng, files, meta, registry, transport } = this.#deps;
     const { disks, shards } = this;
     return new NodeReplication(options, {

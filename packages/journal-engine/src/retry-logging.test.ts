@@ -8,7 +8,7 @@ import { Scrubber } from './retention/scrubber.js';
 import { SegmentRepair } from './retention/segment-repair.js';
 import { Segment } from './segment/segment.js';
 import { ShardMover } from './shard/move-to-healthy-disk.js';
-import { Roller } from './shard/segment-roller.js';
+import { SegmentRoller } from './shard/segment-roller.js';
 import { TieringScheduler } from './tier/tiering-scheduler.js';
 
 const ROUNDS = 50;
@@ -61,7 +61,7 @@ const WORK: Readonly<Record<string, (deps: object, clock: ManualClock) => () => 
     return () => repair.rounds.runOnce();
   },
   'a change of a segment': (deps, clock) => {
-    const roller = new Roller({ ...deps, newBackoff: () => ({ nextDelayMs: () => 1 }) } as never);
+    const roller = new SegmentRoller({ ...deps, newBackoff: () => ({ nextDelayMs: () => 1 }) } as never);
     void roller.untilDone(newShard() as never, fails);
     return () => clock.advanceAndSettle(1);
   },

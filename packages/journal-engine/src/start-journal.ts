@@ -28,7 +28,7 @@ import { recoverShards } from './recovery/recover-shards.js';
 import { JournalMetadataStore } from './registry/journal-metadata-store.js';
 import type { ObjectStore } from './segment/object-store.js';
 import type { ServedClaims } from './service/journal-grpc-server.js';
-import { StorageClaims } from './shard/writer-fencing.js';
+import { WriterFencing } from './shard/writer-fencing.js';
 
 export interface JournalDeps {
   readonly disk: Disk;
@@ -176,7 +176,7 @@ async function recoverEngine(
     const found = { alone: recovered, disks, loaded };
     const now = await enableReplication(found, { meta, registry, logger, options: { ...options, onProgress } });
     for (const opened of now.disks) await releaseReplayed(opened); // the ends are now in the metadata
-    const claims = new StorageClaims({ ...options, meta, offsets: deps.offsets ?? meta, clock });
+    const claims = new WriterFencing({ ...options, meta, offsets: deps.offsets ?? meta, clock });
     const engine = new JournalEngine({
       options,
       disks: now.disks,

@@ -84,7 +84,9 @@ it('does not close its replica while the writer awaits the response to the close
     void writer.engine.replication.replicator.roll(writer.engine.shards.get(SHARD));
   });
   expect((await cluster.segments()).map(({ state }) => state)).toEqual(['closed', 'open']);
-  await cluster.pass(1_000, () => Promise.all(others.map((node) => lifeOf(node).engine.replication.lookAfterOwn())));
+  await cluster.pass(1_000, () =>
+    Promise.all(others.map((node) => lifeOf(node).engine.replication.maintainLocalReplicas())),
+  );
   cluster.setReachability(first, 'reachable');
   await cluster.pass(5_000, () => {});
   expect(appended).toEqual({ firstOffset: 1, lastOffset: 1 });

@@ -19,7 +19,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { AppendRecord, AppendResult, Offset, Producer, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
-import { type MemoryConnection, MemoryObjects } from '../src/testing/memory-object-store.js';
+import { type MemoryConnection, MemoryObjectStore } from '../src/testing/memory-object-store.js';
 import { SimMounts } from '../src/testing/simulation/sim-mounts.js';
 
 const SHARDS: Readonly<Record<string, ShardConfig>> = {
@@ -58,7 +58,7 @@ export class CrashWorkload {
   readonly #mounts: SimMounts;
   readonly #directories: 'one' | 'two';
   /** The object store, which survives crashes. Only tiering workloads use it. */
-  readonly objects: MemoryObjects;
+  readonly objects: MemoryObjectStore;
   readonly #tiering: 'on' | 'off';
   #connection: MemoryConnection | undefined;
   readonly #meta: MemoryMeta;
@@ -77,7 +77,7 @@ export class CrashWorkload {
   constructor(seed: number | string, { tiering = 'off', directories = 'one' }: CrashWorkloadOptions = {}) {
     const prng = createPrng(seed);
     this.#tiering = tiering;
-    this.objects = new MemoryObjects(prng.fork('objects'));
+    this.objects = new MemoryObjectStore(prng.fork('objects'));
     this.disk = new SimDisk(prng.fork('disk'));
     this.#mounts = new SimMounts(Object.fromEntries(PLACES.map((place) => [place, this.disk])));
     this.#directories = directories;

@@ -47,7 +47,7 @@ async function withStaleWriter() {
   const service = cluster.network.service(former.id);
   if (!service) throw new Error('the node is running');
   const unreachable = jest.spyOn(service, 'handle').mockResolvedValue({ kind: 'failed', reason: 'unreachable' });
-  const reconciliation = jest.spyOn(lifeOf(former).engine.replication, 'lookAfterOwn').mockResolvedValue();
+  const reconciliation = jest.spyOn(lifeOf(former).engine.replication, 'maintainLocalReplicas').mockResolvedValue();
   await cluster.pass(10_000, () => lifeOf(next).engine.replication.queue.add(SHARD));
   await cluster.pass(1_000, () => lifeOf(next).storage.deleteShard(SHARD));
   unreachable.mockRestore();

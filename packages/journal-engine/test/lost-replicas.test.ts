@@ -4,7 +4,7 @@ import { beforeEach, expect, it, jest } from '@jest/globals';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { Auditor } from '../src/cluster/re-replication-controller.js';
+import { ReReplicationController } from '../src/cluster/re-replication-controller.js';
 import { encodeRecord, JOURNAL_KEYS, type Replica, type SegmentRecord } from '../src/model/meta-records.js';
 import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
@@ -58,7 +58,7 @@ async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairB
   const access = new ReplicaClient({ node: 1, clock, server, transport: silent, timeoutMs: 1 });
   const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, spreadAfterMs: 0, repairBytesPerSecond };
   const logger = { ...nullLogger, error: jest.fn() };
-  const auditor = new Auditor(options, { clock, logger, meta: client, registry, directory, access });
+  const auditor = new ReReplicationController(options, { clock, logger, meta: client, registry, directory, access });
   const addShard = (name: string, segment: SegmentRecord) =>
     registry.createShard({ ...shard, name, writer: { node: 2, token: 't' } }, segment);
   return { auditor, registry, uid: created?.record.uid ?? 0, handle, directory, logger, addShard };

@@ -6,8 +6,8 @@ import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { PushAnswer, PushFrame, PushSink, ReplicaService } from '../src/model/replica-transport.js';
-import { Follower, type FollowerOwner } from '../src/replication/follower-sender.js';
-import { PeerPush } from '../src/replication/peer-push-stream.js';
+import { type FollowerOwner, FollowerSender } from '../src/replication/follower-sender.js';
+import { PeerPushStream } from '../src/replication/peer-push-stream.js';
 import type { StoredBatch } from '../src/shard/pending-batch-types.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
 import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
@@ -211,7 +211,7 @@ describe('pushes between journal nodes', () => {
     let address: string | undefined;
     const writer = sender(() => address);
     const ended = new Heard();
-    const push = new PeerPush(to, {
+    const push = new PeerPushStream(to, {
       clock: systemClock,
       transport: writer,
       backoff: new Backoff({ firstMs: 1, longestMs: 10 }, createPrng('backoff')),
@@ -219,7 +219,7 @@ describe('pushes between journal nodes', () => {
     });
     open.push(push);
     const owner = new WriterOfTwo();
-    const follower = new Follower(to, push, owner);
+    const follower = new FollowerSender(to, push, owner);
     await ended.until(() => ended.ends.length > 0);
     for (const batch of owner.batches) {
       owner.sentBytes += batch.buffer.length;

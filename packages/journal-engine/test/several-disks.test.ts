@@ -10,7 +10,7 @@ import type { JournalOptions } from '../src/model/options.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import type { ObjectStore } from '../src/segment/object-store.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
-import { MemoryObjects } from '../src/testing/memory-object-store.js';
+import { MemoryObjectStore } from '../src/testing/memory-object-store.js';
 import { SimMounts } from '../src/testing/simulation/sim-mounts.js';
 import { readAll, texts } from './simulated-journal.js';
 
@@ -228,7 +228,7 @@ describe('a node with two disks', () => {
 it('offloads records that a disk had not written to its files when it failed', async () => {
   const machine = new Machine();
   const options = { flushBytes: MiB, segmentBytes: 300, tailCacheBytes: 0, tierAfterMs: 0, tierKeepLocalBytes: 0 };
-  const journal = await machine.start(options, new MemoryObjects(createPrng('objects')).connect(machine.clock));
+  const journal = await machine.start(options, new MemoryObjectStore(createPrng('objects')).connect(machine.clock));
   await machine.fill(journal);
   machine.disks['/b'].failNext('datasync', { code: 'EIO' });
   expect(await refusedOf(machine, journal, 'FAILED')).toHaveLength(2);

@@ -7,7 +7,7 @@ import type { AppendRecord, Offset, ShardId } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import type { JournalOptions } from '../src/model/options.js';
 import { type RunningJournal, startJournal } from '../src/start-journal.js';
-import { type MemoryConnection, MemoryObjects } from '../src/testing/memory-object-store.js';
+import { type MemoryConnection, MemoryObjectStore } from '../src/testing/memory-object-store.js';
 
 export class SimulatedJournal {
   readonly disk = new SimDisk(createPrng('simulated journal'));
@@ -15,7 +15,7 @@ export class SimulatedJournal {
   readonly meta: MemoryMeta = createMemoryMeta({ clock: this.clock });
   readonly options: JournalOptions;
   /** Used by start() when a test turns it on. */
-  readonly objects = new MemoryObjects(createPrng('objects'));
+  readonly objects = new MemoryObjectStore(createPrng('objects'));
   hasObjects = false;
   #connection: MemoryConnection | undefined;
   #running: RunningJournal | undefined;

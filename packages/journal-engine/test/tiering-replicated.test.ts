@@ -9,7 +9,7 @@ import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
 import { startJournal } from '../src/start-journal.js';
-import { MemoryObjects } from '../src/testing/memory-object-store.js';
+import { MemoryObjectStore } from '../src/testing/memory-object-store.js';
 import { GrpcReplicaTransport } from '../src/transport/grpc-replica-transport.js';
 import { REPLICA_SERVICE } from '../src/transport/grpc-service-definitions.js';
 import { CLUSTER, JournalServer, newServer } from './rpc-server.js';
@@ -20,7 +20,7 @@ jest.setTimeout(120_000); // a busy machine
 it('removes the replicas on all nodes, and another writer continues from the object store', async () => {
   const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'tiering-replicated-'));
   const meta = createMemoryMeta({ clock: systemClock });
-  const objects = new MemoryObjects(createPrng('replicated'));
+  const objects = new MemoryObjectStore(createPrng('replicated'));
   const servers = new Map<number, JournalServer>();
   const start = async (node: number) => {
     const transport = new GrpcReplicaTransport(

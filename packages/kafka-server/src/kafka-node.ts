@@ -2,8 +2,8 @@
 
 import type { Broker, ClientTransport, Readers } from '@robustmq/mqtt-broker';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import { Rounds } from '@robustmq/stdx/periodic-task';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Address } from './api/handler.js';
 import { KafkaStats, registerKafkaMetrics } from './api/metrics.js';
 import { ResponseBudget } from './api/response-budget.js';
@@ -68,10 +68,10 @@ export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeD
     new KafkaConnection({ transport, reader, endpoint }, handlers, parts);
   };
   const { connectionsMax } = limits;
-  const refusals = new LimitedLog(clock, logger, { level: 'warn' });
+  const refusals = new RateLimitedLog(clock, logger, { level: 'warn' });
   const onRefused = (address: string): void => {
     stats.closed.add({ reason: 'limit' });
-    refusals.say({ address }, `a Kafka client was refused: kafka.max_connections (${connectionsMax}) is reached`);
+    refusals.log({ address }, `a Kafka client was refused: kafka.max_connections (${connectionsMax}) is reached`);
   };
   const opened = await broker.readers.listen({ listeners, connectionsMax, onRefused, accept });
   const pages = new PageCache(parts);
@@ -84,7 +84,7 @@ export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeD
   });
   await nodes.start(Object.fromEntries(addresses));
   const checkDrain = async (): Promise<void> => (nodes.isDrained ? disconnectAll() : undefined);
-  const drainChecks = new Rounds(checkDrain, { clock, intervalMs: DRAIN_CHECK_MS });
+  const drainChecks = new PeriodicTask(checkDrain, { clock, intervalMs: DRAIN_CHECK_MS });
   if (broker.cluster !== undefined) drainChecks.start();
   return {
     listeners: opened.all,

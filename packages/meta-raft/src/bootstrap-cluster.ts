@@ -41,7 +41,7 @@ export async function bootstrapCluster(options: BootstrapClusterOptions): Promis
     if (now.state === 'refused') throw now.error;
     if (now.state === 'founded') return;
     if (clock.now() >= untilMs) throw timedOut(options);
-    waiting.say();
+    waiting.log();
     await pause(clock, pauseMs, signal);
     signal?.throwIfAborted();
   }
@@ -89,7 +89,7 @@ class WaitingLog {
     this.#againMs = options.clock.now() + 1_000;
   }
 
-  say(): void {
+  log(): void {
     const { founding, clock, logger } = this.#options;
     const now = clock.now();
     const who = founding.waitingFor().join(', ');

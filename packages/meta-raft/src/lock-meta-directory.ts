@@ -1,7 +1,7 @@
 // Locks the metadata directory and verifies its identity. With a fresh directory, bootstraps or joins a cluster.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Disk } from '@robustmq/wal';
 import { bootstrapCluster } from './bootstrap-cluster.js';
 import { channelCredentials } from './client/first-byte-timeout.js';
@@ -14,7 +14,7 @@ import { RaftPeerServiceService } from './gen/robustmq/raft/v1/raft.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import { joinAsLearner } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
-import type { CloseStack } from './resource-cleanup-stack.js';
+import type { ResourceCleanupStack } from './resource-cleanup-stack.js';
 import { logDirectoryIn } from './storage/directory-layout.js';
 import { introduceOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
 
@@ -38,7 +38,7 @@ export interface ClaimedNode {
 export async function claimNode(
   options: ResolvedMetaOptions,
   deps: MetaNodeDeps,
-  closing: CloseStack,
+  closing: ResourceCleanupStack,
 ): Promise<ClaimedNode> {
   const { directory, cluster, node } = options;
   const { disk, prng } = deps;
@@ -48,11 +48,11 @@ export async function claimNode(
   await checkLogExists(disk, directory, file);
   const founders = options.bootstrap ? [node] : options.founders;
   const founding = options.join ? undefined : new Bootstrap(file, founders, deps.logger);
-  const rejections = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
+  const rejections = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
   const answer = async (other: Introduction) => {
     // The other node learns from the response that it does not belong to this cluster, and exits.
     if (file.identity.clusterId !== undefined && file.identity.founders.get(other.node) !== other.incarnation)
-      rejections.say(
+      rejections.log(
         { caller: other.node, cluster: other.cluster, founders: other.founders },
         other.cluster === cluster ? LATE_FOUNDER : FOREIGN_NODE,
       );
@@ -60,7 +60,7 @@ export async function claimNode(
     return founding?.introduction ?? introductionOf(file, []);
   };
   const peerService = new PeerService(node, answer);
-  deps.introductions?.answerWith(answer);
+  deps.introductions?.setHandler(answer);
   deps.rpc?.mount(RaftPeerServiceService, { ...peerService.service });
   const learned = new Map<NodeId, string>();
   if (file.identity.clusterId === undefined) {
@@ -72,7 +72,7 @@ export async function claimNode(
   return { file, clusterId, learned, peerService };
 }
 
-async function lockDirectory(disk: Disk, directory: string, closing: CloseStack): Promise<void> {
+async function lockDirectory(disk: Disk, directory: string, closing: ResourceCleanupStack): Promise<void> {
   const lock = await disk.lock(directory).catch((error: unknown) => {
     throw new MetaError('DIRECTORY_MISMATCH', `The metadata directory is in use: ${errorMessage(error)}`, {
       cause: error,

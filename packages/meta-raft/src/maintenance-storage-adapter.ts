@@ -1,13 +1,13 @@
 import type { Disk } from '@robustmq/wal';
 import type { StorageAccess } from './service/maintenance-storage-interface.js';
-import type { SpaceGuard } from './storage/disk-space-guard.js';
+import type { DiskSpaceGuard } from './storage/disk-space-guard.js';
 import type { MetaStateMachine } from './storage/persistent-state-machine.js';
 
 export interface NodeStorageDeps {
   readonly disk: Disk;
   readonly directory: string;
   readonly machine: MetaStateMachine;
-  readonly guard: SpaceGuard;
+  readonly guard: DiskSpaceGuard;
 }
 
 /** Returns the storage operations that the Maintenance service needs. */

@@ -1,6 +1,6 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { MetaClient } from './client/meta-client-interface.js';
 import { allMembers, isVoter } from './core/membership.js';
 import type { NodeId } from './core/types.js';
@@ -14,8 +14,8 @@ import type { MetaGroupService, MetaService } from './meta-service-interface.js'
 import { MetaMetrics, type MetaReadings } from './metrics.js';
 import { type NodeComponents, openNode } from './open-node.js';
 import type { ResolvedMetaOptions } from './options.js';
-import { CloseStack } from './resource-cleanup-stack.js';
-import { type OpenGroup, ServedGroup } from './running-raft-group.js';
+import { ResourceCleanupStack } from './resource-cleanup-stack.js';
+import { type OpenGroup, RunningRaftGroup } from './running-raft-group.js';
 import { createForwardService } from './service/forward-to-leader.js';
 import { mountEtcdGroups } from './service/mount-etcd-services.js';
 import { ProposalCounters } from './service/proposal-handler-interface.js';
@@ -30,8 +30,8 @@ const REFUSALS_MS = 60_000;
 /** One node of the metadata service. It wires up the components and manages their lifecycle. */
 export class MetaNode implements MetaService {
   readonly #components: NodeComponents;
-  readonly #served: ReadonlyMap<GroupName, ServedGroup>;
-  readonly #first: ServedGroup;
+  readonly #served: ReadonlyMap<GroupName, RunningRaftGroup>;
+  readonly #first: RunningRaftGroup;
   readonly #proposals = new ProposalCounters();
   #phase: 'starting' | 'serving' | 'closed' = 'starting';
   #closed: Promise<void> | undefined;
@@ -41,7 +41,7 @@ export class MetaNode implements MetaService {
    * and serves no clients until start().
    */
   static async open(options: ResolvedMetaOptions, deps: MetaNodeDeps): Promise<MetaNode> {
-    const closing = new CloseStack(deps.logger);
+    const closing = new ResourceCleanupStack(deps.logger);
     try {
       return new MetaNode(await openNode(options, deps, closing));
     } catch (error) {
@@ -53,7 +53,7 @@ export class MetaNode implements MetaService {
   private constructor(components: NodeComponents) {
     this.#components = components;
     const metrics = new MetaMetrics(components.deps.metrics, () => this.#readings());
-    const served = components.groups.map((open) => new ServedGroup({ ...components, ...open, metrics }));
+    const served = components.groups.map((open) => new RunningRaftGroup({ ...components, ...open, metrics }));
     this.#served = new Map(served.map((group) => [group.name, group]));
     this.#first = this.#group('metadata');
   }
@@ -67,7 +67,7 @@ export class MetaNode implements MetaService {
     return { client, status: () => this.#group(name).status() };
   }
 
-  #group(name: string): ServedGroup {
+  #group(name: string): RunningRaftGroup {
     const found = isGroupName(name) ? this.#served.get(name) : undefined;
     if (found) return found;
     throw new MetaError(
@@ -201,7 +201,7 @@ export class MetaNode implements MetaService {
     mountEtcdGroups(new Map(contexts), (definition, implementation) => rpc.mount(definition, implementation));
   }
 
-  #contextOf(served: ServedGroup): ServiceContext {
+  #contextOf(served: RunningRaftGroup): ServiceContext {
     const { deps, options, cluster, claimed } = this.#components;
     const { clock, prng, logger } = deps;
     return {
@@ -218,7 +218,7 @@ export class MetaNode implements MetaService {
       // The other groups follow the first group's leader.
       transferLeadership: (to: number) => this.#first.group.transferLeadership(to),
       secret: options.secret,
-      refusals: new LimitedLog(clock, logger, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS }),
+      refusals: new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS }),
       limits: options.requests,
       clock,
       prng: prng.fork(served === this.#first ? 'service' : `service of ${served.name}`),
@@ -231,7 +231,7 @@ export class MetaNode implements MetaService {
     return allMembers(this.status().membership).filter((node) => raft.space.of(node) === 'short');
   }
 
-  #view(served: ServedGroup): MemberView {
+  #view(served: RunningRaftGroup): MemberView {
     const { claimed, cluster } = this.#components;
     const { node, term, leader, commitIndex, appliedIndex } = served.status();
     const { membership } = this.status();

@@ -33,7 +33,7 @@ export interface NodeClusterDeps {
 /** How long a shutdown waits for unresponsive members. */
 const DEMOTION_TIMEOUT_MS = 2_000;
 
-export class NodeCluster implements ClusterAccess {
+export class NodeMembership implements ClusterAccess {
   readonly #parts: NodeClusterDeps;
   readonly #addresses: MemberAddresses;
   readonly #group: RaftGroup<CommandResult>;

@@ -12,17 +12,17 @@ import { recoverRaft } from './driver/startup-recovery.js';
 import { MetaError } from './errors.js';
 import { type ClaimedNode, claimNode, clusterNames } from './lock-meta-directory.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
-import { NodeCluster } from './node-membership.js';
+import { NodeMembership } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
-import type { CloseStack } from './resource-cleanup-stack.js';
+import type { ResourceCleanupStack } from './resource-cleanup-stack.js';
 import type { OpenGroup } from './running-raft-group.js';
 import type { CommandResult } from './state/command.js';
 import { logDirectoryIn, stateDirectoryIn } from './storage/directory-layout.js';
-import { SpaceGuard } from './storage/disk-space-guard.js';
+import { DiskSpaceGuard } from './storage/disk-space-guard.js';
 import { openLevelDatabase } from './storage/level-database.js';
 import { MetaStateMachine } from './storage/persistent-state-machine.js';
 import { RaftLogStore } from './storage/raft-log-store.js';
-import { StateCopy } from './storage/state-backup.js';
+import { StateBackup } from './storage/state-backup.js';
 import { GrpcPeerTransport } from './transport/grpc-peer-transport.js';
 
 export interface NodeComponents {
@@ -34,9 +34,9 @@ export interface NodeComponents {
   readonly logStore: RaftLogStore;
   readonly transport: PeerTransport;
   readonly raft: MultiRaft;
-  readonly cluster: NodeCluster;
-  readonly guard: SpaceGuard;
-  readonly closing: CloseStack;
+  readonly cluster: NodeMembership;
+  readonly guard: DiskSpaceGuard;
+  readonly closing: ResourceCleanupStack;
 }
 
 /**
@@ -46,11 +46,11 @@ export interface NodeComponents {
 export async function openNode(
   options: ResolvedMetaOptions,
   deps: MetaNodeDeps,
-  closing: CloseStack,
+  closing: ResourceCleanupStack,
 ): Promise<NodeComponents> {
   const { directory, node } = options;
   const { disk, clock, logger, metrics } = deps;
-  const guard = new SpaceGuard({ ...options.space, directory }, { disk, clock, logger });
+  const guard = new DiskSpaceGuard({ ...options.space, directory }, { disk, clock, logger });
   await guard.freeSpaceForStartup();
   const claimed = await claimNode(options, deps, closing);
   const { identity } = claimed.file;
@@ -64,7 +64,7 @@ export async function openNode(
   for (const name of options.groups) machines.set(name, await openMachine(name, { options, deps, closing }));
   const spool = await SnapshotSpool.open(disk, `${directory}/incoming`);
   // Assigned below. The callbacks that read it run only after the groups start.
-  let cluster: NodeCluster | undefined;
+  let cluster: NodeMembership | undefined;
   const incarnations = new PeerIncarnations(claimed.file, () => cluster?.membership());
   const ownAddress = () => cluster?.addressOf(node);
   const transport = deps.transport ?? openTransport(options, deps, { claimed, incarnations, ownAddress });
@@ -84,7 +84,7 @@ export async function openNode(
   const groups: OpenGroup[] = [];
   for (const [name, machine] of machines) {
     const recovered = await recoverGroup(name, machine, { options, deps, identity, logStore });
-    const copy = new StateCopy(directory, name, { disk, logger });
+    const copy = new StateBackup(directory, name, { disk, logger });
     machine.copyTo(copy);
     // The state copy is missing after a repair, and in a directory created by a version without this feature.
     if (recovered.raft.log.firstIndex > 1 && (await copy.isMissing(machine.loadedBytes))) await machine.keepCopy?.();
@@ -96,7 +96,7 @@ export async function openNode(
   closing.push('raft', () => raft.close());
   for (const machine of machines.values()) closing.push('waiting for space', () => machine.stopWaitingForSpace());
   closing.push('space guard', () => guard.stop());
-  cluster = new NodeCluster({
+  cluster = new NodeMembership({
     options,
     deps,
     learned: claimed.learned,

@@ -2,7 +2,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 
 /** Closes resources in the reverse order of opening. A failure to close one resource does not affect the rest. */
-export class CloseStack {
+export class ResourceCleanupStack {
   readonly #logger: Logger;
   readonly #closers: { readonly what: string; readonly close: () => Promise<void> | void }[] = [];
 

@@ -12,16 +12,16 @@ import type { GroupStatus } from './driver/raft-group-interface.js';
 import { nodeStorage } from './maintenance-storage-adapter.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
 import type { GroupReadings, MetaMetrics } from './metrics.js';
-import type { NodeCluster } from './node-membership.js';
+import type { NodeMembership } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
-import type { CloseStack } from './resource-cleanup-stack.js';
+import type { ResourceCleanupStack } from './resource-cleanup-stack.js';
 import { GrpcLeaderCalls } from './service/forward-to-leader.js';
 import { HistoryCompactor } from './service/history-compactor.js';
 import type { StorageAccess } from './service/maintenance-storage-interface.js';
 import { ReplicatedStateAccess } from './service/replicated-state-access.js';
 import type { CommandResult } from './state/command.js';
 import { stateDirectoryIn } from './storage/directory-layout.js';
-import type { SpaceGuard } from './storage/disk-space-guard.js';
+import type { DiskSpaceGuard } from './storage/disk-space-guard.js';
 import type { MetaStateMachine } from './storage/persistent-state-machine.js';
 
 /** A recovered group. */
@@ -34,14 +34,14 @@ export interface OpenGroup {
 export interface ServedGroupDeps extends OpenGroup {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
-  readonly cluster: NodeCluster;
-  readonly guard: SpaceGuard;
+  readonly cluster: NodeMembership;
+  readonly guard: DiskSpaceGuard;
   readonly metrics: MetaMetrics;
-  readonly closing: CloseStack;
+  readonly closing: ResourceCleanupStack;
 }
 
 /** One group with its serving layer: state access, leases, history compaction and an in-process client. */
-export class ServedGroup {
+export class RunningRaftGroup {
   readonly access: ReplicatedStateAccess;
   readonly client: MetaClient;
   readonly #parts: ServedGroupDeps;

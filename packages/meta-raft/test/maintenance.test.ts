@@ -19,7 +19,7 @@ import {
   type SnapshotResponse,
 } from '../src/gen/etcdserverpb/rpc.js';
 import { type MetaService, restoreSnapshot, startMeta } from '../src/index.js';
-import { SpaceGuard } from '../src/storage/disk-space-guard.js';
+import { DiskSpaceGuard } from '../src/storage/disk-space-guard.js';
 
 type Stub<Request, Response> = (
   request: Request,
@@ -44,7 +44,7 @@ let maintenance: MaintenanceClient;
 
 beforeEach(async () => {
   // A periodic check of the free space could clear an alarm before the request that is expected to clear it.
-  jest.spyOn(SpaceGuard.prototype, 'start').mockResolvedValue();
+  jest.spyOn(DiskSpaceGuard.prototype, 'start').mockResolvedValue();
   directory = await mkdtemp(join(tmpdir(), 'meta-maintenance-'));
   disk = new SimDisk(createPrng('maintenance'));
   server = new Server();

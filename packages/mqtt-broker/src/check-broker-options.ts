@@ -6,7 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type AclRule, parseConfiguredRule } from './access/acl-rule.js';
 import { ruleWarnings } from './access/acl-rule-warnings.js';
 import type { AuthOptions } from './access/auth-options.js';
@@ -103,7 +103,7 @@ async function checkAuth(
     () => http && new HttpAuthenticator(http, clock),
     () =>
       acl?.http &&
-      new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics, refusals: new LimitedLog(clock, nullLogger) }),
+      new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics, refusals: new RateLimitedLog(clock, nullLogger) }),
     () => orderOf(options.order, options),
   ];
   warnOfUncheckedUsers(options, logger);

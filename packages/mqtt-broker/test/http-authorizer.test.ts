@@ -6,7 +6,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Verdict } from '../src/access/authorizer.js';
 import { HttpAuthorizer, type HttpAuthorizerOptions } from '../src/access/http-authorizer.js';
 import { ReasonCode } from '../src/index.js';
@@ -39,7 +39,7 @@ function open(served: Served, options: Partial<HttpAuthorizerOptions> = {}) {
       read = reader;
     },
   };
-  const refusals = new LimitedLog(clock, logger as never);
+  const refusals = new RateLimitedLog(clock, logger as never);
   const authorizer = new HttpAuthorizer({ url: served.url, ...options }, { clock, refusals, metrics });
   const count = (outcome: string) => {
     const samples = read();

@@ -44,7 +44,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     connectTimeoutMs: 60_000,
     packetBytes: { afterConnect: 100, beforeConnect: 100 },
     sockets: new OpenSocketLimiter(9, () => {}),
-    refusals: { say: () => {} },
+    refusals: { log: () => {} },
     limitReporter: { report: () => {} },
     accept: (transport) => void events.emit('accepted', transport),
   });

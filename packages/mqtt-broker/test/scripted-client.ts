@@ -108,7 +108,7 @@ export class ScriptedClient {
           onWritable: () => {},
           onCongested: () => {},
           onOverflow: () => {},
-          onResponsesPileUp: () => {},
+          onResponseBackpressure: () => {},
           onResponsesSent: () => {},
         },
       },

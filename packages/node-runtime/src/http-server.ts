@@ -6,7 +6,7 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { originForm } from '@robustmq/stdx/http-request-target';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Address, formatAddress } from './config/address.js';
 import type { Health } from './health.js';
 import { limitConnections } from './http-connection-limit.js';
@@ -109,12 +109,12 @@ export async function startHttpServer({ bind, tls }: HttpServerOptions, deps: Ht
   );
   const { server, useCertificate } = dual;
   server.timeout = IDLE_MS_MAX;
-  const full = new LimitedLog(clock, log, { level: 'warn', linesMax: 1 });
+  const full = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1 });
   limitConnections(server, {
     max: CONNECTIONS_MAX,
     isBusy: (socket) => waiting.has(peerOf(socket)),
     onFull: ({ remoteAddress: address }) =>
-      full.say({ address }, `closed an HTTP connection because the limit of ${CONNECTIONS_MAX} is reached`),
+      full.log({ address }, `closed an HTTP connection because the limit of ${CONNECTIONS_MAX} is reached`),
   });
   server.maxHeadersCount = HEADERS_MAX;
   await listen(server, bind);

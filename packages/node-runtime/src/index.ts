@@ -29,5 +29,9 @@ export { type NodeRegistration, registerNode } from './register-node.js';
 export { PeerLiveness, type PeerState } from './rpc-peer-liveness.js';
 export { type RpcServer, startRpcServer } from './rpc-server.js';
 export { type RunContext, runMain } from './run-main.js';
-export { StartSteps } from './startup-shutdown-sequence.js';
+export {
+  StartupShutdownSequence,
+  /** @deprecated Use `StartupShutdownSequence`. */
+  StartupShutdownSequence as StartSteps,
+} from './startup-shutdown-sequence.js';
 export { limitedSignal } from './timeout-signal.js';

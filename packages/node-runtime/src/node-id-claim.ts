@@ -29,7 +29,7 @@ export interface ClaimOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-export class NodeClaim {
+export class NodeIdClaim {
   readonly #deps: NodeClaimDeps;
   readonly #ttlMs: number;
   readonly #key: string;

@@ -13,7 +13,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
 import { RuntimeError } from './errors.js';
 import type { CheckResult } from './health.js';
-import { NodeClaim } from './node-id-claim.js';
+import { NodeIdClaim } from './node-id-claim.js';
 import type { NodeRecord } from './node-registration-record.js';
 import { limitedSignal } from './timeout-signal.js';
 
@@ -79,7 +79,7 @@ class Registration implements NodeRegistration {
   readonly #note: (waitingFor: string) => void;
   readonly #ttlMs: number;
   readonly #heartbeatMs: number;
-  readonly #claim: NodeClaim;
+  readonly #claim: NodeIdClaim;
   readonly #renewer: LeaseRenewer;
   readonly #closing = new AbortController();
   #state: State = { kind: 'registering' };
@@ -100,7 +100,7 @@ class Registration implements NodeRegistration {
     this.#ttlMs = leaseTtlMs;
     this.#heartbeatMs = leaseTtlMs / HEARTBEATS_PER_TTL;
     const record = { ...node, incarnation: randomUUID(), startedAt: new Date(clock.wallTime()).toISOString() };
-    this.#claim = new NodeClaim(record, leaseTtlMs, { meta, clock, log, note });
+    this.#claim = new NodeIdClaim(record, leaseTtlMs, { meta, clock, log, note });
     this.#renewer = new LeaseRenewer(
       { ttlMs: leaseTtlMs, renewEveryMs: this.#heartbeatMs, renewalTimeoutMs: this.#heartbeatMs },
       {

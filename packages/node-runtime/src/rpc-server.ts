@@ -20,7 +20,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Address, formatAddress, parseAddress } from './config/address.js';
 import { RuntimeError } from './errors.js';
 import { HealthService } from './gen/grpc/health/v1/health.js';
@@ -135,9 +135,9 @@ class MountableServer implements RpcServer {
     this.#port = options.bind.port;
     this.#declared = new Set(options.services);
     const openPaths = new Set([...healthPaths, ...(options.openMethods ?? [])]);
-    const refusals = new LimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
+    const refusals = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
     const onRefused = (caller: string, reason: string) =>
-      refusals.say({ caller, reason }, 'rejected an unauthenticated gRPC call');
+      refusals.log({ caller, reason }, 'rejected an unauthenticated gRPC call');
     this.#server = new Server({
       'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
       'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
@@ -148,14 +148,14 @@ class MountableServer implements RpcServer {
     });
     for (const definition of options.services) this.#declare(definition);
     const { processId, directoryId } = options;
-    const copies = new LimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });
+    const copies = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });
     const onCopy = (caller: string) =>
-      copies.say({ caller }, "rejected another process that uses a copy of this node's data directory");
-    const newcomers = new LimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
+      copies.log({ caller }, "rejected another process that uses a copy of this node's data directory");
+    const newcomers = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
     const onNewcomer = (newcomer: Newcomer, caller: string) => {
       if (options.node === undefined || newcomer.processId === processId) return;
-      if (newcomer.clusterName !== options.node.clusterName) newcomers.say({ caller }, WRONG_CLUSTER);
-      else if (newcomer.nodeId === options.node.nodeId) newcomers.say({ caller }, DUPLICATE_NODE_ID);
+      if (newcomer.clusterName !== options.node.clusterName) newcomers.log({ caller }, WRONG_CLUSTER);
+      else if (newcomer.nodeId === options.node.nodeId) newcomers.log({ caller }, DUPLICATE_NODE_ID);
     };
     this.#health = grpcHealth({ health, clock, processId, directoryId, onCopy, onNewcomer });
     this.#server.addService(HealthService, this.#health.service);

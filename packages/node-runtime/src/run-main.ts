@@ -37,7 +37,7 @@ export interface RunningParts {
   readonly log?: RuntimeLogger;
   /** The deadline for graceful shutdown, in milliseconds. */
   readonly shutdownDeadlineMs?: number;
-  /** Describes the component that is being closed; see StartSteps.activity. */
+  /** Describes the component that is being closed; see StartupShutdownSequence.activity. */
   readonly activity?: () => string | undefined;
   /** Called with each unhandled error. If it returns true, the process continues. */
   readonly handlesFault?: (fault: unknown) => boolean;

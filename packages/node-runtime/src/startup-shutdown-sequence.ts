@@ -52,7 +52,7 @@ interface Opened {
   readonly close: () => PromiseLike<void>;
 }
 
-export class StartSteps implements AsyncDisposable {
+export class StartupShutdownSequence implements AsyncDisposable {
   readonly #options: StartStepsOptions;
   readonly #log: Logger;
   readonly #clock: Clock;

@@ -10,7 +10,7 @@ import { createLogger } from '../src/logger.js';
 import type { ProcessHost } from '../src/process-interface.js';
 import { type Main, runMain } from '../src/run-main.js';
 import type { StopSignal } from '../src/shutdown-signals.js';
-import { StartSteps } from '../src/startup-shutdown-sequence.js';
+import { StartupShutdownSequence } from '../src/startup-shutdown-sequence.js';
 
 /** A fake process that records calls instead of exiting. */
 class WatchedHost implements ProcessHost {
@@ -239,7 +239,11 @@ describe('runMain', () => {
 
   it.each(['SIGINT', 'SIGTERM'] as const)('a startup interrupted by %s exits with its code', async (signal) => {
     const { host, clock, ended } = run(async (context) => {
-      const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock(), signal: context.stopSignal });
+      const steps = new StartupShutdownSequence({
+        deadlineMs: 1000,
+        clock: new ManualClock(),
+        signal: context.stopSignal,
+      });
       await steps.step({ number: 2, name: 'meta' }, {}, () => new Promise(() => {}));
     });
     await clock.advanceAndSettle(10);
@@ -253,7 +257,7 @@ describe('runMain', () => {
 /** Advances the clock exactly to the deadline of the meta step. */
 async function givenUpAfter(
   ms: number,
-  { steps, clock, outcome }: { steps: StartSteps; clock: ManualClock; outcome: Promise<unknown> },
+  { steps, clock, outcome }: { steps: StartupShutdownSequence; clock: ManualClock; outcome: Promise<unknown> },
 ) {
   await clock.advanceAndSettle(ms - 1);
   expect(steps.activity).toBe('starting meta');
@@ -261,7 +265,7 @@ async function givenUpAfter(
   return outcome;
 }
 
-describe('StartSteps', () => {
+describe('StartupShutdownSequence', () => {
   const order: string[] = [];
   afterEach(() => {
     order.length = 0;
@@ -275,7 +279,7 @@ describe('StartSteps', () => {
   });
 
   it('closes steps once in reverse order, despite failures', async () => {
-    const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock() });
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock: new ManualClock() });
     await steps.step({ number: 1, name: 'one' }, {}, () => part('one'));
     await steps.step({ number: 2, name: 'two' }, {}, async () =>
       part('two', () => Promise.reject(new TypeError('stuck'))),
@@ -299,7 +303,7 @@ describe('StartSteps', () => {
   });
 
   it('closes the steps after a mark, which can then be rerun, before it closes earlier steps', async () => {
-    const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock() });
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock: new ManualClock() });
     await steps.step({ number: 1, name: 'one' }, {}, () => part('one'));
     const closeLater = steps.mark();
     await steps.step({ number: 2, name: 'two' }, {}, () => part('two'));
@@ -320,7 +324,7 @@ describe('StartSteps', () => {
 
   it('abandons a step at its deadline, reports what it waited for, and closes a late result', async () => {
     const clock = new ManualClock();
-    const steps = new StartSteps({ deadlineMs: 60_000, clock });
+    const steps = new StartupShutdownSequence({ deadlineMs: 60_000, clock });
     let finish: (value: unknown) => void = () => {};
     let aborted: unknown;
     const step = steps.step(
@@ -353,7 +357,7 @@ describe('StartSteps', () => {
     const clock = new ManualClock();
     const said: string[] = [];
     const log = { ...nullLogger, warn: (_fields: object | string, text?: string) => said.push(text ?? '') };
-    const steps = new StartSteps({ deadlineMs: 60_000, clock, log });
+    const steps = new StartupShutdownSequence({ deadlineMs: 60_000, clock, log });
     let finish = () => {};
     const step = steps.step({ name: 'broker', waitsFor: 'waiting for storage' }, {}, async () => {
       await new Promise<void>((resolve) => {
@@ -382,7 +386,7 @@ describe('StartSteps', () => {
     const clock = new ManualClock();
     const said: string[] = [];
     const log = { ...nullLogger, warn: (_fields: object | string, text?: string) => said.push(text ?? '') };
-    const steps = new StartSteps({ deadlineMs: 1000, clock, log });
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock, log });
     const health = new Health({ checks: ['metadata'], clock, starting: () => steps.inWords });
     const step = steps.step({ number: 2, name: 'meta' }, {}, () => new Promise(() => {})).catch((error) => error);
     for (let MB = 1; MB <= 100; MB++) {
@@ -404,7 +408,7 @@ describe('StartSteps', () => {
   });
 
   it('abandons a step when its signal aborts, and closes a late result', async () => {
-    const steps = new StartSteps({ deadlineMs: 1000, clock: new ManualClock() });
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock: new ManualClock() });
     const lost = new AbortController();
     let finish: (value: unknown) => void = () => {};
     const step = steps.step({ number: 1, name: 'one' }, { signal: lost.signal }, () => {
@@ -425,7 +429,7 @@ describe('StartSteps', () => {
   it('waits a limited time for an abandoned step, which may hold files', async () => {
     const clock = new ManualClock();
     const stop = new AbortController();
-    const steps = new StartSteps({ deadlineMs: 1000, clock, signal: stop.signal });
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock, signal: stop.signal });
     let finish: (value: unknown) => void = () => {};
     const step = steps.step({ number: 2, name: 'meta' }, {}, () => new Promise((resolve) => (finish = resolve)));
     stop.abort();
@@ -449,7 +453,7 @@ describe('StartSteps', () => {
     const lines: string[] = [];
     const destination = { isTerminal: false, write: (line: string) => lines.push(line), flush: () => {} };
     const log = createLogger({ log: { level: 'info', format: 'json' }, destination });
-    const steps = new StartSteps({ deadlineMs: 1000, clock, log });
+    const steps = new StartupShutdownSequence({ deadlineMs: 1000, clock, log });
     await steps.step({ number: 1, name: 'gRPC' }, {}, () => clock.advance(12));
     steps.skip({ number: 4, name: 'journal' }, 'storage.type is memory');
     expect(steps.elapsedMs).toBe(12);

@@ -13,7 +13,7 @@ const PROGRAM = `
 import { systemClock } from '@robustmq/stdx/clock';
 import { createLogger } from './logger.js';
 import { runMain } from './run-main.js';
-import { StartSteps } from './startup-shutdown-sequence.js';
+import { StartupShutdownSequence } from './startup-shutdown-sequence.js';
 
 const wait = (ms) => new Promise((resolve) => systemClock.setTimer(ms, resolve));
 const [mode] = process.argv.slice(2);
@@ -23,7 +23,7 @@ await runMain(async (context) => {
     return;
   }
   const log = createLogger({ log: { level: 'info', format: 'json' } });
-  const steps = new StartSteps({ deadlineMs: 10_000, log, signal: context.stopSignal });
+  const steps = new StartupShutdownSequence({ deadlineMs: 10_000, log, signal: context.stopSignal });
   context.adopt({ log, shutdownDeadlineMs: 700, activity: () => steps.activity });
   if (mode === 'fault') void Promise.reject(new RangeError('surprise'));
   await steps.step({ number: 1, name: 'something' }, {}, async () => {

@@ -10,7 +10,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { startBroker } from '@robustmq/mqtt-broker';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
 import { memoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
-import { type NodeRegistration, type PeerState, registerNode, StartSteps } from '@robustmq/node-runtime';
+import { type NodeRegistration, type PeerState, registerNode, StartupShutdownSequence } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { type LogMethod, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -384,7 +384,7 @@ describe('a takeover', () => {
         storage,
         storages: { archive },
         prng: createPrng('claim'),
-        steps: new StartSteps({ deadlineMs: 10_000, signal }),
+        steps: new StartupShutdownSequence({ deadlineMs: 10_000, signal }),
         logger: { ...nullLogger, level: 'info' },
       },
       signal,

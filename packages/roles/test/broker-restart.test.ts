@@ -10,7 +10,13 @@ import { afterEach, expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { BROKER_KEYS } from '@robustmq/mqtt-broker/cluster';
-import { createMetrics, Health, loadConfig, type NodeRegistration, StartSteps } from '@robustmq/node-runtime';
+import {
+  createMetrics,
+  Health,
+  loadConfig,
+  type NodeRegistration,
+  StartupShutdownSequence,
+} from '@robustmq/node-runtime';
 import { systemClock as clock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -77,7 +83,7 @@ class ServingNode {
       metrics: createMetrics(),
       health: new Health({ checks: [] }),
       prng: createPrng('test'),
-      steps: new StartSteps({ deadlineMs: 10_000, signal }),
+      steps: new StartupShutdownSequence({ deadlineMs: 10_000, signal }),
       disk: nodeDisk(),
       directory: { id: 'disk-1' },
       recoveryRequested: new AbortController().signal,

@@ -2,7 +2,13 @@
 
 import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
-import { createMetrics, Health, loadConfig, type NodeRegistration, StartSteps } from '@robustmq/node-runtime';
+import {
+  createMetrics,
+  Health,
+  loadConfig,
+  type NodeRegistration,
+  StartupShutdownSequence,
+} from '@robustmq/node-runtime';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { BrokerInstance } from '../src/node/broker-instance.js';
@@ -20,7 +26,7 @@ function createNode(): { readonly node: Node; readonly warnings: string[] } {
     metrics: createMetrics(),
     addresses: new Map(),
     health: new Health({ checks: [] }),
-    steps: new StartSteps({ deadlineMs: 1000 }),
+    steps: new StartupShutdownSequence({ deadlineMs: 1000 }),
     facts: {},
     app: { name: 'robust-server' },
     reloadable: [],

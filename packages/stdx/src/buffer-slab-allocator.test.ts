@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { MAPPED_BLOCK_BYTES, ownCopy, PackedBytes } from './buffer-slab-allocator.js';
+import { BufferSlabAllocator, MAPPED_BLOCK_BYTES, ownCopy } from './buffer-slab-allocator.js';
 
 describe('packed bytes', () => {
   it('are copies that share blocks, except for large ones', () => {
-    const packed = new PackedBytes();
+    const packed = new BufferSlabAllocator();
     const pieces = Array.from({ length: 100 }, (_, i) => Buffer.alloc(1000 * ((i % 12) + 1), i));
     const copies = pieces.map((piece) => packed.copy(piece));
     for (const piece of pieces) piece.fill(255);
@@ -23,5 +23,5 @@ it('an unpooled copy does not share its memory', () => {
 });
 
 it('packed bytes use the requested block size', () => {
-  expect(new PackedBytes(MAPPED_BLOCK_BYTES).take(10).buffer.byteLength).toBe(MAPPED_BLOCK_BYTES);
+  expect(new BufferSlabAllocator(MAPPED_BLOCK_BYTES).take(10).buffer.byteLength).toBe(MAPPED_BLOCK_BYTES);
 });

@@ -14,7 +14,7 @@ const PACKED_BYTES_MAX = BLOCK_BYTES / 8;
  * Packs buffers with similar lifetimes into shared blocks. A block is freed with its last buffer. This wastes less than
  * the alternatives: a small Buffer from the Node.js pool pins 8 KiB, and a grown buffer pins its unused capacity.
  */
-export class PackedBytes {
+export class BufferSlabAllocator {
   readonly #blockBytes: number;
   #block = Buffer.alloc(0);
   #used = 0;
@@ -48,3 +48,8 @@ export function ownCopy(bytes: Uint8Array): Buffer {
   own.set(bytes);
   return own;
 }
+
+export {
+  /** @deprecated Use `BufferSlabAllocator`. */
+  BufferSlabAllocator as PackedBytes,
+};

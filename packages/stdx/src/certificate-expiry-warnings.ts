@@ -25,7 +25,7 @@ interface Logged {
   readonly atMs: number;
 }
 
-export class ExpiryReport {
+export class CertificateExpiryWarnings {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #remedy: string;
@@ -67,7 +67,7 @@ export class ExpiryReport {
 
 /** Checks files that are read only at startup, immediately and then hourly until disposed. */
 export function watchExpiry(files: readonly FileInForce[], clock: Clock, logger: Logger): Disposable {
-  const report = new ExpiryReport(clock, logger, 'replace the file and restart this node');
+  const report = new CertificateExpiryWarnings(clock, logger, 'replace the file and restart this node');
   let timer: Timer;
   const look = (): void => {
     report.look(files);
@@ -97,3 +97,8 @@ function stateOf({ fromMs, untilMs }: PemPart, nowMs: number): 'soon' | 'over' |
   if (nowMs >= untilMs) return 'over';
   return untilMs - nowMs < Math.min((untilMs - fromMs) / 5, NOTICE_MS_MAX) ? 'soon' : undefined;
 }
+
+export {
+  /** @deprecated Use `CertificateExpiryWarnings`. */
+  CertificateExpiryWarnings as ExpiryReport,
+};

@@ -1,12 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from './clock.js';
-import { RecordTime } from './non-decreasing-clock.js';
+import { NonDecreasingClock } from './non-decreasing-clock.js';
 
 const HOUR = 3_600_000;
 
 it('keeps advancing when the clock is set back, and follows it forward', () => {
   const clock = new ManualClock();
-  const time = new RecordTime(clock);
+  const time = new NonDecreasingClock(clock);
   const startMs = time.now();
   clock.advance('1m');
   clock.setWallTime(clock.wallTime() - HOUR);

@@ -12,7 +12,7 @@ import { type Moment, momentOf } from './dual-clock-timestamp.js';
  */
 const STEP_MS = 5_000;
 
-export class RecordTime {
+export class NonDecreasingClock {
   readonly #clock: Clock;
   #last: Moment;
   /** How far the wall clock lags this clock. */
@@ -45,3 +45,8 @@ export class RecordTime {
     return this.#behindMs;
   }
 }
+
+export {
+  /** @deprecated Use `NonDecreasingClock`. */
+  NonDecreasingClock as RecordTime,
+};

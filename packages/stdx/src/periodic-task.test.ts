@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from './clock.js';
-import { Rounds } from './periodic-task.js';
+import { PeriodicTask } from './periodic-task.js';
 
 it('runs one round at a time, each an interval after the previous one ends, and none after stop()', async () => {
   const clock = new ManualClock();
@@ -10,7 +10,7 @@ it('runs one round at a time, each an interval after the previous one ends, and 
     seen.push(`begins at ${clock.now()}`);
     return new Promise<void>((resolve) => ends.push(resolve));
   };
-  const rounds = new Rounds(work, { clock, intervalMs: 10 });
+  const rounds = new PeriodicTask(work, { clock, intervalMs: 10 });
   rounds.start();
   await clock.advanceAndSettle(10);
   void rounds.runOnce();

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from './clock.js';
 
 /** A periodic task with a fixed delay between the end of one round and the start of the next. */
-export class Rounds {
+export class PeriodicTask {
   readonly #clock: Clock;
   readonly #intervalMs: number;
   readonly #work: () => Promise<void>;
@@ -43,3 +43,8 @@ export class Rounds {
     await this.#last;
   }
 }
+
+export {
+  /** @deprecated Use `PeriodicTask`. */
+  PeriodicTask as Rounds,
+};

@@ -8,7 +8,7 @@ const WINDOW_MS = 10_000;
 /** Maximum length of a string field: longer than typical names, but still readable. */
 const TEXT_CHARACTERS = 160;
 
-export interface LimitedLogOptions {
+export interface RateLimitedLogOptions {
   /** The log level. Default: `info`. */
   readonly level?: 'info' | 'warn' | 'error';
   /** Maximum lines per window. Default: 20. */
@@ -21,22 +21,22 @@ export interface LimitedLogOptions {
  * Logs at most `linesMax` lines per time window. If lines were suppressed, a summary at the end of the window gives
  * their count and quotes the first one. Use a separate instance for each cause, or frequent events can hide rare ones.
  */
-export class LimitedLog {
+export class RateLimitedLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #options: Required<LimitedLogOptions>;
+  readonly #options: Required<RateLimitedLogOptions>;
   #windowStartMs = Number.NEGATIVE_INFINITY;
   #lines = 0;
   #suppressed = 0;
 
-  constructor(clock: Clock, logger: Logger, options: LimitedLogOptions = {}) {
+  constructor(clock: Clock, logger: Logger, options: RateLimitedLogOptions = {}) {
     this.#clock = clock;
     this.#logger = logger;
     this.#options = { level: 'info', linesMax: LINES_MAX, windowMs: WINDOW_MS, ...options };
   }
 
   /** Logs a line. Pass expensive arguments as functions, which are called only if needed. */
-  say(fields: object | (() => object), message: string | (() => string)): void {
+  log(fields: object | (() => object), message: string | (() => string)): void {
     const { level, linesMax, windowMs } = this.#options;
     const nowMs = this.#clock.now();
     if (nowMs - this.#windowStartMs >= windowMs) {
@@ -52,6 +52,11 @@ export class LimitedLog {
     if (this.#suppressed > 1) return;
     const like = textOf(message);
     this.#clock.setTimer(this.#windowStartMs + windowMs - nowMs, () => this.#logSuppressed(like));
+  }
+
+  /** @deprecated Use `log`. */
+  say(fields: object | (() => object), message: string | (() => string)): void {
+    this.log(fields, message);
   }
 
   #logSuppressed(like: string): void {
@@ -79,3 +84,12 @@ export function shortText(text: string): string {
 function textOf(message: string | (() => string)): string {
   return typeof message === 'string' ? message : message();
 }
+
+export type {
+  /** @deprecated Use `RateLimitedLogOptions`. */
+  RateLimitedLogOptions as LimitedLogOptions,
+};
+export {
+  /** @deprecated Use `RateLimitedLog`. */
+  RateLimitedLog as LimitedLog,
+};

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { Clock } from './clock.js';
-import { inPortions, PortionedLoop, SharedPortions } from './time-sliced-loop.js';
+import { forEachTimeSliced, SharedTimeSlice, TimeSlicedLoop } from './time-sliced-loop.js';
 
 /** Returns a clock that advances by a millisecond on each read, and the callbacks deferred to a later iteration. */
 function slowClock() {
@@ -14,7 +14,7 @@ it('visits many items in slices, and visits all again after another change', () 
   const { clock, turns } = slowClock();
   const items = new Set(Array.from({ length: 10 }, (_, i) => i));
   const visited: number[] = [];
-  const loop = new PortionedLoop(clock, { items: () => items, visit: (item: number) => visited.push(item) });
+  const loop = new TimeSlicedLoop(clock, { items: () => items, visit: (item: number) => visited.push(item) });
   loop.begin();
   const first = visited.length;
   expect(first).toBeGreaterThan(0);
@@ -38,7 +38,7 @@ it('visits many items in slices, and visits all again after another change', () 
 it('visits many items once, and yields to the event loop in between', async () => {
   const { clock, turns } = slowClock();
   const visited: number[] = [];
-  const done = inPortions(
+  const done = forEachTimeSliced(
     clock,
     Array.from({ length: 10 }, (_, i) => i),
     (item) => visited.push(item),
@@ -57,7 +57,7 @@ it('visits many items once, and yields to the event loop in between', async () =
 
 it('limits loops that share slices to the time budget of one loop per iteration', async () => {
   const { clock, turns } = slowClock();
-  const portions = new SharedPortions(clock);
+  const portions = new SharedTimeSlice(clock);
   const visited: string[] = [];
   const visit = (name: string) => portions.visit(Array(5).fill(name), (item) => visited.push(item));
   const done = Promise.all(['a', 'b', 'c'].map(visit));

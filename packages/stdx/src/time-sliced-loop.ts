@@ -6,31 +6,31 @@ import { nextTurn } from './pause.js';
  * The length of one time slice. The loop delays another client's packet by at most two slices: one before the packet is
  * read, and one before the response is sent.
  */
-const PORTION_MS = 2;
+const SLICE_MS = 2;
 
 /** Visits items in time slices, yielding to the event loop in between so that clients are not blocked. */
-export async function inPortions<Item>(
+export async function forEachTimeSliced<Item>(
   clock: Pick<Clock, 'now' | 'setImmediate'>,
   items: Iterable<Item>,
   visit: (item: Item) => void,
 ): Promise<void> {
-  let untilMs = clock.now() + PORTION_MS;
+  let untilMs = clock.now() + SLICE_MS;
   for (const item of items) {
     visit(item);
     if (clock.now() < untilMs) continue;
     await nextTurn(clock);
-    untilMs = clock.now() + PORTION_MS;
+    untilMs = clock.now() + SLICE_MS;
   }
 }
 
-/** The time budget per event-loop iteration. All loops of one SharedPortions share it. */
+/** The time budget per event-loop iteration. All loops of one SharedTimeSlice share it. */
 const SHARED_MS = 1;
 /** Maximum items between two clock reads, if the items are cheap. */
 const STRIDE_MAX = 32;
 const STRIDE_MS = 0.1;
 
 /** Runs several loops concurrently within one shared time slice per event-loop iteration. */
-export class SharedPortions {
+export class SharedTimeSlice {
   readonly #clock: Clock;
   /** The end of the current slice. Undefined before the first use in an iteration. */
   #untilMs: number | undefined;
@@ -71,7 +71,7 @@ export class SharedPortions {
  * Visits all items after a change, in time slices so that clients are not blocked. A change during a pass triggers
  * another full pass.
  */
-export class PortionedLoop<Item> {
+export class TimeSlicedLoop<Item> {
   readonly #clock: Clock;
   readonly #items: () => Iterable<Item>;
   readonly #visit: (item: Item) => void;
@@ -95,7 +95,7 @@ export class PortionedLoop<Item> {
   }
 
   #runSlice(items: Iterator<Item>): void {
-    const untilMs = this.#clock.now() + PORTION_MS;
+    const untilMs = this.#clock.now() + SLICE_MS;
     assert(this.#state !== 'idle', 'a slice runs only during a pass');
     for (let next = items.next(); next.done !== true; next = items.next()) {
       this.#visit(next.value);
@@ -108,3 +108,12 @@ export class PortionedLoop<Item> {
     if (!isDone) this.begin();
   }
 }
+
+export {
+  /** @deprecated Use `forEachTimeSliced`. */
+  forEachTimeSliced as inPortions,
+  /** @deprecated Use `SharedTimeSlice`. */
+  SharedTimeSlice as SharedPortions,
+  /** @deprecated Use `TimeSlicedLoop`. */
+  TimeSlicedLoop as PortionedLoop,
+};

@@ -1,7 +1,11 @@
 export { copyFiles } from './disk/copy-files.js';
 export { directoryHolder, isHeldElsewhere } from './disk/directory-lock.js';
 export type { Disk, DiskFile, DiskLock } from './disk/disk.js';
-export { Ballast } from './disk/disk-space-reserve.js';
+export {
+  DiskSpaceReserve,
+  /** @deprecated Use `DiskSpaceReserve`. */
+  DiskSpaceReserve as Ballast,
+} from './disk/disk-space-reserve.js';
 export { nodeDisk } from './disk/node-disk.js';
 export { nextSpaceLookMs } from './disk/space-check-interval.js';
 export { isDiskFull, isForNow, WAL_ERRORS, WalError, type WalErrorCode } from './errors.js';

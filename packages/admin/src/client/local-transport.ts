@@ -111,13 +111,13 @@ async function runInCommand(
   const config = await withRunningAddresses(loaded);
   const { previewOperation, runOperation } = await import('../operations/run-operation.js');
   const { OperationError } = await import('../operations/operation-error.js');
-  const { ClusterQueries } = await import('../peer-queries/peer-query-fan-out.js');
+  const { PeerQueryFanOut } = await import('../peer-queries/peer-query-fan-out.js');
   const { loadRpcTls } = await import('@robustmq/node-runtime/tls');
   const { ClusterNodes } = await import('@robustmq/roles');
   return withMetadata(config, async (meta) => {
     if (operation.needs === 'cluster') await listNodes(meta); // without the metadata, no node would be queried
     const nodes = new ClusterNodes({ config, tls: await loadRpcTls(config.grpc.tls), clock }, undefined, meta);
-    const cluster = new ClusterQueries(clock, () => nodes);
+    const cluster = new PeerQueryFanOut(clock, () => nodes);
     const services = { program, clock, config: () => config, meta: async () => meta, cluster };
     return (dryRun ? previewOperation : runOperation)(operation, input, { services, caller }).catch(
       (error: unknown) => {

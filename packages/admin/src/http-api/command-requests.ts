@@ -9,7 +9,7 @@ import { nodeServices } from '../operations/node-services.js';
 import { asOperationError } from '../operations/operation-error.js';
 import { OPERATIONS } from '../operations/operation-table.js';
 import { previewOperation, runOperation } from '../operations/run-operation.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { nodeReports } from './node-reports.js';
 
 const CommandRequest = z.union([
@@ -28,7 +28,7 @@ export type CommandRequest = z.infer<typeof CommandRequest>;
 export type CommandResponse = { readonly output: object } | { readonly problem: ProblemDetails };
 
 /** Errors of the handler: USAGE if the command should run the operation itself, or only a later version has it. */
-export function commandHandler(node: Node, cluster: ClusterQueries): (given: unknown) => Promise<CommandResponse> {
+export function commandHandler(node: Node, cluster: PeerQueryFanOut): (given: unknown) => Promise<CommandResponse> {
   const services = nodeServices(node, cluster);
   const reports = nodeReports(node, async () => cluster);
   return async (given) => {

@@ -6,7 +6,7 @@ import type { Node } from '@robustmq/roles';
 import { nodeServices } from '../operations/node-services.js';
 import type { Services } from '../operations/operation.js';
 import { unavailable } from '../operations/operation-error.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { serveApi } from './api-server.js';
 import { apiV2 } from './api-v2.js';
 import { EventStreams, streamRoutes } from './event-stream.js';
@@ -26,7 +26,7 @@ export interface Dashboard {
 
 const NO_DASHBOARD: Dashboard = { handler: async () => false, identify: async () => undefined };
 
-export function serveDashboard(node: Node, cluster: ClusterQueries): Dashboard {
+export function serveDashboard(node: Node, cluster: PeerQueryFanOut): Dashboard {
   const { app, config, log } = node;
   if (config.http.login === 'off') return NO_DASHBOARD;
   const services = nodeServices(node, cluster);
@@ -45,7 +45,7 @@ export function serveDashboard(node: Node, cluster: ClusterQueries): Dashboard {
 }
 
 /** The source of docs/reference/http-api.md. It calls no route, so `node` need not be running. */
-export function openApiDocument(node: Node, cluster: ClusterQueries): object {
+export function openApiDocument(node: Node, cluster: PeerQueryFanOut): object {
   return describeApi(createApi(nodeServices(node, cluster)).v2, node.app.version);
 }
 

@@ -14,7 +14,7 @@ import { OperationError } from '../operations/operation-error.js';
 import { type Invocation, runOperation } from '../operations/run-operation.js';
 import { listTokens } from '../operations/tokens.js';
 import { listUsers } from '../operations/users.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { queryOf } from './request-validation.js';
 import type { Route, Segments } from './route.js';
 
@@ -80,12 +80,12 @@ async function idsOf(route: Route, field: string, id: string, invocation: Invoca
   return page?.items.map((item: Record<string, unknown>) => String(item[field])) ?? [];
 }
 
-async function clientsWith(matching: string, cluster: ClusterQueries): Promise<string[]> {
+async function clientsWith(matching: string, cluster: PeerQueryFanOut): Promise<string[]> {
   const { answers } = await cluster.query('clients', { matching, limit: SIMILAR_IDS_MAX });
   return answers.flatMap(({ clients }) => clients.map(({ id }) => id));
 }
 
-async function topicsWith(matching: string, cluster: ClusterQueries): Promise<string[]> {
+async function topicsWith(matching: string, cluster: PeerQueryFanOut): Promise<string[]> {
   const { answers } = await cluster.query('topics', { open: [], matching, sort: 'name', limit: SIMILAR_IDS_MAX });
   return answers.flatMap(({ rows }) => rows.map(({ path }) => path));
 }

@@ -9,7 +9,7 @@ import { getOverview } from '../operations/overview.js';
 import { TOPIC_ORDERS } from '../operations/peer-names.js';
 import { getTopic, listLiveMessages, mergeRows, samplingOf, toTopicSummary } from '../operations/topics.js';
 import { listTraceEntries } from '../operations/traces.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import type { Poller, StreamInput, StreamSources } from './event-stream.js';
 
@@ -88,7 +88,7 @@ function ifChanged<Data extends object>(ask: () => Promise<Data>): () => Promise
 }
 
 /** The first poll returns the newest events. Later polls return only new or updated events. */
-function pollEvents(cluster: ClusterQueries, clock: Clock): Poller<'events'> {
+function pollEvents(cluster: PeerQueryFanOut, clock: Clock): Poller<'events'> {
   let sinceMs = 0;
   let beforeMs = 0;
   let isFirst = true;

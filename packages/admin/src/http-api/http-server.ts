@@ -20,8 +20,8 @@ import {
   writeServerFile,
 } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { History } from '../peer-queries/metrics-history.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import { MetricsHistory } from '../peer-queries/metrics-history.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { loginUrl, newCode } from './login-sessions.js';
 import { nodeReports } from './node-reports.js';
 import { protectedRoutes } from './protected-routes.js';
@@ -38,7 +38,15 @@ function onFirstUse<Value>(load: () => Promise<Value>): () => Promise<Value> {
 /** Returns the handler of the queries that other nodes and commands send to this node. */
 export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
   const { app, clock, config, facts, health } = node;
-  const queried = { app, clock, config, facts, health, history: new History(node), summary: () => summaryOf(node) };
+  const queried = {
+    app,
+    clock,
+    config,
+    facts,
+    health,
+    history: new MetricsHistory(node),
+    summary: () => summaryOf(node),
+  };
   const queries = onFirstUse(async () =>
     (await import('../peer-queries/peer-query-handlers.js')).createQueryHandler(queried),
   );
@@ -48,10 +56,10 @@ export function answerQueries(node: Node): NonNullable<Node['facts']['ask']> {
   return async (query, input) => (query === 'command' ? (await commands())(input) : (await queries())(query, input));
 }
 
-async function clusterOf(node: Node): Promise<ClusterQueries> {
+async function clusterOf(node: Node): Promise<PeerQueryFanOut> {
   const fanOut = await import('../peer-queries/peer-query-fan-out.js');
   const nodes = () => node.facts.nodes ?? new ClusterNodes(node, localHandlers(node)); // until the metadata is available
-  return new fanOut.ClusterQueries(node.clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
+  return new fanOut.PeerQueryFanOut(node.clock, nodes, async () => (await node.facts.silentNodes?.list()) ?? []);
 }
 
 /**

@@ -1,9 +1,9 @@
 // The bodies of /status, /clients and /brokers. They work without the metadata.
 
 import { addressesOf, clientCount, describeClients, describeStorage, hasDashboard, type Node } from '@robustmq/roles';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 
-export const nodeReports = (node: Node, cluster: () => Promise<ClusterQueries>) => ({
+export const nodeReports = (node: Node, cluster: () => Promise<PeerQueryFanOut>) => ({
   status: () => statusOf(node),
   clients: async (matching: string) => connectedClients(await cluster(), matching),
   brokers: async () => brokersOf(node, await cluster()),
@@ -14,7 +14,7 @@ export interface Reports {
   readonly brokers: Awaited<ReturnType<typeof brokersOf>>;
 }
 
-async function brokersOf(node: Node, cluster: ClusterQueries) {
+async function brokersOf(node: Node, cluster: PeerQueryFanOut) {
   const isBridging = node.facts.brokerInstance?.bridges !== undefined;
   const [all, silent, asked] = await Promise.all([
     cluster.query('broker', {}),
@@ -27,7 +27,7 @@ async function brokersOf(node: Node, cluster: ClusterQueries) {
 }
 
 /** The body of /clients. It names the node of a client only if the cluster has several. */
-async function connectedClients(cluster: ClusterQueries, matching: string) {
+async function connectedClients(cluster: PeerQueryFanOut, matching: string) {
   const { answers, missing } = await cluster.query('connections', { matching });
   const isStandalone = answers.length + missing.length === 1;
   return {

@@ -11,7 +11,7 @@ import {
   Session,
   SessionList,
 } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { deleteBridgeQueue } from './bridges.js';
@@ -199,7 +199,7 @@ export type FoundClient = NonNullable<QueryResult<'client'>['client']>;
 
 /** Finds a client. A migrating session may be on several nodes; the node with the connection is preferred. */
 export async function findClient(
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
   id: string,
 ): Promise<{ readonly client?: FoundClient; readonly node?: number; readonly missing: readonly MissingNode[] }> {
   const { answers, missing } = await cluster.query('client', { id });
@@ -208,7 +208,7 @@ export async function findClient(
 }
 
 /** Errors: CLIENT_NOT_FOUND. */
-export async function requireClient(cluster: ClusterQueries, id: string) {
+export async function requireClient(cluster: PeerQueryFanOut, id: string) {
   return assertFound(id, await findClient(cluster, id));
 }
 

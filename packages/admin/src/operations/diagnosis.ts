@@ -7,7 +7,7 @@ import { pause } from '@robustmq/stdx/pause';
 import * as z from 'zod';
 import { toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { type BrokerEvent, Diagnosis, type DiagnosisCheck, type Recommendation } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { DROP_ADVICE, int, OUTCOMES, plural, sentence, withProgramName } from '../peer-queries/status-descriptions.js';
 import { type FoundClient, findClient } from './clients.js';
@@ -127,7 +127,7 @@ function withPluginRefusal(
 async function diagnoseClient(
   { client = '', user, topic }: DiagnosisRequest,
   action: 'publish' | 'subscribe' | undefined,
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
 ) {
   const [judged] = (await cluster.query('judge', { client, topic, user: user || undefined, action })).answers;
   if (judged === undefined) throw unavailable('No node is serving clients.');
@@ -137,7 +137,7 @@ async function diagnoseClient(
 async function explainNoConnection(
   request: DiagnosisRequest,
   found: FoundClient | undefined,
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
 ): Promise<Verdict> {
   const { client = '' } = request;
   const { ban } = await diagnoseClient(request, undefined, cluster);
@@ -186,7 +186,7 @@ async function explainNoConnection(
 async function explainRejection(
   request: DiagnosisRequest,
   action: 'publish' | 'subscribe',
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
 ): Promise<Verdict> {
   const { client = '', topic } = request;
   const authorization = await diagnoseClient(request, action, cluster);
@@ -309,7 +309,7 @@ async function explainNoMessages(
  * Returns the size of the topic's last message, if any, so that it can be compared with the client's maximum packet
  * size. Also returns how long all nodes have been counting messages.
  */
-async function lastMessage(topic: string, cluster: ClusterQueries) {
+async function lastMessage(topic: string, cluster: PeerQueryFanOut) {
   const { answers } = await cluster.query('topic', { name: topic });
   const messages = answers.flatMap(({ last, retained }) => last ?? retained ?? []);
   return {
@@ -332,7 +332,7 @@ const DELIVERY_ADVICE: Readonly<Partial<Record<DeliveryOutcome, Recommendation[]
 async function explainSubscribers(
   topic: string,
   receivers: QueryResult<'receivers'>['receivers'],
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
 ): Promise<Verdict> {
   if (receivers.length > 0) {
     const checks = receivers.slice(0, EVENTS_MAX).map(({ client, fate, group }): DiagnosisCheck => {
@@ -359,7 +359,7 @@ async function explainSubscribers(
 async function explainNoSubscription(
   request: DiagnosisRequest,
   found: FoundClient,
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
 ): Promise<Verdict> {
   const { client, topic } = request;
   const filters = found.subscriptions.map(({ filter }) => filter);
@@ -393,7 +393,7 @@ async function explainNoSubscription(
 async function explainNoPublisher(
   { client, topic }: DiagnosisRequest,
   checks: DiagnosisCheck[],
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
 ): Promise<Verdict> {
   const { topic: other } = await nearest(topic, cluster);
   return {
@@ -407,7 +407,7 @@ async function explainNoPublisher(
   };
 }
 
-async function nearest(topic: string, cluster: ClusterQueries): Promise<QueryResult<'nearest'>> {
+async function nearest(topic: string, cluster: PeerQueryFanOut): Promise<QueryResult<'nearest'>> {
   const { answers } = await cluster.query('nearest', { topic });
   const closer = <Near extends { readonly difference: number }>(all: readonly Near[]): Near | undefined =>
     [...all].sort((one, other) => one.difference - other.difference)[0];

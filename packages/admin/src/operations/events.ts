@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { EarlierEventKind } from '../api-schemas/index.js';
 import { clientId, PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { type BrokerEvent, EventList, EventType } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, BrokerEvent as PeerEvent } from '../peer-queries/peer-query-schemas.js';
 import { describeEvent } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
@@ -42,7 +42,7 @@ export const listEvents = defineOperation({
 
 /** Returns events, newest first. The `offline` nodes are reported as unreachable. */
 export async function findEvents(
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
   query: Input<'events'>,
   offline: readonly UnreachableNode[] = [],
 ): Promise<EventList> {

@@ -5,7 +5,7 @@
 
 import { toTimestamp } from '../api-schemas/v2/common-fields.js';
 import type { Alarm } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { int, sentence } from '../peer-queries/status-descriptions.js';
 
 const WINDOW_MS = 30_000;
@@ -49,12 +49,12 @@ export function findDrop(counts: readonly ClientCount[]): Drop | undefined {
   return found;
 }
 
-export class MassDisconnects {
-  readonly #cluster: ClusterQueries;
+export class MassDisconnectDetector {
+  readonly #cluster: PeerQueryFanOut;
   /** The cached cause, so that the events of a drop are read only once. */
   #explained: { readonly key: string; readonly cause: string } | undefined;
 
-  constructor(cluster: ClusterQueries) {
+  constructor(cluster: PeerQueryFanOut) {
     this.#cluster = cluster;
   }
 

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { topicFilter, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { type ClientState, MessageFlow } from '../api-schemas/v2/index.js';
 import { firstLevel } from '../peer-queries/message-to-json.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { DeliveryOutcome, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { defineOperation } from './operation.js';
 
@@ -26,7 +26,7 @@ export const getMessageFlow = defineOperation({
 });
 
 async function currentFlow(
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
   { filter, isGrouped }: { readonly filter: string; readonly isGrouped: boolean },
 ): Promise<MessageFlow> {
   const by = filter === '#' ? 'first level' : 'filter';

@@ -1,11 +1,11 @@
 import { parseAddress } from '@robustmq/node-runtime';
 import { type Node, runningBroker } from '@robustmq/roles';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Services } from './operation.js';
 import { unavailable } from './operation-error.js';
 
 /** The services of a server. They exist from its start, and fail while their component is not running. */
-export const nodeServices = (node: Node, cluster: ClusterQueries): Services<'node'> => ({
+export const nodeServices = (node: Node, cluster: PeerQueryFanOut): Services<'node'> => ({
   program: node.app.name,
   clock: node.clock,
   config: () => {

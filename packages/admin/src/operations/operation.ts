@@ -8,7 +8,7 @@ import type { Node } from '@robustmq/roles';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 import { type Method, Preview, Result, type Role } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { AuditKind } from './audit-log.js';
 
 export interface Caller {
@@ -30,7 +30,7 @@ interface MetadataServices {
 }
 
 interface ClusterServices extends MetadataServices {
-  readonly cluster: ClusterQueries;
+  readonly cluster: PeerQueryFanOut;
 }
 
 interface NodeServices extends ClusterServices {

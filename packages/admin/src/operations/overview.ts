@@ -24,13 +24,13 @@ import {
   Overview,
   Stats,
 } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { leadingReport, silenceAlarms } from '../peer-queries/silent-topics.js';
 import { withProgramName } from '../peer-queries/status-descriptions.js';
 import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
 import { alarmsOf, backupAlarms } from './alarms.js';
-import { MassDisconnects } from './mass-disconnect-detector.js';
+import { MassDisconnectDetector } from './mass-disconnect-detector.js';
 import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
 
@@ -248,7 +248,7 @@ function statusOf(state: string): NodeSummary['status'] {
   return state.startsWith('standing by') ? 'standby' : 'notReady';
 }
 
-const detectors = new WeakMap<ClusterQueries, MassDisconnects>();
+const detectors = new WeakMap<PeerQueryFanOut, MassDisconnectDetector>();
 
 /** Detects mass disconnects. Only nodes that report both their current and their past client counts are included. */
 async function massDisconnects(now: readonly NodeResponse[], services: Services<'cluster'>): Promise<Alarm[]> {
@@ -258,7 +258,7 @@ async function massDisconnects(now: readonly NodeResponse[], services: Services<
   const known = (await queryHistory('15min', services)).answers.filter(({ node }) => clientsOf.has(node));
   const clients = known.reduce((sum, { node }) => sum + (clientsOf.get(node) ?? 0), 0);
   const before = sumSamples(known).map((sample) => ({ atMs: sample.atMs, clients: sample.connectedClients ?? 0 }));
-  const detector = detectors.get(cluster) ?? new MassDisconnects(cluster);
+  const detector = detectors.get(cluster) ?? new MassDisconnectDetector(cluster);
   detectors.set(cluster, detector);
   return await detector.alarms([...before.filter((count) => count.atMs < atMs), { atMs, clients }]);
 }

@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { clientId } from '../api-schemas/v2/common-fields.js';
 import { Rewind, RewindPreview } from '../api-schemas/v2/index.js';
 import { closestMatch } from '../peer-queries/closest-match.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { findClient } from './clients.js';
@@ -127,7 +127,7 @@ function describe(name: string, { filters, ...report }: Exclude<RewindResult, { 
 }
 
 /** Suggests the nearest id. A typing error leaves a part of the id intact, so the nodes search for its parts. */
-async function hint(cluster: ClusterQueries, id: string): Promise<string> {
+async function hint(cluster: PeerQueryFanOut, id: string): Promise<string> {
   const cuts = [2, Math.ceil(id.length / 3), Math.ceil((2 * id.length) / 3), id.length];
   const parts = new Set(cuts.flatMap((cut) => [id.slice(0, -cut), id.slice(cut)]));
   const found = await Promise.all(

@@ -19,7 +19,7 @@ import {
   StreamMessageList,
 } from '../api-schemas/v2/index.js';
 import type { PeerMessage } from '../peer-queries/inspection-query-schemas.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { defineOperation } from './operation.js';
@@ -86,7 +86,7 @@ const listQueuedMessages = defineOperation({
 
 /** All brokers read the same streams, so the first one that serves is asked. Errors: UNAVAILABLE. */
 async function askOneBroker<Name extends 'streams' | 'stream messages'>(
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
   name: Name,
   input: Input<Name>,
 ) {

@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { timeInput, toTimestamp } from '../api-schemas/v2/common-fields.js';
 import { TopicHistory } from '../api-schemas/v2/index.js';
 import { numberIn } from '../peer-queries/extract-payload-number.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { SPANS, type TimeSeriesStep, wholeSteps } from '../peer-queries/time-series.js';
 import { defineOperation } from './operation.js';
 import { invalidField } from './operation-error.js';
@@ -82,7 +82,7 @@ async function fromStream(
 
 /** Merges the histories of all nodes, because each node records only the messages published to it. */
 async function fromMemory(
-  cluster: ClusterQueries,
+  cluster: PeerQueryFanOut,
   { topic, field, sinceMs }: HistoryRequest,
   nowMs: number,
 ): Promise<TopicHistory & { readonly recordedMs: number }> {

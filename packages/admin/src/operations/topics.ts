@@ -9,7 +9,7 @@ import {
   type TopicSampling,
   type TopicSummary,
 } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { type Context, defineOperation } from './operation.js';
 import { decodeCursor, decodePositions, encodeCursor, encodePositions } from './paging.js';
@@ -108,7 +108,7 @@ async function queryTopics(
   };
 }
 
-export async function getTopicDetails(cluster: ClusterQueries, topic: string): Promise<Topic> {
+export async function getTopicDetails(cluster: PeerQueryFanOut, topic: string): Promise<Topic> {
   const { answers, missing } = await cluster.query('topic', { name: topic });
   const newest = (field: 'last' | 'retained') => {
     const [message] = answers.flatMap((answer) => answer[field] ?? []).sort((a, b) => b.atMs - a.atMs);

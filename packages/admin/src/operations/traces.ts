@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import { describeMissing } from '../peer-queries/status-descriptions.js';
 import { Download, defineOperation } from './operation.js';
 import { conflict, notFound, OperationError, requireItem, unavailable } from './operation-error.js';
@@ -215,20 +215,20 @@ export const traceOperations = {
 };
 
 /** A stopped trace exists for as long as a node has its entries. */
-async function exists(id: string, cluster: ClusterQueries): Promise<boolean> {
+async function exists(id: string, cluster: PeerQueryFanOut): Promise<boolean> {
   if (await findRunning(id, cluster)) return true;
   return (await cluster.query('trace', { id, limit: 1, behind: 0 })).answers.some(({ entries }) => entries.length > 0);
 }
 
 /** Errors: NOT_FOUND. */
-async function requireTrace(id: string, cluster: ClusterQueries): Promise<void> {
+async function requireTrace(id: string, cluster: PeerQueryFanOut): Promise<void> {
   requireItem((await exists(id, cluster)) || undefined, `trace ${id}`);
 }
 
-const findRunning = async (id: string, cluster: ClusterQueries): Promise<Trace | undefined> =>
+const findRunning = async (id: string, cluster: PeerQueryFanOut): Promise<Trace | undefined> =>
   (await runningTraces(cluster)).traces.find((one) => one.id === id);
 
-async function runningTraces(cluster: ClusterQueries) {
+async function runningTraces(cluster: PeerQueryFanOut) {
   const { answers, missing } = await cluster.query('traces', {});
   const byId = new Map(answers.flatMap(({ traces }) => traces).map((trace) => [trace.id, trace]));
   const traces = Array.from(

@@ -4,7 +4,7 @@ import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
 import { PAGE, topicFilter, topicName, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { SilentTopicList, WatchedTopic, WatchedTopicList } from '../api-schemas/v2/index.js';
-import type { ClusterQueries } from '../peer-queries/peer-query-fan-out.js';
+import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { LISTED_TOPICS_MAX, leadingReport } from '../peer-queries/silent-topics.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
@@ -56,7 +56,7 @@ export const listSilentTopics = defineOperation({
 });
 
 /** Returns no page if the watching broker is unreachable or not upgraded. */
-async function findWatched(cluster: ClusterQueries, query: Input<'watched topics'>) {
+async function findWatched(cluster: PeerQueryFanOut, query: Input<'watched topics'>) {
   const { answers, missing } = await cluster.query('watched topics', query);
   return { page: answers.find(({ page }) => page !== undefined)?.page, missing };
 }

@@ -2,7 +2,7 @@
 
 import type { EngineStats } from '@robustmq/mqtt-broker';
 import { clientCount, type Node, runningBroker } from '@robustmq/roles';
-import { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
+import { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 import { SPANS, TimeSeries, wholeSteps } from './time-series.js';
 import { TopicValueRecorder } from './topic-value-recorder.js';
@@ -22,10 +22,10 @@ interface Reading {
 }
 
 /** The metrics history of one run of a node. */
-export class History {
+export class MetricsHistory {
   readonly topics: TopicValueRecorder;
   readonly #node: NodeWithMetrics;
-  readonly #time: RecordTime;
+  readonly #time: NonDecreasingClock;
   readonly #sinceMs: number;
   readonly #series: Readonly<Record<SeriesName, TimeSeries>> = {
     clients: new TimeSeries(),
@@ -38,7 +38,7 @@ export class History {
 
   constructor(node: NodeWithMetrics) {
     this.#node = node;
-    this.#time = new RecordTime(node.clock);
+    this.#time = new NonDecreasingClock(node.clock);
     this.#sinceMs = this.#time.now();
     this.topics = new TopicValueRecorder(node.clock, this.#time);
     this.#next();

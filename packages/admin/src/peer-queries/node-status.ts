@@ -5,12 +5,12 @@ import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
 import { describePending, healthProblems, type Node, ownChecks, runningBroker } from '@robustmq/roles';
-import type { History } from './metrics-history.js';
+import type { MetricsHistory } from './metrics-history.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { describeSilence } from './silent-topics.js';
 
 export interface NodeWithHistory extends Pick<Node, 'app' | 'clock' | 'config' | 'facts' | 'health'> {
-  readonly history: History;
+  readonly history: MetricsHistory;
   readonly summary: () => Promise<BrokerSummary>;
 }
 

@@ -26,7 +26,7 @@ type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs
 
 const byNode = (one: { readonly node: number }, other: { readonly node: number }): number => one.node - other.node;
 
-export class ClusterQueries {
+export class PeerQueryFanOut {
   readonly #clock: Clock;
   readonly #nodes: () => ClusterNodes;
   /**

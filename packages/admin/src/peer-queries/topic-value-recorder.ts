@@ -2,7 +2,7 @@
 
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
+import type { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
 import { numberIn } from './extract-payload-number.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { TimeSeries } from './time-series.js';
@@ -32,11 +32,11 @@ interface RecordedSeries {
 /** Records numeric values from the messages published to one broker. */
 export class TopicValueRecorder {
   readonly #clock: Clock;
-  readonly #time: RecordTime;
+  readonly #time: NonDecreasingClock;
   /** The series in LRU order, most recently requested last. */
   readonly #series = new Map<string, RecordedSeries>();
 
-  constructor(clock: Clock, time: RecordTime) {
+  constructor(clock: Clock, time: NonDecreasingClock) {
     this.#clock = clock;
     this.#time = time;
   }

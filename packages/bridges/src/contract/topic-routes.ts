@@ -51,7 +51,7 @@ export interface Routed {
 export const INVALID_DESTINATION = 'its route produces an invalid topic name';
 const NO_ROUTE = 'no "out" route matches its topic';
 
-export class Routes {
+export class TopicRoutes {
   readonly #routes: readonly Route[];
   readonly #cache = new Map<string, Routed | undefined>();
 
@@ -60,7 +60,7 @@ export class Routes {
   }
 
   /** Parses routes. `warn` receives routes that are ambiguous or unreachable. Errors: INVALID_ROUTE. */
-  static of(lines: readonly string[], warn?: Warn): Routes {
+  static of(lines: readonly string[], warn?: Warn): TopicRoutes {
     if (lines.length > ROUTES_MAX)
       throw new BridgeError('INVALID_ROUTE', `${lines.length} routes: a bridge has at most ${ROUTES_MAX}`);
     const routes = lines.map((line) => {
@@ -69,7 +69,7 @@ export class Routes {
       return { ...route, line };
     });
     warnOfShadowed(ROUTE.name, routes, warn);
-    return new Routes(routes);
+    return new TopicRoutes(routes);
   }
 
   /** The filters to subscribe to. To avoid duplicate messages, a filter is omitted if another filter covers it. */
@@ -82,9 +82,9 @@ export class Routes {
   }
 
   /** Returns a combined list: first these routes, then `others`, then routes that forward `filters` unchanged. */
-  followedBy(others: Routes, filters: readonly string[]): Routes {
+  followedBy(others: TopicRoutes, filters: readonly string[]): TopicRoutes {
     const unchanged = filters.map((filter) => ({ filter, name: filter, template: 'unchanged' }) as const);
-    return new Routes([...this.#routes, ...others.#routes, ...unchanged]);
+    return new TopicRoutes([...this.#routes, ...others.#routes, ...unchanged]);
   }
 
   /** The destination topics as written, with placeholders or wildcards. */

@@ -13,7 +13,7 @@ import { isStray, type Queue } from '../queue/queue-preparation.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
 import type { Dial } from './dial-socket.js';
-import { needsPublishedAt, Relay, type RelayDeps, type RelayOptions } from './message-relay.js';
+import { MessageRelay, needsPublishedAt, type RelayDeps, type RelayOptions } from './message-relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
 import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
 
@@ -33,11 +33,11 @@ export class MqttSession {
   readonly #deps: MqttSessionDeps;
   readonly #connections: ClientConnection[] = [];
   readonly #stop = new AbortController();
-  #relay: Relay | undefined;
+  #relay: MessageRelay | undefined;
   #subscriptions: RemoteSubscriptions | undefined;
   #sync: RetainedSync | undefined;
   /** Events that arrive before both sides are subscribed, bounded by the in-flight windows. */
-  #early: ((relay: Relay) => void)[] = [];
+  #early: ((relay: MessageRelay) => void)[] = [];
   #closedBecause: BridgeError | undefined;
   #beforeEnd: () => void = () => {};
   #onEnd: ((why: BridgeError) => void) | undefined;
@@ -121,7 +121,7 @@ export class MqttSession {
    * broker sends back are up to date.
    */
   async #followUp(
-    relay: Relay,
+    relay: MessageRelay,
     subscriptions: RemoteSubscriptions,
     { connection: remote, connack }: RemoteConnection,
   ): Promise<void> {
@@ -169,12 +169,12 @@ export class MqttSession {
     return remote;
   }
 
-  #send(relay: Relay, packet: PublishPacket): void {
+  #send(relay: MessageRelay, packet: PublishPacket): void {
     if (packet.retain) this.#sync?.record(packet, 'out');
     relay.send(packet);
   }
 
-  #receive(relay: Relay, packet: PublishPacket): void {
+  #receive(relay: MessageRelay, packet: PublishPacket): void {
     if (packet.retain) this.#sync?.record(packet, 'in');
     relay.receive(packet, { isBacklog: this.#subscriptions?.isBacklog(packet) === true });
   }
@@ -186,7 +186,10 @@ export class MqttSession {
     throw this.#closedBecause;
   }
 
-  #newRelay(local: ClientConnection, { connection: remote, connack: { properties = {} } }: RemoteConnection): Relay {
+  #newRelay(
+    local: ClientConnection,
+    { connection: remote, connack: { properties = {} } }: RemoteConnection,
+  ): MessageRelay {
     const limits = {
       maximumPacketSize: Math.min(
         properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
@@ -197,10 +200,10 @@ export class MqttSession {
       clusterId: clusterNamedIn(properties),
     } as const;
     const onMisconfigured = (why: string) => this.#end(new BridgeError('REFUSED', why));
-    return new Relay(this.#options, { local, remote, limits }, { ...this.#deps, onMisconfigured });
+    return new MessageRelay(this.#options, { local, remote, limits }, { ...this.#deps, onMisconfigured });
   }
 
-  #start(relay: Relay, { connection: remote, connack: { properties = {} } }: RemoteConnection): void {
+  #start(relay: MessageRelay, { connection: remote, connack: { properties = {} } }: RemoteConnection): void {
     this.#relay = relay;
     const { clientId, keepAliveSeconds, notify } = this.#options;
     remote.keepAlive(properties.serverKeepAlive ?? keepAliveSeconds);
@@ -214,12 +217,12 @@ export class MqttSession {
     this.#watch(relay);
   }
 
-  #withRelay(work: (relay: Relay) => void): void {
+  #withRelay(work: (relay: MessageRelay) => void): void {
     if (this.#relay === undefined) this.#early.push(work);
     else if (this.#closedBecause === undefined) work(this.#relay);
   }
 
-  #watch(relay: Relay): void {
+  #watch(relay: MessageRelay): void {
     const { oldest } = relay;
     this.#deps.clock.setTimer(STALL_MS, () => {
       if (this.#closedBecause !== undefined) return;

@@ -3,7 +3,7 @@
 import { ReasonCode } from '@robustmq/mqtt-broker/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { describeReason } from '../client/client-connection.js';
-import { type Routes, unshared } from '../contract/topic-routes.js';
+import { type TopicRoutes, unshared } from '../contract/topic-routes.js';
 import { IGNORED } from '../queue/local-session.js';
 import { connectRemote, type RemoteOptions } from './connect-remote.js';
 import type { Dial } from './dial-socket.js';
@@ -14,7 +14,7 @@ import { requestFor } from './remote-subscriptions.js';
  * per finding. Errors: UNREACHED, REFUSED, INVALID_URL.
  */
 export async function checkConnection(
-  options: RemoteOptions & { readonly in: Routes },
+  options: RemoteOptions & { readonly in: TopicRoutes },
   { clock, dial }: { readonly clock: Clock; readonly dial: Dial },
 ): Promise<string[]> {
   const events = { ...IGNORED, onUnreadable: () => {} };

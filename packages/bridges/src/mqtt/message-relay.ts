@@ -22,7 +22,7 @@ import { type ClientConnection, describeReason } from '../client/client-connecti
 import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js';
 import { type DeadLetter, INBOUND_REASON_PREFIX, refusedAtMsOf, toDeadLetter } from '../contract/dead-letter-format.js';
-import { INVALID_DESTINATION, type Routes } from '../contract/topic-routes.js';
+import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
 import type { PoisonDetector } from './poison-messages.js';
 import {
   hasPassed,
@@ -37,8 +37,8 @@ import {
 
 export interface RelayOptions {
   readonly name: string;
-  readonly out: Routes;
-  readonly in: Routes;
+  readonly out: TopicRoutes;
+  readonly in: TopicRoutes;
   /** The id of this cluster for loop detection; undefined if loop detection is disabled. */
   readonly pathId: string | undefined;
   readonly maxAgeMs: number | undefined;
@@ -107,7 +107,7 @@ interface Outbound {
   readonly topicName: string;
 }
 
-export class Relay {
+export class MessageRelay {
   readonly #options: RelayOptions;
   readonly #deps: RelayDeps;
   readonly #local: ClientConnection;
@@ -234,7 +234,7 @@ export class Relay {
       poison.reset();
       this.#deps.onMisconfigured('the remote broker closes the connection on every message');
     } else {
-      const verdict = poison.verdictOn(packet.packetId);
+      const verdict = poison.classify(packet.packetId);
       if (verdict === 'send') this.#write(packet, topicName);
       else if (verdict === 'refused') this.#rejectPoison(packet);
       else if (this.#skipped.push({ packet, topicName }) === 1)

@@ -46,7 +46,7 @@ export class PoisonDetector {
     return this.#skipped.size > SKIPPED_MAX;
   }
 
-  verdictOn(packetId: number): 'send' | 'skipped' | 'refused' {
+  classify(packetId: number): 'send' | 'skipped' | 'refused' {
     const skipped = this.#skipped.get(packetId);
     if (skipped === undefined) return 'send';
     return (skipped.disconnects ?? 0) < DISCONNECTS_MAX ? 'skipped' : 'refused';

@@ -37,7 +37,7 @@ const INVALID_INDEX = /\[(?!\d+\])[-\d *:]*\]/;
 /** The message cannot be converted to a row. */
 export class RowConversionError extends Error {}
 
-export class Columns {
+export class ColumnMapping {
   readonly names: readonly string[];
   readonly #values: readonly (readonly [string, Value])[];
 

@@ -20,7 +20,7 @@ import type { ReadStream } from '../contract/stream-reader-interface.js';
 import type { TlsFiles } from '../contract/tls-files.js';
 import { BridgeError } from '../errors.js';
 import { CheckpointTable } from './checkpoint-table.js';
-import { Columns, RowConversionError } from './column-mapping.js';
+import { ColumnMapping, RowConversionError } from './column-mapping.js';
 import { connectionOptions } from './connection-options.js';
 import { type Row, RowInserter } from './insert-rows.js';
 
@@ -58,7 +58,7 @@ interface Progress {
 export class PostgresSink implements Sink {
   readonly batchMax: number = BATCH;
   readonly #options: PostgresOptions;
-  readonly #columns: Columns;
+  readonly #columns: ColumnMapping;
   readonly #table: string;
   readonly #columnList: string;
   readonly #checkpoints: CheckpointTable;
@@ -71,7 +71,7 @@ export class PostgresSink implements Sink {
   /** Errors: INVALID_COLUMN. */
   constructor(options: PostgresOptions) {
     this.#options = options;
-    this.#columns = new Columns(options.columns);
+    this.#columns = new ColumnMapping(options.columns);
     const path = options.table.split('.').map(quoted);
     const columns = this.#columns.names.map(quoted).join(', ');
     this.#table = path.join('.');

@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type BridgeSubscription, covers, type PublishPacket } from '@robustmq/mqtt-broker/client';
 import type { QueuedFilter, QueueRecord } from '../contract/queue-metadata-records.js';
-import { ROUTES_MAX, Routes } from '../contract/topic-routes.js';
+import { ROUTES_MAX, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
@@ -72,7 +72,10 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   const { name, out, target } = options;
   const { broker, records } = deps;
   let before = await records.get(name);
-  const wanted = Routes.of(out).filters.map((filter) => ({ filter, shard: broker.insight.bridges.shardOf(filter) }));
+  const wanted = TopicRoutes.of(out).filters.map((filter) => ({
+    filter,
+    shard: broker.insight.bridges.shardOf(filter),
+  }));
   const beforeChanges = async (found: readonly BridgeSubscription[]) => {
     const pending = wanted.filter((one) => one.shard !== undefined && activeFor(found, one) === undefined);
     if (pending.length === 0 && (before !== undefined || found.length === 0)) return;
@@ -198,17 +201,17 @@ export async function isOutdated(bridge: string, queue: Queue, { broker, records
  * Returns the routes for a queue. The current routes are tried first. If none matches, a backlog message uses the
  * routes under which it was queued.
  */
-export function routesOf(out: Routes, { retired, previous }: Queue): Routes {
+export function routesOf(out: TopicRoutes, { retired, previous }: Queue): TopicRoutes {
   if (retired.length + previous.length === 0) return out;
   return out.followedBy(
-    Routes.of(previous),
+    TopicRoutes.of(previous),
     retired.map(({ filter }) => filter),
   );
 }
 
 /** Returns the retired filters whose routes are unknown, because an earlier version did not record them. */
 export function filtersWithoutRoute(out: readonly string[], { retired, previous }: Queue): string[] {
-  const known = [...Routes.of(out).filters, ...Routes.of(previous).filters, '$refused/#'];
+  const known = [...TopicRoutes.of(out).filters, ...TopicRoutes.of(previous).filters, '$refused/#'];
   return retired.map(({ filter }) => filter).filter((filter) => !known.some((one) => covers(one, filter)));
 }
 

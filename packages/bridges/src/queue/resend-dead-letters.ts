@@ -7,7 +7,7 @@ import { deadLetterPrefix, isInbound } from '../contract/dead-letter-format.js';
 import type { QueueRecords } from '../contract/queue-metadata-records.js';
 import { resumeOffset } from '../contract/stream-checkpoint.js';
 import type { StreamEntry } from '../contract/stream-reader-interface.js';
-import type { Routes } from '../contract/topic-routes.js';
+import type { TopicRoutes } from '../contract/topic-routes.js';
 import { connectLocal, IGNORED, type LocalBroker, replayFrom, streamsOf, subscribeLocal } from './local-session.js';
 
 export interface ResendDeps {
@@ -27,14 +27,14 @@ export interface ResendCount {
 /** Counting is limited because an operator is waiting for the result. */
 const COUNTED_MAX = 10_000;
 
-export class Resend {
+export class DeadLetterResender {
   /** Whether enqueue() must be called before the next session opens. */
   isRequested = false;
   readonly #name: string;
-  readonly #out: Routes;
+  readonly #out: TopicRoutes;
   readonly #deps: ResendDeps;
 
-  constructor(name: string, out: Routes, deps: ResendDeps) {
+  constructor(name: string, out: TopicRoutes, deps: ResendDeps) {
     this.#name = name;
     this.#out = out;
     this.#deps = deps;
@@ -60,7 +60,7 @@ export class Resend {
 }
 
 /** Counts the outbound dead letters that have not been resent. Errors: MetaError, StorageError. */
-export async function countDeadLetters(name: string, deps: ResendDeps, out?: Routes): Promise<ResendCount> {
+export async function countDeadLetters(name: string, deps: ResendDeps, out?: TopicRoutes): Promise<ResendCount> {
   const count = { letters: 0, unrouted: 0, hasMore: false };
   for await (const letter of pending(name, deps)) {
     if (isInbound(letter)) continue;

@@ -13,7 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type DeadLetter, refusedAtMsOf } from '../contract/dead-letter-format.js';
 import type { Deferral, Sink, SinkMessage } from '../contract/sink-interface.js';
-import type { Routed, Routes } from '../contract/topic-routes.js';
+import type { Routed, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import type { LocalSessionDeps } from '../queue/local-session.js';
 import type { Queue } from '../queue/queue-preparation.js';
@@ -24,7 +24,7 @@ import { type Queued, SendQueue } from './send-queue.js';
 export interface SinkSessionOptions {
   readonly name: string;
   readonly queue: Queue;
-  readonly out: Routes;
+  readonly out: TopicRoutes;
   readonly clusterId: string;
   readonly maxAgeMs: number | undefined;
 }

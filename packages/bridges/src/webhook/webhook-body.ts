@@ -7,7 +7,7 @@ import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { StringDecoder } from 'node:string_decoder';
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { SinkMessage } from '../contract/sink-interface.js';
 import { scanJson } from './incremental-json-validator.js';
 
@@ -41,7 +41,7 @@ export async function batchRequest(batch: readonly SinkMessage[], clock: Clock):
   const chunks = () => toChunks(arrayOf(batch, formats));
   let bytes = 0;
   const firstTwo: string[] = [];
-  await inPortions(clock, chunks(), (chunk) => {
+  await forEachTimeSliced(clock, chunks(), (chunk) => {
     bytes += Buffer.byteLength(chunk);
     if (firstTwo.length < 2) firstTwo.push(chunk);
   });
@@ -88,7 +88,7 @@ async function formatsOf(batch: readonly SinkMessage[], clock: Clock): Promise<F
       if (batch.length > 1) yield;
     }
   }
-  await inPortions(clock, steps(), () => {});
+  await forEachTimeSliced(clock, steps(), () => {});
   return formats;
 }
 

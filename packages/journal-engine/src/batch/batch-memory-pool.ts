@@ -10,7 +10,7 @@
 //   - Data in a slab is copied before it is returned to users.
 
 import { assert } from '@robustmq/stdx/assert';
-import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator } from '@robustmq/stdx/buffer-slab-allocator';
 
 const FIRST_SLAB_BYTES = 64 * 1024;
 const SLAB_BYTES_MAX = 16 * 1024 * 1024;
@@ -38,19 +38,19 @@ export class Slab {
     this.#users++;
   }
 
-  giveBack(): void {
+  release(): void {
     assert(this.#users > 0, 'a slab reference is released once');
     this.#users--;
     if (this.#users === 0) this.#onFree(this);
   }
 }
 
-export class BatchMemory {
+export class BatchMemoryPool {
   readonly #slabBytesMax: number;
   #filling: Slab | undefined;
   #used = 0;
   #free: Slab[] = [];
-  readonly #unpooled = new PackedBytes();
+  readonly #unpooled = new BufferSlabAllocator();
 
   /** `cachedBytesMax` is the total size of the cached batches. */
   constructor(cachedBytesMax: number) {
@@ -71,7 +71,7 @@ export class BatchMemory {
   }
 
   /** Allocates garbage-collected memory for a batch whose lifetime is unknown. */
-  takeForGood(bytes: number): Buffer {
+  allocateUnpooled(bytes: number): Buffer {
     return this.#unpooled.take(bytes);
   }
 

@@ -22,7 +22,7 @@ import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
 import { ReconnectingStream } from './reconnecting-stream.js';
-import type { AppendGroup } from './shard-append-batch.js';
+import type { ShardAppendBatch } from './shard-append-batch.js';
 
 /** Maximum message size, unless a single append is larger. Limits head-of-line blocking. */
 const MESSAGE_BYTES_MAX = 512 * KiB;
@@ -34,13 +34,13 @@ export type GroupOutcome =
 /** The callbacks through which a connection drives an append queue. */
 export interface ConnectedQueue {
   pump(): void;
-  settled(group: AppendGroup, attempt: number, outcome: GroupOutcome): void;
+  settled(group: ShardAppendBatch, attempt: number, outcome: GroupOutcome): void;
   lost(error: StorageError): void;
 }
 
 interface PendingGroup {
   readonly queue: ConnectedQueue;
-  readonly group: AppendGroup;
+  readonly group: ShardAppendBatch;
   readonly attempt: number;
   readonly bytes: number;
 }
@@ -62,7 +62,7 @@ export class AppendConnection {
   readonly #call: ReconnectingStream<Buffer, Buffer>;
   readonly #wanted = new Set<ConnectedQueue>();
   /** Groups waiting to be written, in order. */
-  readonly #outgoing = new Map<AppendGroup, PendingGroup>();
+  readonly #outgoing = new Map<ShardAppendBatch, PendingGroup>();
   #outgoingBytes = 0;
   readonly #inFlight = new Map<number, PendingGroup>();
   #inFlightBytes = 0;
@@ -111,7 +111,7 @@ export class AppendConnection {
     this.#call.want();
   }
 
-  send(queue: ConnectedQueue, group: AppendGroup): void {
+  send(queue: ConnectedQueue, group: ShardAppendBatch): void {
     assert(this.isUp, 'appends are sent only after the welcome message');
     assert(group.producer !== undefined, 'a sent group has a producer, so that retries are idempotent');
     assert(!this.#outgoing.has(group), 'a group is queued once');
@@ -125,7 +125,7 @@ export class AppendConnection {
    * Removes the given groups, except those already written to the stream. Their queue then fails the removed groups or
    * sends them to another node.
    */
-  withdraw(groups: readonly AppendGroup[]): void {
+  withdraw(groups: readonly ShardAppendBatch[]): void {
     for (const group of groups) {
       const pending = this.#outgoing.get(group);
       if (!pending) continue;

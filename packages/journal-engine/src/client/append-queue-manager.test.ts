@@ -5,7 +5,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { parseShardId, StorageError } from '@robustmq/storage-adapter';
 import type { AppendConnection, ConnectedQueue } from './append-connection.js';
 import { AppendQueueManager } from './append-queue-manager.js';
-import type { AppendGroup } from './shard-append-batch.js';
+import type { ShardAppendBatch } from './shard-append-batch.js';
 
 it('reports within seconds which shard is stalled and why, and when it recovers', async () => {
   const clock = new ManualClock();
@@ -40,7 +40,7 @@ it('reports within seconds which shard is stalled and why, and when it recovers'
 
 it('abandons an unreachable node as soon as the shard has another writer', async () => {
   const clock = new ManualClock();
-  const taken = (queue: ConnectedQueue, group: AppendGroup) =>
+  const taken = (queue: ConnectedQueue, group: ShardAppendBatch) =>
     queue.settled(group, group.attempt, { kind: 'done', firstOffset: 7 });
   const nodes = [
     { node: 1, isUp: false, want: () => {}, withdraw: () => {} }, // the connection attempt gets no response

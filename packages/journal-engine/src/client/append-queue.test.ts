@@ -5,15 +5,15 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { type AppendOptions, parseShardId, StorageError } from '@robustmq/storage-adapter';
 import type { AppendConnection } from './append-connection.js';
 import { AppendQueue } from './append-queue.js';
-import type { AppendGroup } from './shard-append-batch.js';
+import type { ShardAppendBatch } from './shard-append-batch.js';
 
 /** A connection that records appends, and responds when the test tells it to. */
 class HeldConnection {
   readonly isUp = true;
   readonly isClosed = false;
-  readonly sent: AppendGroup[] = [];
+  readonly sent: ShardAppendBatch[] = [];
 
-  send(_lane: AppendQueue, group: AppendGroup): void {
+  send(_lane: AppendQueue, group: ShardAppendBatch): void {
     this.sent.push(group);
   }
 
@@ -50,9 +50,9 @@ it('appends that arrive while a group awaits a retry get their own sequences', a
   await clock.advance(250);
   await turn();
   const [, first] = connection.sent;
-  queue.settled(first as AppendGroup, first?.attempt ?? 0, { kind: 'done', firstOffset: 0 });
+  queue.settled(first as ShardAppendBatch, first?.attempt ?? 0, { kind: 'done', firstOffset: 0 });
   const [, , second] = connection.sent;
-  queue.settled(second as AppendGroup, second?.attempt ?? 0, { kind: 'done', firstOffset: 1 });
+  queue.settled(second as ShardAppendBatch, second?.attempt ?? 0, { kind: 'done', firstOffset: 1 });
   expect(connection.sent.map(({ producer, recordCount }) => [producer?.sequence, recordCount])).toEqual([
     [0, 1],
     [0, 1],
@@ -75,7 +75,10 @@ it('appends queued after a rejected group are rejected too, and the next append 
   void append();
   queue.pump();
   const [first] = connection.sent;
-  queue.settled(first as AppendGroup, 1, { kind: 'refused', error: new StorageError('DISK_FULL', 'a test said so') });
+  queue.settled(first as ShardAppendBatch, 1, {
+    kind: 'refused',
+    error: new StorageError('DISK_FULL', 'a test said so'),
+  });
   await turn();
   expect(codes).toEqual(['DISK_FULL', 'DISK_FULL']);
   void append();
@@ -114,7 +117,7 @@ it('appends of different producers, such as wills, are in flight together while 
   queue.pump();
   await turn();
   expect(connection.sent).toHaveLength(1);
-  queue.settled(connection.sent[0] as AppendGroup, 1, { kind: 'done', firstOffset: 0 });
+  queue.settled(connection.sent[0] as ShardAppendBatch, 1, { kind: 'done', firstOffset: 0 });
   expect(connection.sent.splice(0).map(({ producer }) => producer?.id)).toEqual([
     ...Array.from({ length: 100 }, (_, will) => `will/${will}`),
     'same',

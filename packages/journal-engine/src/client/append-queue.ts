@@ -27,7 +27,7 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import type { AppendConnection, GroupOutcome } from './append-connection.js';
-import { AppendGroup } from './shard-append-batch.js';
+import { ShardAppendBatch } from './shard-append-batch.js';
 
 /** Must be below the five batches that the journal tracks per producer. */
 const IN_FLIGHT_MAX = 4;
@@ -57,8 +57,8 @@ export class AppendQueue {
   readonly shard: ShardId;
   readonly #deps: AppendQueueDeps;
   #writer: Writer = { kind: 'unknown' };
-  #waiting: AppendGroup[] = [];
-  #sent: AppendGroup[] = [];
+  #waiting: ShardAppendBatch[] = [];
+  #sent: ShardAppendBatch[] = [];
   #epoch = 0;
   #sequence = 0;
   /** The epoch of the next conditional (`ifEnd`) append. */
@@ -103,7 +103,7 @@ export class AppendQueue {
       const isAlone = options.producer !== undefined || options.ifEnd !== undefined;
       let group = isAlone ? undefined : this.#waiting.at(-1);
       if (!group?.takes(records.length, recordBytes)) {
-        group = new AppendGroup(this.shard, this.#deps.clock.now(), options);
+        group = new ShardAppendBatch(this.shard, this.#deps.clock.now(), options);
         this.#waiting.push(group);
       }
       group.add({ records, resolve, reject }, recordBytes);
@@ -134,7 +134,7 @@ export class AppendQueue {
     return this.#refusal === undefined && !this.#sent.some(({ gap }) => gap);
   }
 
-  #isWindowFull(next: AppendGroup): boolean {
+  #isWindowFull(next: ShardAppendBatch): boolean {
     const limit = this.#established === 'yes' ? IN_FLIGHT_MAX : 1;
     if (this.#sent.length < limit) return false;
     if (!this.#isWriterReady || this.#sent.length >= ALL_IN_FLIGHT_MAX) return true;
@@ -142,7 +142,7 @@ export class AppendQueue {
     return this.#sent.filter((group) => this.#producerIdOf(group) === producer).length >= limit;
   }
 
-  #producerIdOf({ producer, ifEnd }: AppendGroup): string {
+  #producerIdOf({ producer, ifEnd }: ShardAppendBatch): string {
     return producer?.id ?? (ifEnd === undefined ? this.#deps.producerId : `${this.#deps.producerId}/if-end`);
   }
 
@@ -161,7 +161,7 @@ export class AppendQueue {
     connection.send(this, group);
   }
 
-  settled(group: AppendGroup, attempt: number, outcome: GroupOutcome): void {
+  settled(group: ShardAppendBatch, attempt: number, outcome: GroupOutcome): void {
     if (group.attempt !== attempt) return;
     const at = this.#sent.indexOf(group);
     if (at < 0) return; // already timed out
@@ -186,7 +186,7 @@ export class AppendQueue {
     this.#notifyIdle();
   }
 
-  #done(group: AppendGroup, firstOffset: number): void {
+  #done(group: ShardAppendBatch, firstOffset: number): void {
     if (group.origin === 'gathered') this.#established = 'yes';
     this.#isWriterReady = true;
     this.#lastError = undefined;
@@ -196,7 +196,7 @@ export class AppendQueue {
     group.resolve(firstOffset);
   }
 
-  #refused(group: AppendGroup, error: StorageError): void {
+  #refused(group: ShardAppendBatch, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
     if (group.origin === 'gathered') {
       group.reject(this.#refusal ?? error);
@@ -273,11 +273,11 @@ export class AppendQueue {
     const cutoffMs = this.#deps.clock.now() - giveUpMs;
     const oldest = this.#sent[0] ?? this.#waiting[0];
     if (!oldest || oldest.createdMs > cutoffMs) return;
-    const isOld = ({ attempt, createdMs }: AppendGroup) => attempt > 0 || createdMs <= cutoffMs;
+    const isOld = ({ attempt, createdMs }: ShardAppendBatch) => attempt > 0 || createdMs <= cutoffMs;
     // A gathered group that times out also fails all later gathered groups. A standalone group affects no others.
-    const isGathered = ({ origin }: AppendGroup) => origin === 'gathered';
+    const isGathered = ({ origin }: ShardAppendBatch) => origin === 'gathered';
     const failsFollowing = [...this.#sent, ...this.#waiting].some((group) => isGathered(group) && isOld(group));
-    const isExpired = (group: AppendGroup) => isOld(group) || (failsFollowing && isGathered(group));
+    const isExpired = (group: ShardAppendBatch) => isOld(group) || (failsFollowing && isGathered(group));
     const expired = [...this.#takeSent(), ...this.#waiting.filter(isExpired)];
     this.#waiting = this.#waiting.filter((group) => !isExpired(group));
     this.#startEpoch();
@@ -290,14 +290,14 @@ export class AppendQueue {
    * Removes and returns the in-flight groups. Withdraws those that the connection has not written yet, so they are
    * never sent.
    */
-  #takeSent(): readonly AppendGroup[] {
+  #takeSent(): readonly ShardAppendBatch[] {
     const sent = this.#sent;
     this.#sent = [];
     if (sent.length > 0 && this.#writer.kind === 'known') this.#writer.connection.withdraw(sent);
     return sent;
   }
 
-  #timeOut(group: AppendGroup, giveUpMs: number): void {
+  #timeOut(group: ShardAppendBatch, giveUpMs: number): void {
     const why = this.#lastError ? `: ${this.#lastError.message}` : '';
     const text = `an append to shard ${this.shard} timed out after ${giveUpMs} ms${why}`;
     this.#reject(group, new StorageError('UNAVAILABLE', text, { cause: this.#lastError }));
@@ -313,7 +313,7 @@ export class AppendQueue {
   }
 
   /** Rejects a group. If the group may have been stored and the shard still exists, the error is UNKNOWN_OUTCOME. */
-  #reject(group: AppendGroup, error: StorageError): void {
+  #reject(group: ShardAppendBatch, error: StorageError): void {
     this.#deps.onSettled(group.recordBytes);
     const isUnknown = group.fate === 'written' && error.code !== 'SHARD_NOT_FOUND';
     const text = `${error.message}; the append may have been stored`;

@@ -15,7 +15,7 @@ const RETRY = { firstMs: 20, longestMs: 500 };
 /** Receives the error for which a call is retried, and undefined once that call has succeeded. */
 export type OnWaiting = (error: StorageError | undefined) => void;
 
-export class RemoteCalls {
+export class RetryingCaller {
   readonly #limits: { readonly requestTimeoutMs: number; readonly attemptTimeoutMs: number };
   readonly #clock: Clock;
   readonly #prng: Prng;

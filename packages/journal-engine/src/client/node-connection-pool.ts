@@ -110,7 +110,7 @@ export class NodeConnectionPool {
   /**
    * Attaches the claim to all later calls. Closes the connections, because a stream sends the claim only when it opens.
    */
-  speakFor({ epoch, writer }: Claim): void {
+  setClaim({ epoch, writer }: Claim): void {
     this.#options = { ...this.#options, epoch, writer };
     for (const connection of this.#connections.values()) connection.close();
     this.#connections.clear();

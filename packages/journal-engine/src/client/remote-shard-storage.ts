@@ -47,7 +47,7 @@ import { registerRemoteMetrics } from '../transport/metrics.js';
 import { decodePage } from '../transport/read-response-codec.js';
 import { configFromWire, configToWire } from '../transport/shard-config-codec.js';
 import { AppendQueueManager } from './append-queue-manager.js';
-import { type OnWaiting, RemoteCalls } from './call-retries.js';
+import { type OnWaiting, RetryingCaller } from './call-retries.js';
 import { LogEndWatch } from './log-end-watch.js';
 import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } from './node-connection.js';
 import { NodeConnectionPool } from './node-connection-pool.js';
@@ -102,7 +102,7 @@ export class RemoteShardStorage extends ShardStorage {
   readonly #unreached: UnreachableNodeReporter;
   readonly #writers: WriterLookup;
   readonly #nodes: NodeConnectionPool;
-  readonly #calls: RemoteCalls;
+  readonly #calls: RetryingCaller;
   readonly #watch: LogEndWatch;
   readonly #followers = new Set<TailFollower>();
   readonly #offsetsMeta: MetaClient;
@@ -118,7 +118,7 @@ export class RemoteShardStorage extends ShardStorage {
     readonly nodes: NodeConnectionPool;
     readonly capabilities: Capabilities;
     readonly logger: Logger;
-    readonly calls: RemoteCalls;
+    readonly calls: RetryingCaller;
     readonly nodeId: number | undefined;
   }) {
     super();
@@ -168,7 +168,7 @@ export class RemoteShardStorage extends ShardStorage {
     const { offsets = meta, logger = nullLogger, nodeId } = deps;
     const nodes = new NodeConnectionPool(options, { clock, prng, findNodes });
     try {
-      const calls = new RemoteCalls(options, { clock, prng, onWaiting: deps.onWaiting });
+      const calls = new RetryingCaller(options, { clock, prng, onWaiting: deps.onWaiting });
       const described = await calls.retry(
         (attempt) => nodes.any(attempt),
         (connection, timeoutMs) => connection.call('describe', {}, timeoutMs),
@@ -224,7 +224,7 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   protected override async _claim(epoch: number): Promise<void> {
-    this.#nodes.speakFor({ epoch });
+    this.#nodes.setClaim({ epoch });
     // Claim the whole journal first, so that no shard is missed. Shards created after this call inherit the epoch, and
     // older shards are claimed one by one below.
     await this.#callAny('claim', { shard: '' });
@@ -233,7 +233,7 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   protected override async _claimAs(claim: WriterClaim): Promise<void> {
-    this.#nodes.speakFor(claim);
+    this.#nodes.setClaim(claim);
     await this._fence(claim); // fences earlier instances of this writer
     this.#offsets = this.#offsetsOf(claim);
   }

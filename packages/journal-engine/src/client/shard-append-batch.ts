@@ -20,7 +20,7 @@ interface WaitingAppend {
 }
 
 /** Appends to one shard that are sent together and stored atomically. */
-export class AppendGroup {
+export class ShardAppendBatch {
   readonly shard: string;
   readonly createdMs: number;
   readonly appends: WaitingAppend[] = [];

@@ -15,7 +15,7 @@ export interface KeyWatchDeps {
   readonly changed: (events: readonly WatchEvent[]) => void;
 }
 
-export class KeyWatch {
+export class MetadataPrefixWatch {
   readonly #prefix: string;
   readonly #deps: KeyWatchDeps;
   readonly #backoff: Backoff;

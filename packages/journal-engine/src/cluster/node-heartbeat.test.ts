@@ -9,7 +9,7 @@ const nothing = async () => {};
 /** Only the members that the heartbeat uses. */
 const neighbours = {
   self: () => undefined,
-  lookAfterOwn: nothing,
+  maintainLocalReplicas: nothing,
   resignOvertaken: nothing,
   directory: { load: nothing, known: [] },
   auditor: { runRound: nothing, repair: nothing },

@@ -18,9 +18,9 @@ import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { encodeRecord, JOURNAL_KEYS, type LiveRecord } from '../model/meta-records.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
-import { KeyWatch } from './metadata-prefix-watch.js';
+import { MetadataPrefixWatch } from './metadata-prefix-watch.js';
 import { PeerDiskWarnings } from './peer-disk-warnings.js';
-import type { Auditor } from './re-replication-controller.js';
+import type { ReReplicationController } from './re-replication-controller.js';
 import type { SegmentFileCleanup } from './segment-file-cleanup.js';
 import type { TakeoverQueue } from './takeover-queue.js';
 
@@ -34,14 +34,14 @@ export interface NodeHeartbeatDeps {
   readonly logger: Logger;
   readonly meta: MetaClient;
   readonly directory: NodeListCache;
-  readonly auditor: Auditor;
+  readonly auditor: ReReplicationController;
   readonly queue: TakeoverQueue;
   /** Returns this node's liveness record, or undefined if all its disks have failed. */
   readonly self: () => LiveRecord | undefined;
   readonly removal: SegmentFileCleanup;
   readonly prng: Prng;
   /** Reconciles the local shards with their assignments in the metadata. */
-  readonly lookAfterOwn: () => Promise<void>;
+  readonly maintainLocalReplicas: () => Promise<void>;
   /** Resigns from the shards that another node has taken over. */
   readonly resignOvertaken: () => Promise<void>;
 }
@@ -77,7 +77,7 @@ export class NodeHeartbeat {
   #timer: Timer | undefined;
   #round: Promise<void> = Promise.resolve();
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
-  readonly #watches: readonly KeyWatch[];
+  readonly #watches: readonly MetadataPrefixWatch[];
   #rounds = 0;
   readonly #ended = new AbortController();
   #audits = false;
@@ -113,7 +113,7 @@ export class NodeHeartbeat {
       event.type === 'delete' || event.kv.createRevision === event.kv.modRevision;
     this.#watches = [JOURNAL_KEYS.live, JOURNAL_KEYS.unreached, JOURNAL_KEYS.takeOvers(options.nodeId)].map(
       (prefix) =>
-        new KeyWatch(prefix, {
+        new MetadataPrefixWatch(prefix, {
           ...deps,
           changed: (events) => {
             if (!events.some(comesOrGoes)) return;
@@ -222,7 +222,7 @@ export class NodeHeartbeat {
     this.#fullNodes.update(this.#deps.directory.known);
     if (this.#rounds % ROUNDS_BETWEEN_REMOVALS === 0) {
       this.#inBackground('removal', () => this.#deps.removal.removeTombstoned());
-      this.#inBackground('shard reconciliation', () => this.#deps.lookAfterOwn());
+      this.#inBackground('shard reconciliation', () => this.#deps.maintainLocalReplicas());
     }
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');

@@ -5,7 +5,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
 import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { NodeListCache } from '../registry/node-list-cache.js';
-import { Auditor, type AuditorDeps } from './re-replication-controller.js';
+import { type AuditorDeps, ReReplicationController } from './re-replication-controller.js';
 
 /**
  * Returns the requests to take over from node 2, which node 1 considers dead. `auditors` names the auditor in each
@@ -36,7 +36,7 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, spreadAfterMs: 0, repairBytesPerSecond: 1 };
   const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
-  const auditor = new Auditor(options, deps);
+  const auditor = new ReReplicationController(options, deps);
   for (const node of auditors) {
     await meta.put(JOURNAL_KEYS.auditor, Buffer.from(String(node)));
     await auditor.runRound();
@@ -72,7 +72,7 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1e9 };
   const access = { request: async () => ({ kind: 'done' }) }; // every copy succeeds
-  const auditor = new Auditor(options, {
+  const auditor = new ReReplicationController(options, {
     clock,
     logger: nullLogger,
     meta,
@@ -140,7 +140,7 @@ it.each([
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1 };
   const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
-  const auditor = new Auditor(options, deps);
+  const auditor = new ReReplicationController(options, deps);
   await auditor.runRound();
   await meta.close();
   expect([auditor.underReplicated, auditor.belowAttainable]).toEqual(counts);

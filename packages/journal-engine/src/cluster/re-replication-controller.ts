@@ -72,7 +72,7 @@ interface UnderReplicated extends WantedCopy {
   readonly replication: number;
 }
 
-export class Auditor {
+export class ReReplicationController {
   readonly #options: AuditorOptions;
   readonly #deps: AuditorDeps;
   readonly #goneSinceMs = new Map<string, number>();

@@ -25,7 +25,7 @@ import { ReplicaClient } from '../replica/replica-client.js';
 import { SegmentDistributor } from '../replica/segment-distributor.js';
 import { Replicator } from '../replication/replicator.js';
 import type { RepairOutcome } from '../retention/segment-repair.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
@@ -35,9 +35,9 @@ import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import { CrashDetector } from './crash-detector.js';
 import { NodeHeartbeat } from './node-heartbeat.js';
 import { NodeReplicaServer } from './node-replica-server.js';
-import { Auditor } from './re-replication-controller.js';
+import { ReReplicationController } from './re-replication-controller.js';
 import { SegmentFileCleanup } from './segment-file-cleanup.js';
-import { Handover } from './shutdown-handover.js';
+import { ShutdownHandover } from './shutdown-handover.js';
 import { TakeoverQueue } from './takeover-queue.js';
 import { selectWriter } from './writer-selection.js';
 
@@ -48,7 +48,7 @@ export interface NodeReplicationDeps {
   readonly disks: NodeDiskSet;
   /** The segment files on all disks. */
   readonly files: SegmentFiles;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly tier: TieredSegmentReader;
   readonly meta: MetaClient;
   readonly registry: JournalMetadataStore;
@@ -65,7 +65,7 @@ export class NodeReplication {
   readonly directory: NodeListCache;
   readonly replicator: Replicator;
   readonly queue: TakeoverQueue;
-  readonly auditor: Auditor;
+  readonly auditor: ReReplicationController;
   readonly removal: SegmentFileCleanup;
   readonly spreader: SegmentDistributor;
   readonly #options: ResolvedJournalOptions;
@@ -74,7 +74,7 @@ export class NodeReplication {
   readonly #access: ReplicaClient;
   readonly #rounds: NodeHeartbeat;
   readonly #crashes: CrashDetector;
-  readonly #handOver: Handover;
+  readonly #handOver: ShutdownHandover;
   readonly #instanceId: string;
   /** Listeners that are called when this node stops writing a shard. */
   readonly left = new Set<(shard: ShardId) => void>();
@@ -128,7 +128,7 @@ export class NodeReplication {
       isStopped: () => this.#stopped,
     };
     this.queue = new TakeoverQueue({ clock, logger, prng, takeOver, taken: (shard) => this.#taken(shard) });
-    this.auditor = new Auditor(options, { clock, logger, meta, registry, directory, access });
+    this.auditor = new ReReplicationController(options, { clock, logger, meta, registry, directory, access });
     const { auditor, queue, removal } = this;
     this.#rounds = new NodeHeartbeat(options, {
       clock,
@@ -140,13 +140,22 @@ export class NodeReplication {
       queue,
       removal,
       self: () => disks.live,
-      lookAfterOwn: () => this.lookAfterOwn(),
+      maintainLocalReplicas: () => this.maintainLocalReplicas(),
       resignOvertaken: async () => {
         await this.#failLostDisks();
         await this.#resignOvertaken();
       },
     });
-    this.#handOver = new Handover({ node, clock, logger, shards, directory, registry, queue, rounds: this.#rounds });
+    this.#handOver = new ShutdownHandover({
+      node,
+      clock,
+      logger,
+      shards,
+      directory,
+      registry,
+      queue,
+      rounds: this.#rounds,
+    });
   }
 
   /** Starts a graceful shutdown. Resolves when peers have taken over or cannot take over. */
@@ -244,7 +253,7 @@ export class NodeReplication {
    *   - Reclaims a shard that is assigned to this node but was not open at two consecutive checks. No other node would
    *     write it. This also retries a shard with lost records once a minute, in case the missing disk is back.
    */
-  async lookAfterOwn(): Promise<void> {
+  async maintainLocalReplicas(): Promise<void> {
     const { shards } = this.#deps;
     const missed = new Set<string>();
     const elsewhere = new Set(this.queue.lost.keys());

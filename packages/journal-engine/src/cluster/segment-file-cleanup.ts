@@ -16,7 +16,7 @@ import type { JournalMetadataStore } from '../registry/journal-metadata-store.js
 import { isOnlyTiered, obsoleteFiles, surplusFiles } from '../registry/obsolete-files.js';
 import { deletedShards } from '../registry/transaction-builders.js';
 import type { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import {
   filesOfSegment,
   parseSegmentFileName,
@@ -29,7 +29,7 @@ import type { OpenShardHandles } from '../shard/open-shard-handles.js';
 export interface SegmentFileCleanupDeps {
   readonly registry: JournalMetadataStore;
   readonly disks: NodeDiskSet;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly remote: RemoteSegmentReader;
   readonly shards: OpenShardHandles;
 }

@@ -41,7 +41,7 @@ export interface HandoverDeps {
   readonly rounds: NodeHeartbeat;
 }
 
-export class Handover {
+export class ShutdownHandover {
   readonly #deps: HandoverDeps;
   #running: Promise<void> | undefined;
 

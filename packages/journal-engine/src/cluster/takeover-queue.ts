@@ -8,7 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type TakenShard, Takeover, type TakeoverDeps } from '../recovery/writer-takeover.js';
+import { type TakenShard, type TakeoverDeps, WriterTakeover } from '../recovery/writer-takeover.js';
 
 export interface TakeoverQueueDeps {
   readonly clock: Clock;
@@ -105,7 +105,7 @@ export class TakeoverQueue {
   async #attempt(wanted: QueuedTakeover): Promise<'over' | 'again'> {
     const { name, from, backoff } = wanted;
     const { clock, logger, takeOver, taken } = this.#deps;
-    const attempt = new Takeover(name, { ...takeOver, isBlockingOthers: () => this.#waiting.length > 0 });
+    const attempt = new WriterTakeover(name, { ...takeOver, isBlockingOthers: () => this.#waiting.length > 0 });
     // Also accept this attempt's token on a retry, because the metadata may store the token even if its response is
     // lost.
     from?.add(attempt.token);

@@ -8,8 +8,8 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { type Disk, DiskSpaceReserve, nextSpaceLookMs } from '@robustmq/wal';
 import type { DiskState } from '../model/disk-state.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 
@@ -30,10 +30,10 @@ export interface FreeSpaceOptions {
 export class FreeSpaceMonitor {
   readonly #options: FreeSpaceOptions;
   readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger; readonly state: DiskState };
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   #timer: Timer | undefined;
   /** Undefined if the reserve is zero. */
-  readonly #ballast: Ballast | undefined;
+  readonly #ballast: DiskSpaceReserve | undefined;
   #stopped = false;
   /** The most recent periodic check. */
   #checking: Promise<void> = Promise.resolve();
@@ -46,9 +46,9 @@ export class FreeSpaceMonitor {
   ) {
     this.#options = options;
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     const bytes = Math.min(BALLAST_BYTES_MAX, options.diskReserveBytes);
-    this.#ballast = bytes > 0 ? new Ballast({ path: `${options.directory}/ballast`, bytes }, deps) : undefined;
+    this.#ballast = bytes > 0 ? new DiskSpaceReserve({ path: `${options.directory}/ballast`, bytes }, deps) : undefined;
   }
 
   /** Deletes the ballast if there is not enough space for startup. Must be called before the first write. */
@@ -81,7 +81,7 @@ export class FreeSpaceMonitor {
     try {
       this.freeBytes = Math.min(await disk.freeBytes(directory), Number.MAX_SAFE_INTEGER);
     } catch (error) {
-      this.#failures.say({}, `cannot determine the free space of ${directory}: ${errorMessage(error)}`);
+      this.#failures.log({}, `cannot determine the free space of ${directory}: ${errorMessage(error)}`);
       return;
     }
     const lackingBytes = diskReserveBytes * RESUME_FACTOR - this.freeBytes;

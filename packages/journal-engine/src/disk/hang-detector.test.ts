@@ -16,7 +16,7 @@ it('distinguishes a hung disk from a slow disk that writes continuously', async 
     watch.began();
     await clock.advanceAndSettle(4_000);
     watch.ended();
-    expect(watch.isUnsteady).toBe(false);
+    expect(watch.isUnstable).toBe(false);
   }
   watch.began();
   await clock.advanceAndSettle(4_900);
@@ -31,11 +31,11 @@ it('makes peers wait before they rely on a disk that hung', async () => {
   await clock.advanceAndSettle(6_000);
   watch.ended();
   expect(state.status).toEqual({ kind: 'writable' });
-  expect(watch.isUnsteady).toBe(true);
+  expect(watch.isUnstable).toBe(true);
   await clock.advanceAndSettle(29_000);
-  expect(watch.isUnsteady).toBe(true);
+  expect(watch.isUnstable).toBe(true);
   await clock.advanceAndSettle(2_000);
-  expect(watch.isUnsteady).toBe(false);
+  expect(watch.isUnstable).toBe(false);
 });
 
 it('restarts the disk timeout after a process pause', async () => {

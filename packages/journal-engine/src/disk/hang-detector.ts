@@ -35,7 +35,7 @@ export class HangDetector implements WriteWatch {
   }
 
   /** Whether the disk is hung or was hung recently. */
-  get isUnsteady(): boolean {
+  get isUnstable(): boolean {
     return this.#state.hangs || this.#clock.now() < this.#steadyFromMs;
   }
 

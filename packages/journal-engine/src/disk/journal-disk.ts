@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { BatchMemory } from '../batch/batch-memory-pool.js';
+import { BatchMemoryPool } from '../batch/batch-memory-pool.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { Replica } from '../model/meta-records.js';
 import type { DiskCapacity } from '../model/replica-placement.js';
@@ -16,7 +16,7 @@ import type { ReplicaTransport } from '../model/replica-transport.js';
 import { ReplicaStore, type ReplicaStoreOptions } from '../replica/replica-store.js';
 import { SegmentCopier } from '../replica/segment-copier.js';
 import { ReplicaReader } from '../replica/serve-replica-reads.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import { type Segment, type SegmentName, segmentFileName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-file-handles.js';
 import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
@@ -25,7 +25,7 @@ import type { ShardLog } from '../shard/shard-log.js';
 import { TailCache } from '../shard/tail-cache.js';
 import { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import type { OpenDisk } from './open-disk.js';
-import { Flusher, type FlusherOptions } from './segment-flusher.js';
+import { type FlusherOptions, SegmentFlusher } from './segment-flusher.js';
 
 export interface JournalDiskOptions extends WriteBudgetOptions, FlusherOptions, ReplicaStoreOptions {
   readonly tailCacheBytes: number;
@@ -35,7 +35,7 @@ export interface JournalDiskOptions extends WriteBudgetOptions, FlusherOptions, 
 export interface JournalDiskDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly transport: ReplicaTransport;
   /** All shards of the node. */
   readonly shards: OpenShardHandles;
@@ -47,7 +47,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
   readonly cache: TailCache;
   readonly writer: WalBatchWriter<ShardLog>;
   readonly store: ReplicaStore;
-  readonly flusher: Flusher;
+  readonly flusher: SegmentFlusher;
   readonly copier: SegmentCopier;
   readonly reader: ReplicaReader;
   /** The number of shards being created here. A broker creates all its shards at once. */
@@ -63,7 +63,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     this.#shards = all;
     this.#logger = logger;
     this.cache = new TailCache(options.tailCacheBytes);
-    const memory = new BatchMemory(options.tailCacheBytes);
+    const memory = new BatchMemoryPool(options.tailCacheBytes);
     this.writer = new WalBatchWriter(options, { clock, wal, state, cache: this.cache, memory });
     const { writer, cache } = this;
     this.store = new ReplicaStore(options, {
@@ -75,7 +75,7 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
     for (const copy of opened.copies) this.store.add(copy);
     const { store } = this;
     const shards = { all: () => this.shards() };
-    this.flusher = new Flusher(options, { clock, wal, files, state, writer, cache, shards, replicas: store });
+    this.flusher = new SegmentFlusher(options, { clock, wal, files, state, writer, cache, shards, replicas: store });
     const flush = () => this.flusher.flush();
     this.reader = new ReplicaReader({ store, files, indexes, flush, damaged });
     const { reader } = this;
@@ -103,8 +103,8 @@ export class JournalDisk implements HomeDisk, DiskCapacity {
   }
 
   /** Whether the disk is hung or was hung recently. Peers avoid such a disk. */
-  get isUnsteady(): boolean {
-    return this.#opened.hangs.isUnsteady;
+  get isUnstable(): boolean {
+    return this.#opened.hangs.isUnstable;
   }
 
   get open(): number {

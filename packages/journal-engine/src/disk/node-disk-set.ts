@@ -140,10 +140,10 @@ export class NodeDiskSet {
   }
 }
 
-function whyFull({ state, isUnsteady }: JournalDisk): Pick<LiveRecord, 'full' | 'hangs'> {
+function whyFull({ state, isUnstable }: JournalDisk): Pick<LiveRecord, 'full' | 'hangs'> {
   if (state.hangs) return { full: true, hangs: 'now' };
   if (state.status.kind === 'read-only') return { full: true };
-  return isUnsteady ? { full: true, hangs: 'before' } : {};
+  return isUnstable ? { full: true, hangs: 'before' } : {};
 }
 
 const isWritable = ({ state }: JournalDisk) => state.status.kind === 'writable';

@@ -56,7 +56,7 @@ export interface FlusherDeps {
   readonly replicas: ReplicaStore;
 }
 
-export class Flusher {
+export class SegmentFlusher {
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
   #dirty = new Set<Segment>();

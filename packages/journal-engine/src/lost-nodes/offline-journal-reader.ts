@@ -29,7 +29,7 @@ export interface OldSegment {
   readonly bytes: number;
   /** Whether the sidecar exists. Compaction writes it once the segment file is complete. */
   readonly hasSidecar: boolean;
-  readonly from: OldJournal;
+  readonly from: OfflineJournalReader;
 }
 
 export interface OldBatch {
@@ -46,7 +46,7 @@ export interface PositionRange {
 const WHOLE: PositionRange = { from: 0, to: Number.MAX_SAFE_INTEGER };
 const FILES_MAX = 16;
 
-export class OldJournal {
+export class OfflineJournalReader {
   readonly #files: DirectoryFiles;
   readonly #replayed: ReplayedBatches;
 
@@ -59,17 +59,17 @@ export class OldJournal {
   static async open(
     { segments, wal: directory }: OldDirectories,
     { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
-  ): Promise<OldJournal> {
+  ): Promise<OfflineJournalReader> {
     const replayed = new ReplayedBatches();
     const wal = await Wal.open({ directory, name: 'journal' }, { disk, clock }, replayed.take);
     await wal.close();
-    return await OldJournal.of(segments, replayed, disk);
+    return await OfflineJournalReader.of(segments, replayed, disk);
   }
 
   /** Opens a segments directory together with batches that were already read from its WAL. */
-  static async of(segments: string, replayed: ReplayedBatches, disk: Disk): Promise<OldJournal> {
+  static async of(segments: string, replayed: ReplayedBatches, disk: Disk): Promise<OfflineJournalReader> {
     const files = await DirectoryFiles.open(disk, segments, { openFilesMax: FILES_MAX, syncFailed: () => {} });
-    return new OldJournal(files, replayed);
+    return new OfflineJournalReader(files, replayed);
   }
 
   async segments(): Promise<readonly OldSegment[]> {

@@ -33,7 +33,7 @@ import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { BackupSegmentWriter } from './backup-segment-writer.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
-import { batchesOfAny, type OldDirectories, OldJournal } from './offline-journal-reader.js';
+import { batchesOfAny, OfflineJournalReader, type OldDirectories } from './offline-journal-reader.js';
 import { restoredOffset } from './restored-offset.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
 
@@ -82,12 +82,12 @@ export async function restoreJournal(
   const { nodeId: node, directory } = options;
   const { disk, clock } = deps;
   const { incarnation, segmentsDirectory, walDirectory, lock } = await openJournalDirectory(disk, directory, options);
-  const sources: OldJournal[] = [];
+  const sources: OfflineJournalReader[] = [];
   const files = await DirectoryFiles.open(disk, segmentsDirectory, { openFilesMax: FILES_MAX, syncFailed: () => {} });
   try {
     // Create an empty WAL, because a repair would report a missing one as damage.
     await (await Wal.open({ directory: walDirectory, name: 'journal' }, deps, () => {})).close();
-    for (const from of options.from) sources.push(await OldJournal.open(from, deps));
+    for (const from of options.from) sources.push(await OfflineJournalReader.open(from, deps));
     const found = (await Promise.all(sources.map((source) => source.segments()))).flat();
     const { shards, segments } = await new JournalMetadataStore(meta, node).load();
     await clearNodeRecords(meta);

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import type { OldJournal, OldSegment } from './offline-journal-reader.js';
+import type { OfflineJournalReader, OldSegment } from './offline-journal-reader.js';
 import { restoredChain } from './restored-segment-chain.js';
 
-const from = {} as OldJournal; // nothing is read
+const from = {} as OfflineJournalReader; // nothing is read
 const segment = (epoch: number, base: number, more: Partial<OldSegment> & { generation?: number } = {}): OldSegment => {
   const { generation = 0, ...rest } = more;
   return { name: { shardUid: 1, epoch, generation }, base, bytes: 1, hasSidecar: true, from, ...rest };

@@ -88,7 +88,7 @@ interface Closing {
 type Closed = { readonly kind: 'closed'; readonly closing: Closing; readonly record: SegmentRecord };
 type Ended = Closed | Exclude<TakeoverOutcome, { kind: 'taken' }>;
 
-export class Takeover {
+export class WriterTakeover {
   readonly #deps: TakeoverDeps;
   readonly #name: string;
   readonly #writer: ShardWriter;

@@ -4,7 +4,7 @@
 import type { Disk } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
 import { IDENTITY, type Identity, readIdentity } from '../disk/directory-lock-and-identity.js';
-import { OldJournal } from '../lost-nodes/offline-journal-reader.js';
+import { OfflineJournalReader } from '../lost-nodes/offline-journal-reader.js';
 import { JournalError } from '../model/errors.js';
 import { disksOf, type Replica, type SegmentRecord, type ShardRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
@@ -68,7 +68,7 @@ export async function surveyDisk(
   const files: DamagedFile[] = [...log.damaged];
   if (isDamaged) files.unshift({ path: `${directory}/${IDENTITY}`, why: 'the disk identity is unreadable' });
   const isRefused = files.length > 0;
-  const journal = await OldJournal.of(`${directory}/segments`, log.replayed, disk);
+  const journal = await OfflineJournalReader.of(`${directory}/segments`, log.replayed, disk);
   const lost: LostRecords[] = [];
   const onlyHere: LostRecords[] = [];
   const open: DurableSegment[] = [];
@@ -144,7 +144,7 @@ interface ReadSegment {
 }
 
 async function readSegment(
-  { journal, log }: { readonly journal: OldJournal; readonly log: SalvagedLog },
+  { journal, log }: { readonly journal: OfflineJournalReader; readonly log: SalvagedLog },
   { name: shard, uid: shardUid, logStart }: ShardRecord,
   record: SegmentRecord,
 ): Promise<ReadSegment> {

@@ -70,7 +70,7 @@ async function* placedBatches(
 async function* storedBatches(segment: Segment, tier: TieredSegmentReader, from: number): AsyncGenerator<PlacedBatch> {
   for await (const step of scanSegment(tier.bytesOf(segment), segment, { from, to: segment.bytes })) {
     if (step.kind === 'damage') {
-      tier.distrust(segment);
+      tier.evict(segment);
       throw new JournalError('CORRUPT', `no disk has ${segment.fileName}, and its objects are corrupt; restore them`);
     }
     yield step;

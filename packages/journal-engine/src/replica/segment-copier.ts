@@ -24,7 +24,7 @@ import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type { ReplicaAnswer, ReplicaRequest, ReplicaTransport } from '../model/replica-transport.js';
 import { timeoutFor } from '../model/size-scaled-timeout.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import { type Segment, type SegmentName, segmentFileName, tempFileName } from '../segment/segment.js';
 import type { DirectoryFiles } from '../segment/segment-file-handles.js';
 import type { SegmentBytes } from '../segment/segment-scan.js';
@@ -42,7 +42,7 @@ export interface SegmentCopierDeps extends LocalReplicaOptions {
   readonly reader: ReplicaReader;
   readonly store: ReplicaStore;
   readonly files: DirectoryFiles;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly transport: ReplicaTransport;
   readonly flush: () => Promise<void>;
   readonly requestTimeoutMs: number;
@@ -188,7 +188,7 @@ export class SegmentCopier {
   #replace(known: LocalReplica | undefined, copy: LocalReplica, record: SegmentRecord): void {
     if (known) this.#deps.indexes.forget(known.segment);
     if (known?.isClosed) {
-      known.segment.mend(); // existing readers keep using the repaired segment
+      known.segment.clearCorruptRanges(); // existing readers keep using the repaired segment
       return;
     }
     known?.segment.discard();

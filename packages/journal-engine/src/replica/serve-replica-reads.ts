@@ -6,7 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { ReplicaAnswer, ReplicaRequest } from '../model/replica-transport.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { scanDurable } from '../segment/segment-scan.js';
@@ -18,7 +18,7 @@ const ANSWER_BYTES_MAX = 1024 * 1024;
 export interface ReplicaReaderDeps {
   readonly store: ReplicaStore;
   readonly files: SegmentFiles;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   /** Writes all durable batches to the segment files. */
   readonly flush: () => Promise<void>;
   /** Called when a segment file is found to be corrupt. */

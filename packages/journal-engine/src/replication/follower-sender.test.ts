@@ -4,8 +4,8 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { noPeers, type PushAnswer, type PushFrame, type PushReceiver } from '../model/replica-transport.js';
 import type { StoredBatch } from '../shard/pending-batch-types.js';
-import { Follower } from './follower-sender.js';
-import { PeerPush } from './peer-push-stream.js';
+import { FollowerSender } from './follower-sender.js';
+import { PeerPushStream } from './peer-push-stream.js';
 
 const SEGMENT = { shardUid: 1, epoch: 2 };
 const DISK = { node: 2, incarnation: 'disk' };
@@ -17,7 +17,7 @@ async function owing(count = BATCHES) {
   const clock = new ManualClock();
   const sent: PushFrame[] = [];
   let receiver: PushReceiver | undefined;
-  const push = new PeerPush(DISK, {
+  const push = new PeerPushStream(DISK, {
     clock,
     transport: {
       ...noPeers,
@@ -40,7 +40,7 @@ async function owing(count = BATCHES) {
     acknowledged: () => {},
     fenced: () => {},
   };
-  const follower = new Follower(DISK, push, owner);
+  const follower = new FollowerSender(DISK, push, owner);
   const add = (delayMs = 0) => {
     // no other member is read
     const batch = { position: owner.sentBytes, buffer: Buffer.alloc(BATCH_BYTES) } as StoredBatch;

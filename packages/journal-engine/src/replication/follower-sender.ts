@@ -15,7 +15,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Replica } from '../model/meta-records.js';
 import type { PushAnswer, RefusalReason, SegmentKey } from '../model/replica-transport.js';
 import type { StoredBatch } from '../shard/pending-batch-types.js';
-import type { PeerPush, PushedSegment } from './peer-push-stream.js';
+import type { PeerPushStream, PushedSegment } from './peer-push-stream.js';
 import type { FollowerState } from './slow-replica-roll-policy.js';
 
 const BUSY_PAUSE_MS = 50;
@@ -38,9 +38,9 @@ export interface FollowerOwner {
   fenced(): void;
 }
 
-export class Follower implements PushedSegment {
+export class FollowerSender implements PushedSegment {
   readonly replica: Replica;
-  readonly #push: PeerPush;
+  readonly #push: PeerPushStream;
   readonly #owner: FollowerOwner;
   /** The bytes that are durable on the follower. */
   ackedBytes = 0;
@@ -57,7 +57,7 @@ export class Follower implements PushedSegment {
   #gathering: Timer | undefined;
   #lastSentMs = Number.NEGATIVE_INFINITY;
 
-  constructor(replica: Replica, push: PeerPush, owner: FollowerOwner) {
+  constructor(replica: Replica, push: PeerPushStream, owner: FollowerOwner) {
     this.replica = replica;
     this.#push = push;
     this.#owner = owner;
@@ -140,7 +140,7 @@ export class Follower implements PushedSegment {
   }
 
   /** Restarts the follower's timeout after this process was paused, because the follower may have been paused too. */
-  noteStandstill(): void {
+  onProcessPause(): void {
     if (this.#unackedSinceMs !== undefined) this.#unackedSinceMs = this.#owner.clock.now();
   }
 
@@ -214,7 +214,7 @@ export class Follower implements PushedSegment {
 
   #addUnacked(bytes: number): void {
     this.#unackedBytes += bytes;
-    this.#push.owe(bytes);
+    this.#push.addUnacknowledgedBytes(bytes);
   }
 
   #sendFrame(batches: readonly Buffer[]): void {

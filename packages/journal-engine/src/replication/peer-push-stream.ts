@@ -34,7 +34,7 @@ export interface PeerPushDeps {
   readonly ended: () => void;
 }
 
-export class PeerPush {
+export class PeerPushStream {
   readonly to: Replica;
   readonly #deps: PeerPushDeps;
   readonly #segments = new Map<string, PushedSegment>();
@@ -66,7 +66,7 @@ export class PeerPush {
   }
 
   /** Adjusts the unacknowledged bytes: positive for a new batch, negative for acknowledged or abandoned bytes. */
-  owe(bytes: number): void {
+  addUnacknowledgedBytes(bytes: number): void {
     this.#unackedBytes += bytes;
     assert(this.#unackedBytes >= 0, 'the unacknowledged byte count is not negative');
     this.#largestBytes = this.#unackedBytes > 0 ? Math.max(this.#largestBytes, bytes) : 0;

@@ -27,8 +27,8 @@ import type { Segment } from '../segment/segment.js';
 import type { BatchReplication, StoredBatch, WaitingAppends } from '../shard/pending-batch-types.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { WalBatchWriter } from '../shard/wal-batch-writer.js';
-import { Follower, type FollowerOwner } from './follower-sender.js';
-import type { PeerPush } from './peer-push-stream.js';
+import { type FollowerOwner, FollowerSender } from './follower-sender.js';
+import type { PeerPushStream } from './peer-push-stream.js';
 import { isOverdue, type Moment, type RollLimits, shouldRoll } from './slow-replica-roll-policy.js';
 
 export interface QuorumWriterDeps {
@@ -36,7 +36,7 @@ export interface QuorumWriterDeps {
   readonly writer: WalBatchWriter<ShardLog>;
   readonly self: Replica;
   readonly limits: RollLimits & { readonly spareReplicaDelayMs: number };
-  readonly pushTo: (replica: Replica) => PeerPush;
+  readonly pushTo: (replica: Replica) => PeerPushStream;
   /** Called when this node no longer writes the shard. */
   readonly deposed: (log: ShardLog) => void;
 }
@@ -67,9 +67,9 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #segment: Segment;
   #local: LocalReplica;
   #replicas: readonly Replica[];
-  #followers: readonly Follower[] = [];
+  #followers: readonly FollowerSender[] = [];
   /** The followers that the last commit did not need, if it was quick. */
-  #spares: readonly Follower[] = [];
+  #spares: readonly FollowerSender[] = [];
   #uncommitted: Uncommitted[] = [];
   /** The batches that followers may still need, in position order. */
   #retained: StoredBatch[] = [];
@@ -208,12 +208,12 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   /** Restarts the followers' timeouts after this process was paused. */
-  noteStandstill(): void {
-    for (const follower of this.#followers) follower.noteStandstill();
+  onProcessPause(): void {
+    for (const follower of this.#followers) follower.onProcessPause();
   }
 
   /** The periodic follower check. Returns `roll` if the shard should move to a new segment. */
-  tend(placeableLive: number): 'stay' | 'roll' {
+  checkFollowers(placeableLive: number): 'stay' | 'roll' {
     this.#dropOverdue();
     if (this.#state !== 'open') return 'stay';
     if (this.#announcedBytes < this.committedBytes && this.#sentBytes === this.committedBytes) {
@@ -293,7 +293,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #follow(): void {
     const others = this.#replicas.filter(({ node }) => node !== this.#deps.self.node);
     assert(others.length === this.#replicas.length - 1, 'the writer holds exactly one replica');
-    this.#followers = others.map((replica) => new Follower(replica, this.#deps.pushTo(replica), this));
+    this.#followers = others.map((replica) => new FollowerSender(replica, this.#deps.pushTo(replica), this));
   }
 
   #settledHere(batch: StoredBatch, error: StorageError | undefined): void {
@@ -338,7 +338,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     this.#trimRetained();
   }
 
-  #sparesAfter({ sentMs }: Uncommitted): readonly Follower[] {
+  #sparesAfter({ sentMs }: Uncommitted): readonly FollowerSender[] {
     const { bytes } = this.#end;
     const isQuick = this.clock.now() - sentMs < this.#deps.limits.spareReplicaDelayMs / 2;
     return isQuick && this.#segment.bytes >= bytes

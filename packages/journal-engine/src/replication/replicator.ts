@@ -37,7 +37,7 @@ import type { ReplicaClient } from '../replica/replica-client.js';
 import { Segment } from '../segment/segment.js';
 import type { HomeDisk, OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
 import type { ShardLog } from '../shard/shard-log.js';
-import { PeerPush } from './peer-push-stream.js';
+import { PeerPushStream } from './peer-push-stream.js';
 import { QuorumWriter } from './quorum-writer.js';
 import type { RollLimits } from './slow-replica-roll-policy.js';
 
@@ -96,7 +96,7 @@ export class Replicator {
   readonly #options: ReplicatorOptions;
   readonly #deps: ReplicatorDeps;
   readonly #quorums = new Map<ShardLog, QuorumWriter>();
-  readonly #pushes = new Map<string, PeerPush>();
+  readonly #pushes = new Map<string, PeerPushStream>();
   readonly #rolling = new Set<QuorumWriter>();
   /** The writers that roll as soon as their segment has a committed record. */
   readonly #due = new WeakSet<QuorumWriter>();
@@ -127,7 +127,7 @@ export class Replicator {
     return [...this.#quorums.values()].filter(isDegraded).length;
   }
 
-  get pushes(): Iterable<PeerPush> {
+  get pushes(): Iterable<PeerPushStream> {
     return this.#pushes.values();
   }
 
@@ -140,7 +140,7 @@ export class Replicator {
     const delayMs = this.#options.tendIntervalMs * (writers === 'idle' ? 2 : 1);
     const dueMs = clock.now() + delayMs;
     const check = (): void => {
-      if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.noteStandstill();
+      if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.onProcessPause();
       const found = this.#checkWriters();
       if (!this.#stopped) this.#schedule(found);
     };
@@ -322,7 +322,7 @@ export class Replicator {
       const cacheKey = `${replica.incarnation}/${count}`;
       if (!placements.has(cacheKey)) placements.set(cacheKey, placeSegment(replica, nodes, count));
       const replicas = placements.get(cacheKey);
-      if (quorum.tend(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
+      if (quorum.checkFollowers(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
       else if (this.#due.has(quorum) && quorum.hasCommitted) void this.roll(handle);
       else if (replicas && this.#isBetter(quorum, replicas)) this.#toMove.push(handle);
       else if (quorum.isIdle) wellPlaced.add(quorum.segment);
@@ -370,12 +370,12 @@ export class Replicator {
     this.#deps.deposed(handle);
   }
 
-  #pushTo(replica: Replica): PeerPush {
+  #pushTo(replica: Replica): PeerPushStream {
     const name = `${replica.node}/${replica.incarnation}`;
     const known = this.#pushes.get(name);
     if (known) return known;
     const { clock, transport, prng } = this.#deps;
-    const push = new PeerPush(replica, {
+    const push = new PeerPushStream(replica, {
       clock,
       transport,
       backoff: new Backoff({ firstMs: 50, longestMs: 1_000 }, prng),

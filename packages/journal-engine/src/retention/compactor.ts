@@ -15,7 +15,7 @@ import { at } from '@robustmq/stdx/at';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { TOMBSTONE_MS } from '@robustmq/storage-adapter';
 import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisk } from '../disk/journal-disk.js';
@@ -30,7 +30,7 @@ import type { SegmentDistributor } from '../replica/segment-distributor.js';
 import { closedRecord } from '../segment/closed-segment-metadata.js';
 import { filesOfSegment, type Segment, type SegmentName, segmentFileName, tempFileName } from '../segment/segment.js';
 import type { ShardHandle } from '../shard/open-shard-handles.js';
-import type { Roller } from '../shard/segment-roller.js';
+import type { SegmentRoller } from '../shard/segment-roller.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import { compactionRun } from './compaction-plan.js';
 import { type MergeInput, SegmentMerger, type SegmentMergerDeps } from './segment-merger.js';
@@ -42,7 +42,7 @@ export interface CompactorDeps extends Omit<SegmentMergerDeps, 'isStopped'> {
   readonly registry: JournalMetadataStore;
   readonly disks: NodeDiskSet;
   readonly spreader: SegmentDistributor;
-  readonly roller: Roller;
+  readonly roller: SegmentRoller;
   readonly trimmer: ShardTrimmer;
 }
 
@@ -54,13 +54,13 @@ export class Compactor {
    * its files.
    */
   readonly #running = new Map<number, Promise<void>>();
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   #stopped = false;
   compactions = 0;
 
   constructor(deps: CompactorDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
     this.#merger = new SegmentMerger({ ...deps, isStopped: () => this.#stopped });
   }
 
@@ -73,7 +73,7 @@ export class Compactor {
     const run = this.#runOf(handle);
     if (!run) return;
     const running = this.#compact(handle, run)
-      .catch((error: unknown) => this.#failures.say({ shard: log.id }, `compaction failed: ${errorMessage(error)}`))
+      .catch((error: unknown) => this.#failures.log({ shard: log.id }, `compaction failed: ${errorMessage(error)}`))
       .finally(() => this.#running.delete(log.uid));
     this.#running.set(log.uid, running);
     await running;

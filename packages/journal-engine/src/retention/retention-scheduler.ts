@@ -3,11 +3,11 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
-import type { Roller } from '../shard/segment-roller.js';
+import type { SegmentRoller } from '../shard/segment-roller.js';
 import type { Compactor } from './compactor.js';
 import type { ShardTrimmer } from './shard-trimmer.js';
 
@@ -21,7 +21,7 @@ export interface RetentionSchedulerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: OpenShardHandles;
-  readonly roller: Roller;
+  readonly roller: SegmentRoller;
   readonly trimmer: ShardTrimmer;
   readonly compactor: Compactor;
 }
@@ -29,15 +29,18 @@ export interface RetentionSchedulerDeps {
 export class RetentionScheduler {
   readonly #deps: RetentionSchedulerDeps;
   readonly #options: RetentionSchedulerOptions;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #sizeChecks = new Set<ShardHandle>();
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
 
   constructor(options: RetentionSchedulerOptions, deps: RetentionSchedulerDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
-    this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.retentionIntervalMs });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.rounds = new PeriodicTask(() => this.#runOnce(), {
+      clock: deps.clock,
+      intervalMs: options.retentionIntervalMs,
+    });
   }
 
   /**
@@ -56,7 +59,7 @@ export class RetentionScheduler {
   }
 
   #failed({ log }: ShardHandle, error: unknown): void {
-    this.#failures.say({ shard: log.id }, `retention failed and will be retried: ${errorMessage(error)}`);
+    this.#failures.log({ shard: log.id }, `retention failed and will be retried: ${errorMessage(error)}`);
   }
 
   async #runOnce(): Promise<void> {

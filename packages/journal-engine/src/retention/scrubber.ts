@@ -11,7 +11,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { extendDigest } from '../batch/batch-format.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Segment } from '../segment/segment.js';
@@ -45,7 +45,7 @@ export class Scrubber {
   readonly #suspects = new Set<Segment>();
   #lastSuspect: Promise<void> = Promise.resolve();
   readonly #ended = new AbortController();
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   #unpaced = 0;
   scrubbedBytes = 0;
   passes = 0;
@@ -53,7 +53,7 @@ export class Scrubber {
   constructor(options: ScrubberOptions, deps: ScrubberDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
   start(): void {
@@ -105,7 +105,7 @@ export class Scrubber {
     } catch (error) {
       // Retention or compaction deleted the file, or the disk cannot be read. If the disk is at fault, the next reader
       // gets the error.
-      this.#failures.say({ file: segment.fileName }, `a segment could not be verified: ${errorMessage(error)}`);
+      this.#failures.log({ file: segment.fileName }, `a segment could not be verified: ${errorMessage(error)}`);
     }
   }
 

@@ -11,8 +11,8 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Segment } from '../segment/segment.js';
 
@@ -38,15 +38,15 @@ export class SegmentRepair {
   readonly #deps: SegmentRepairDeps;
   /** The segments that were corrupt on every reachable disk at the last attempt. */
   readonly #lost = new WeakSet<Segment>();
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   /** The periodic task that tries to repair all known corruption. */
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
   repaired = 0;
 
   constructor(deps: SegmentRepairDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
-    this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: INTERVAL_MS });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.rounds = new PeriodicTask(() => this.#runOnce(), { clock: deps.clock, intervalMs: INTERVAL_MS });
   }
 
   /** The number of known, unrepaired corrupt ranges. */
@@ -78,7 +78,7 @@ export class SegmentRepair {
       this.#recordLoss(segment, outcome);
     } catch (error) {
       // Retention or compaction deleted the file, or the metadata service is unavailable. The next round retries.
-      this.#failures.say({ file }, `a corrupt segment could not be repaired: ${errorMessage(error)}`);
+      this.#failures.log({ file }, `a corrupt segment could not be repaired: ${errorMessage(error)}`);
     }
   }
 

@@ -18,7 +18,7 @@ import type { SegmentRecord } from '../model/meta-records.js';
 import { retentionCutoff } from '../model/retention-pauses.js';
 import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { countPerTransaction } from '../registry/transaction-builders.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import { filesOfSegment, type Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import type { TieredSegmentReader } from '../segment/tiered-segment-reader.js';
@@ -31,7 +31,7 @@ export interface ShardTrimmerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly files: SegmentFiles;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly disks: NodeDiskSet;
   readonly reader: ShardReader;
   readonly registry: JournalMetadataStore;

@@ -12,7 +12,7 @@ import { isReadFromTier, type TieredSegmentReader } from './tiered-segment-reade
 /** The index of a full segment takes about 400 KB, so the cache takes at most 50 MB. */
 const LOADED_MAX = 128;
 
-export class SegmentIndexes {
+export class IndexCache {
   readonly #files: SegmentFiles;
   readonly #intervalBytes: number;
   readonly #tier: TieredSegmentReader;

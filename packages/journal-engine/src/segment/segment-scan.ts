@@ -72,7 +72,7 @@ export async function* scanDurable(
       if (header) yield { kind: 'batch', header, batch, position };
     }
   } finally {
-    for (const { slab } of waiting) slab?.giveBack();
+    for (const { slab } of waiting) slab?.release();
   }
 }
 

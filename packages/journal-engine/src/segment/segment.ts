@@ -352,7 +352,7 @@ export class Segment {
   }
 
   /** Clears the corrupt ranges after the file has been replaced with an intact copy. */
-  mend(): void {
+  clearCorruptRanges(): void {
     this.#corrupt = [];
     this.#index = undefined;
     // The producer table is needed only for the sidecar, which cannot be written without an index.

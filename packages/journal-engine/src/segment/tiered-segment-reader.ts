@@ -53,7 +53,7 @@ export class TieredSegmentReader {
   }
 
   /** Evicts a segment's cached blocks after a checksum failure, so that the next reader fetches them again. */
-  distrust(segment: Segment): void {
+  evict(segment: Segment): void {
     this.#blocks?.forget(this.#locationOf(segment).objects);
   }
 
@@ -62,7 +62,7 @@ export class TieredSegmentReader {
     const store = this.#store;
     const tiered = segments.filter(({ tier }) => tier !== undefined);
     if (!store || tiered.length === 0) return;
-    for (const segment of tiered) this.distrust(segment);
+    for (const segment of tiered) this.evict(segment);
     if (this.#removals >= REMOVALS_MAX) {
       this.#logger.warn(
         { segments: tiered.length },

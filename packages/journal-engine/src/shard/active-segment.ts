@@ -23,7 +23,7 @@ interface BatchContent {
   readonly timestampMs: number;
 }
 
-export class OpenSegment {
+export class ActiveSegment {
   readonly #deps: OpenSegmentDeps;
   #segment: Segment;
   #position = 0;

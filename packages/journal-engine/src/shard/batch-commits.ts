@@ -200,7 +200,7 @@ export class BatchCommits<Log extends CommittingLog> {
       limits,
       write: (batch, settled) => writer.write(log, batch, settled),
       onReleased: ({ segment, endOffset, slab }, bytes) => {
-        slab?.giveBack();
+        slab?.release();
         writer.budget.release(bytes);
         if (!this.#isDeleted && segment.sealEnd === endOffset) writer.sealed(log, segment);
       },

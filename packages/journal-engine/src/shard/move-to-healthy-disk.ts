@@ -11,7 +11,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
@@ -39,14 +39,14 @@ export class ShardMover {
   readonly #deps: ShardMoverDeps;
   /** The target disk of each moving shard. */
   readonly #moving = new WeakMap<ShardHandle, HomeDisk>();
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   #round: Promise<void> | undefined;
   #stopped = false;
   moved = 0;
 
   constructor(deps: ShardMoverDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
   /** Waits for the current move and starts no further ones. */
@@ -76,7 +76,7 @@ export class ShardMover {
       try {
         await this.#move(handle, to);
       } catch (error) {
-        this.#failures.say(
+        this.#failures.log(
           { shard: log.id },
           `moving a shard to another disk failed and will be retried: ${errorMessage(error)}`,
         );

@@ -3,7 +3,7 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { writeU64 } from '@robustmq/stdx/u64';
 import { encodeBody, recordBytes } from '../batch/batch-encoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
-import { Page } from './read-result-builder.js';
+import { ReadResultBuilder } from './read-result-builder.js';
 
 /** Each payload is its offset. */
 function batchOf(baseOffset: number, count: number): Buffer {
@@ -24,7 +24,7 @@ it('returns records that outlive the reuse of pooled memory, for whole and parti
       return { buffer: batchOf(end - count, count), slab: prng.pick([{}, {}, undefined]) };
     });
     const [from, maxRecords] = [prng.between(0, 5), prng.between(1, 100)];
-    const page = new Page({ from, maxRecords, maxBytes: 10_000 } as never, end, undefined);
+    const page = new ReadResultBuilder({ from, maxRecords, maxBytes: 10_000 } as never, end, undefined);
     page.addFromMemory(batches);
     for (const { buffer, slab } of batches) if (slab) buffer.fill(0);
     const expected = Array.from({ length: Math.min(maxRecords, end - from) }, (_, index) => `${from + index}`);

@@ -8,7 +8,7 @@ export type RecordFilter = (record: StoredRecord) => boolean;
 const WHOLE_BATCH_RECORDS_MIN = 8;
 
 /** Collects records within the limits of one read. */
-export class Page {
+export class ReadResultBuilder {
   readonly end: number;
   readonly #options: ReadOptions;
   readonly #wanted: RecordFilter | undefined;

@@ -14,7 +14,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
@@ -34,18 +34,18 @@ export interface RollerDeps {
   readonly rollReplicated: (handle: ShardHandle) => Promise<void>;
 }
 
-export class Roller {
+export class SegmentRoller {
   readonly #deps: RollerDeps;
   readonly #preparing = new Set<ShardLog>();
   /** Each shard's most recent close, to serialize the closes. */
   readonly #closes = new WeakMap<ShardLog, Promise<void>>();
   readonly #ended = new AbortController();
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   rolls = 0;
 
   constructor(deps: RollerDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }
 
   /** Aborts the updates that wait for the metadata service. The next startup completes them. */
@@ -111,7 +111,7 @@ export class Roller {
           log.fence(error);
           return 'abandoned';
         }
-        this.#failures.say(
+        this.#failures.log(
           { shard: log.id },
           `a segment change is waiting for the metadata service: ${errorMessage(error)}`,
         );

@@ -33,7 +33,7 @@ import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import { assertProducer } from '../batch/producer-codec.js';
 import type { StoredProducers } from '../batch/producer-table.js';
 import { Segment } from '../segment/segment.js';
-import { OpenSegment } from './active-segment.js';
+import { ActiveSegment } from './active-segment.js';
 import { AppendAccumulator, type TakenAppends } from './append-accumulator.js';
 import { BatchCommits } from './batch-commits.js';
 import { resultOf } from './duplicate-appends.js';
@@ -67,7 +67,7 @@ export class ShardLog implements BatchSource {
 
   #options: ShardLogOptions;
   readonly #writer: WalBatchWriter<ShardLog>;
-  readonly #open: OpenSegment;
+  readonly #open: ActiveSegment;
   #ownership: Ownership = { kind: 'ours' };
   readonly #gathered = new AppendAccumulator();
   #nextOffset: number;
@@ -92,7 +92,7 @@ export class ShardLog implements BatchSource {
     const last = state.segments.at(-1);
     assert(last?.state === 'open' && last.bytes === 0, 'a shard starts with an empty, open segment');
     const lastTimestampMs = Math.max(0, ...state.segments.map((segment) => segment.lastTimestampMs));
-    this.#open = new OpenSegment(last, lastTimestampMs, { ...options, clock: deps.clock, tail: this.tail });
+    this.#open = new ActiveSegment(last, lastTimestampMs, { ...options, clock: deps.clock, tail: this.tail });
     const { durability } = state.config;
     this.commits = new BatchCommits(last.endOffset, durability, { ...deps, log: this, listeners: this.listeners });
     this.#nextOffset = last.endOffset;
@@ -162,7 +162,7 @@ export class ShardLog implements BatchSource {
     const { appends, bytes, records: recordCount } = gathered;
     const size = BATCH_HEADER_BYTES + bytes + producerBytes(producer);
     const memory = this.commits.mayLendMemory ? this.#writer.memory.take(size) : undefined;
-    const buffer = this.#encoded(gathered, producer, memory?.buffer ?? this.#writer.memory.takeForGood(size));
+    const buffer = this.#encoded(gathered, producer, memory?.buffer ?? this.#writer.memory.allocateUnpooled(size));
     if (!buffer) return;
     const baseOffset = at(appends, 0).firstOffset;
     assert(baseOffset + recordCount === this.#nextOffset, 'a batch covers the newest offsets without a gap');

@@ -19,12 +19,12 @@ import { BatchCursor } from '../batch/batch-decoder.js';
 import { readHeader } from '../batch/batch-format.js';
 import { JournalError } from '../model/errors.js';
 import type { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import type { CorruptRange, Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
 import { type SegmentBytes, scanDurable } from '../segment/segment-scan.js';
 import { isReadFromTier, type TieredSegmentReader } from '../segment/tiered-segment-reader.js';
-import { Page, type RecordFilter } from './read-result-builder.js';
+import { ReadResultBuilder, type RecordFilter } from './read-result-builder.js';
 import type { ShardLog } from './shard-log.js';
 
 const CHUNK_BYTES_MIN = 64 * 1024;
@@ -40,12 +40,12 @@ export interface ReadWithin {
 
 export class ShardReader {
   readonly #files: SegmentFiles;
-  readonly #indexes: SegmentIndexes;
+  readonly #indexes: IndexCache;
   readonly #tier: TieredSegmentReader;
   readonly #remote: RemoteSegmentReader | undefined;
 
   constructor(
-    { files, indexes, tier }: { files: SegmentFiles; indexes: SegmentIndexes; tier: TieredSegmentReader },
+    { files, indexes, tier }: { files: SegmentFiles; indexes: IndexCache; tier: TieredSegmentReader },
     remote?: RemoteSegmentReader,
   ) {
     this.#files = files;
@@ -59,7 +59,7 @@ export class ShardReader {
     assertInRange(log, options.from, committedEnd);
     const end = to ?? committedEnd;
     assert(end <= committedEnd, 'callers request only committed records');
-    const page = new Page(options, end, wanted);
+    const page = new ReadResultBuilder(options, end, wanted);
     let stalls = 0;
     while (!page.full && page.next < end) {
       const tailStart = log.tail.start;
@@ -113,7 +113,7 @@ export class ShardReader {
   }
 
   /** Adds records from one segment, from page.next until the page is full or the segment ends. */
-  async #readFile(log: ShardLog, page: Page, maxBytes: number): Promise<void> {
+  async #readFile(log: ShardLog, page: ReadResultBuilder, maxBytes: number): Promise<void> {
     const segment = segmentOf(log, page.next);
     const isDamaged = segment.corrupt.some(({ from, to }) => page.next >= from && page.next < to);
     if (this.#remote && segment.holders.length > 0 && (!segment.isLocal || isDamaged)) {
@@ -152,7 +152,7 @@ export class ShardReader {
    * gets an error.
    */
   #handleCorruption(
-    page: Page,
+    page: ReadResultBuilder,
     log: ShardLog,
     {
       segment,
@@ -161,7 +161,7 @@ export class ShardReader {
     }: { readonly segment: Segment; readonly range: CorruptRange; readonly isTiered: boolean },
   ): void {
     if (isTiered) {
-      this.#tier.distrust(segment);
+      this.#tier.evict(segment);
       page.stopAt(() => corruptObject(log, segment, range));
       return;
     }
@@ -176,7 +176,7 @@ export class ShardReader {
   }
 
   /** Reads locally missing or corrupt records from another replica. */
-  async #readRemote(log: ShardLog, page: Page, segment: Segment, maxBytes: number): Promise<void> {
+  async #readRemote(log: ShardLog, page: ReadResultBuilder, segment: Segment, maxBytes: number): Promise<void> {
     const batches = (await this.#remote?.read(segment, { offset: page.next }, maxBytes)) ?? [];
     for (const batch of batches) if (page.add(batch) === 'full') return;
     const last = batches.at(-1) && readHeader(batches.at(-1) as Buffer); // checked just before
@@ -188,7 +188,7 @@ export class ShardReader {
    * Adds a segment's batches to the page. If the next record for the page is in a corrupt range, returns that range.
    * Corruption at earlier offsets is ignored.
    */
-  async #addBatches(page: Page, segment: Segment, maxBytes: number): Promise<'read' | CorruptRange> {
+  async #addBatches(page: ReadResultBuilder, segment: Segment, maxBytes: number): Promise<'read' | CorruptRange> {
     const index = await this.#indexes.of(segment);
     const entry = index.entryFor(page.next);
     const chunkBytes = Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, maxBytes));

@@ -104,7 +104,7 @@ export class TailCache {
       this.#bytes -= costOf(oldest);
       assert(this.#bytes >= 0, 'the cached byte count is not negative');
       // A write may still be using the batch of a discarded segment, so the batch's slab is not released.
-      if (!oldest.segment.isDiscarded) oldest.slab?.giveBack();
+      if (!oldest.segment.isDiscarded) oldest.slab?.release();
       this.#fifo[this.#head++] = undefined;
     }
     if (this.#head < 1024 || this.#head * 2 < this.#fifo.length) return;

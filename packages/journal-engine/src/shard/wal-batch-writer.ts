@@ -10,7 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { Wal, WalError } from '@robustmq/wal';
 import { walParts } from '../batch/batch-format.js';
-import type { BatchMemory } from '../batch/batch-memory-pool.js';
+import type { BatchMemoryPool } from '../batch/batch-memory-pool.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { Segment } from '../segment/segment.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
@@ -23,7 +23,7 @@ export interface BatchWriterDeps {
   readonly wal: Wal;
   readonly state: DiskState;
   readonly cache: TailCache;
-  readonly memory: BatchMemory;
+  readonly memory: BatchMemoryPool;
 }
 
 /** The part of a shard that produces batches. */
@@ -65,7 +65,7 @@ export class WalBatchWriter<Log extends BatchSource> {
   }
 
   /** The memory pool for batches. */
-  get memory(): BatchMemory {
+  get memory(): BatchMemoryPool {
     return this.#deps.memory;
   }
 

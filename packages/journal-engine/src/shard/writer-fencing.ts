@@ -32,7 +32,7 @@ export interface StorageClaimsDeps {
 /** Returns the writer name of a claim. An exclusive claim has the empty name. */
 const nameOf = ({ writer = '' }: Claim) => writer;
 
-export class StorageClaims {
+export class WriterFencing {
   readonly #deps: StorageClaimsDeps;
   readonly #unclaimed: GroupOffsets;
   /** For each writer, the highest known epoch and its offset store. Lower epochs can no longer commit. */

@@ -11,7 +11,7 @@ export interface MemoryConnection extends ObjectStore {
   cut(): void;
 }
 
-export class MemoryObjects {
+export class MemoryObjectStore {
   readonly objects = new Map<string, { bytes: Buffer; readonly modifiedMs: number }>();
   readonly #prng: Prng;
   /** `silent`: accepts requests but never responds. */

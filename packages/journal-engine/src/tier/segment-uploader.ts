@@ -9,7 +9,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { StoredProducers } from '../batch/producer-table.js';
 import { JournalError } from '../model/errors.js';
 import type { TierLocation } from '../model/meta-records.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import { decodeSidecar, encodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { ObjectBlockCache } from '../segment/object-block-cache.js';
 import type { ObjectStore } from '../segment/object-store.js';
@@ -22,7 +22,7 @@ import { verifySegment } from '../segment/verify-segment.js';
 export interface SegmentUploaderDeps {
   readonly store: ObjectStore;
   readonly files: SegmentFiles;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly indexIntervalBytes: number;
   readonly isStopped: () => boolean;
 }

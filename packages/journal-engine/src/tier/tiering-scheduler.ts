@@ -15,15 +15,15 @@ import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import type { TierLocation } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { JournalMetadataStore, RegisteredSegment } from '../registry/journal-metadata-store.js';
 import type { ShardTrimmer } from '../retention/shard-trimmer.js';
-import type { SegmentIndexes } from '../segment/index-cache.js';
+import type { IndexCache } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import { tierObjects } from '../segment/tier-object-keys.js';
 import type { OpenShardHandles, ShardHandle } from '../shard/open-shard-handles.js';
@@ -43,7 +43,7 @@ export interface TieringDeps {
   readonly registry: JournalMetadataStore;
   readonly shards: OpenShardHandles;
   readonly store: Pick<NodeDiskSet, 'find' | 'forget' | 'isDoneWith'>;
-  readonly indexes: SegmentIndexes;
+  readonly indexes: IndexCache;
   readonly trimmer: ShardTrimmer;
   readonly uploader: SegmentUploader;
   readonly orphans: OrphanObjectCollector;
@@ -63,9 +63,9 @@ export class TieringScheduler {
   readonly #uploads = new WeakMap<Segment, Upload>();
   /** Segments with corrupt files, which need a repair or an operator. */
   readonly #damaged = new WeakSet<Segment>();
-  readonly #waiting: LimitedLog;
+  readonly #waiting: RateLimitedLog;
   /** The periodic upload task. Each round retries the failed uploads. */
-  readonly rounds: Rounds;
+  readonly rounds: PeriodicTask;
   #attempts = 0;
   uploadedBytes = 0;
   pendingBytes = 0;
@@ -74,8 +74,8 @@ export class TieringScheduler {
   constructor(options: TieringOptions, deps: TieringDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#waiting = new LimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
-    this.rounds = new Rounds(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.tierIntervalMs });
+    this.#waiting = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
+    this.rounds = new PeriodicTask(() => this.#runOnce(), { clock: deps.clock, intervalMs: options.tierIntervalMs });
   }
 
   async #runOnce(): Promise<void> {
@@ -85,7 +85,7 @@ export class TieringScheduler {
       if (!this.rounds.isStopped) await this.#deps.orphans.collectIfDue();
     } catch (error) {
       this.failures++;
-      this.#waiting.say({}, `tiering waits: ${errorMessage(error)}`);
+      this.#waiting.log({}, `tiering waits: ${errorMessage(error)}`);
     }
   }
 
@@ -103,7 +103,7 @@ export class TieringScheduler {
       } catch (error) {
         if (error instanceof StorageError) throw error; // the store is unavailable for the other segments too
         this.failures++;
-        this.#waiting.say({ file: segment.fileName }, `a segment was not uploaded: ${errorMessage(error)}`);
+        this.#waiting.log({ file: segment.fileName }, `a segment was not uploaded: ${errorMessage(error)}`);
       }
     }
   }

@@ -2,7 +2,7 @@
 
 import { ageOf } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { offsetsIn, type PartitionReport } from './committed-offsets.js';
 import { Group, type GroupDeps } from './group.js';
 import { type GroupRequest, GroupRequests, type GroupResult } from './group-requests.js';
@@ -19,13 +19,13 @@ const IDLE_MS = 30_000;
 export class Coordinator {
   isClosed = false;
   readonly #deps: GroupDeps;
-  readonly #warnings: LimitedLog;
+  readonly #warnings: RateLimitedLog;
   readonly #loaded = new Map<string, Group>();
   readonly #loading = new Map<string, Promise<void>>();
 
   constructor(deps: GroupDeps) {
     this.#deps = deps;
-    this.#warnings = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 3 });
+    this.#warnings = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 3 });
   }
 
   /** Never rejects. After NOT_COORDINATOR and COORDINATOR_NOT_AVAILABLE, the request may be repeated. */
@@ -43,7 +43,7 @@ export class Coordinator {
       const result = await pending;
       if (kind === 'heartbeat' || kind === 'delete' || (await group.save())) return result;
     } catch (error) {
-      this.#warnings.say({ group: id }, `a consumer group is unavailable: ${errorMessage(error)}`);
+      this.#warnings.log({ group: id }, `a consumer group is unavailable: ${errorMessage(error)}`);
     }
     return { error: 'COORDINATOR_NOT_AVAILABLE' };
   }
@@ -105,7 +105,7 @@ export class Coordinator {
     const forming = [...this.#loaded.values()].filter(({ exists, stored }) => exists && stored.revision === 0);
     if (count + forming.length < GROUPS_MAX) return false;
     const advice = 'delete unused groups with `kafka groups delete`';
-    this.#warnings.say({ group: id }, `a consumer group was refused, because ${GROUPS_MAX} exist: ${advice}`);
+    this.#warnings.log({ group: id }, `a consumer group was refused, because ${GROUPS_MAX} exist: ${advice}`);
     return true;
   }
 
@@ -130,7 +130,7 @@ export class Coordinator {
     const stored = await claimGroup(this.#deps.meta, id);
     const onClosed = (cause: unknown): void => {
       this.#loaded.delete(id);
-      if (cause) this.#warnings.say({ group: id }, `a consumer group could not be stored: ${errorMessage(cause)}`);
+      if (cause) this.#warnings.log({ group: id }, `a consumer group could not be stored: ${errorMessage(cause)}`);
     };
     if (stored && !this.isClosed) this.#loaded.set(id, new Group(stored, partitionsUnchanged, onClosed, this.#deps));
   }

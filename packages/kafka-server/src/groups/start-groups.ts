@@ -1,7 +1,7 @@
 // Assembles the consumer groups of a node.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { Rounds } from '@robustmq/stdx/periodic-task';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import type { ApiHandler } from '../api/handler.js';
 import type { KafkaStats } from '../api/metrics.js';
 import { Coordinator } from './coordinator.js';
@@ -43,7 +43,7 @@ export function startGroups(deps: GroupDeps): RunningGroups {
     stats.groups = samples;
   };
   const onFailure = (error: unknown) => logger.debug(`the consumer groups were not checked: ${errorMessage(error)}`);
-  const rounds = new Rounds(() => sweep().catch(onFailure), { clock, intervalMs: SWEEP_MS });
+  const rounds = new PeriodicTask(() => sweep().catch(onFailure), { clock, intervalMs: SWEEP_MS });
   rounds.start();
   return {
     handlers: groupHandlers(route, deps),

@@ -5,7 +5,7 @@ import { ErrorCode } from '@robustmq/kafka-wire';
 import type { ClientReader, MessageFilter, StreamBounds, StreamInfo, StreamReader } from '@robustmq/mqtt-broker';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { HASH32_START, hash32Step } from '@robustmq/stdx/hash32';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Runtime } from '../api/runtime.js';
 import type { NodeDirectory } from '../cluster/node-directory.js';
 
@@ -29,13 +29,13 @@ const BOUNDS_CACHE_MS = 1000;
 
 export class TopicDirectory {
   readonly #deps: Pick<TopicDeps, 'streams' | 'nodes' | 'clock'>;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #topicIds = new Map<string, string>();
   readonly #bounds = new Map<string, { readonly atMs: number; readonly bounds: Promise<StreamBounds> }>();
 
   constructor(deps: Pick<TopicDeps, 'streams' | 'nodes' | 'clock' | 'logger'>) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
   list(): Topic[] {
@@ -64,7 +64,7 @@ export class TopicDirectory {
 
   /** Logs a storage failure, and returns its error code. */
   failed({ name }: Topic, error: unknown): number {
-    this.#failures.say({ stream: name, error: errorMessage(error) }, 'a stream could not be read; Kafka clients retry');
+    this.#failures.log({ stream: name, error: errorMessage(error) }, 'a stream could not be read; Kafka clients retry');
     return RETRIABLE;
   }
 }

@@ -12,7 +12,7 @@ import type {
   StateTransaction,
 } from '../state/command.js';
 import { everyOperation, TRANSACTION_DEPTH_MAX } from '../state/command.js';
-import { MemoryVersion } from '../state/compact-key-version.js';
+import { CompactKeyVersion } from '../state/compact-key-version.js';
 import {
   type KeyBytes,
   type KeyRange,
@@ -159,7 +159,7 @@ export function toRangeResult(answer: RangeAnswer, revision: number): RangeResul
 export function toKeyValue(version: LiveVersion): KeyValue {
   return {
     key: keyToText(version.key),
-    value: version instanceof MemoryVersion ? version.copyValue() : Buffer.from(version.value),
+    value: version instanceof CompactKeyVersion ? version.copyValue() : Buffer.from(version.value),
     createRevision: version.createRevision,
     modRevision: version.modRevision,
     version: version.version,

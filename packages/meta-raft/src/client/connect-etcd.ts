@@ -11,7 +11,7 @@ import { MetaError } from '../errors.js';
 import type { ConnectMetaDeps } from './connect-meta.js';
 import type { ConnectEtcdOptions } from './connect-options.js';
 import { resolveEtcdOptions } from './connect-options.js';
-import { Endpoints } from './endpoint-connections.js';
+import { EndpointConnections } from './endpoint-connections.js';
 import { EtcdLogin } from './etcd-login.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
@@ -38,7 +38,7 @@ export function connectEtcd(options: ConnectEtcdOptions, deps: ConnectMetaDeps =
   const { clock = systemClock, prng = createPrng(randomBytes(8).toString('hex')), logger = nullLogger } = deps;
   const client = new GrpcMetaClient({
     group: 'metadata', // etcd has only one store
-    endpoints: new Endpoints({
+    endpoints: new EndpointConnections({
       addresses,
       backend: 'etcd',
       secret: undefined,

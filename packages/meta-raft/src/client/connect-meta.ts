@@ -4,7 +4,7 @@ import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import type { ConnectMetaOptions } from './connect-options.js';
 import { resolveConnectOptions } from './connect-options.js';
-import { Endpoints } from './endpoint-connections.js';
+import { EndpointConnections } from './endpoint-connections.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
 import { type KnownMembers, MemberDiscovery, type MemberIds } from './member-discovery.js';
@@ -31,7 +31,7 @@ export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps =
   const { requestTimeoutMs, attemptTimeoutMs, writeRetries, limits } = resolveConnectOptions(options);
   const { group } = options;
   const { clock = systemClock, logger = nullLogger, onMembers = () => {}, onMembership } = deps;
-  const endpoints = new Endpoints({
+  const endpoints = new EndpointConnections({
     addresses: options.endpoints,
     secret: options.secret,
     credentials: options.credentials,

@@ -60,7 +60,7 @@ export const CHANNEL_OPTIONS = {
 const ADDRESS = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):([0-9]{1,5})$/;
 
 /** A cluster's endpoints. Calls go to the current endpoint until it fails. */
-export class Endpoints {
+export class EndpointConnections {
   /** Never empty, because the configured addresses are never removed. */
   #list: readonly Endpoint[];
   #current: Endpoint;

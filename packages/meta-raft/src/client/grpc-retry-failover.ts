@@ -6,14 +6,14 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
 import { MetaError } from '../errors.js';
 import type { RequestIdentity } from '../state/command.js';
-import type { Endpoint, Endpoints } from './endpoint-connections.js';
+import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 import type { CallOptions } from './meta-client-interface.js';
 import { IDENTITY_KEYS } from './request-id-headers.js';
 import { type Attempt, retrying } from './retry.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcCallsInit {
-  readonly endpoints: Endpoints;
+  readonly endpoints: EndpointConnections;
   /** The timeout for a call including retries. */
   readonly requestTimeoutMs: number;
   readonly attemptTimeoutMs: number;

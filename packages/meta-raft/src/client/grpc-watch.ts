@@ -10,14 +10,14 @@ import { type Event, Event_EventType } from '../gen/mvccpb/kv.js';
 import { type KeyRange, keyFromBytes, keyToBytes } from '../state/key-range.js';
 import type { Version } from '../state/record-codec.js';
 import { toWatchBatch } from './call-to-command-mapping.js';
-import type { Endpoint, Endpoints } from './endpoint-connections.js';
+import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 import { versionFromWire } from './etcd-response-codec.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
 import type { WatchBatch } from './meta-client-interface.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 export interface GrpcWatchInit {
-  readonly endpoints: Endpoints;
+  readonly endpoints: EndpointConnections;
   readonly range: KeyRange;
   readonly fromRevision: number | undefined;
   readonly signal: AbortSignal | undefined;

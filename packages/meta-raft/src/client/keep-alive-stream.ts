@@ -2,7 +2,7 @@ import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import { MetaError } from '../errors.js';
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../gen/etcdserverpb/rpc.js';
 import type { LeaseId } from '../state/record-codec.js';
-import type { Endpoint, Endpoints } from './endpoint-connections.js';
+import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 interface Waiting {
@@ -19,10 +19,10 @@ interface OpenStream {
 
 /** Multiplexes a client's lease keep-alives over one lazily opened stream. */
 export class KeepAliveStream {
-  readonly #endpoints: Endpoints;
+  readonly #endpoints: EndpointConnections;
   #open: OpenStream | undefined;
 
-  constructor(endpoints: Endpoints) {
+  constructor(endpoints: EndpointConnections) {
     this.#endpoints = endpoints;
   }
 

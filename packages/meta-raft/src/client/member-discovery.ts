@@ -5,7 +5,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MemberListResponse } from '../gen/etcdserverpb/rpc.js';
-import type { Endpoint, Endpoints } from './endpoint-connections.js';
+import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 
 /** A cluster's members, which a client can persist for its next startup. */
 export interface KnownMembers {
@@ -21,7 +21,7 @@ export interface MemberIds {
 }
 
 export interface MemberDiscoveryInit {
-  readonly endpoints: Endpoints;
+  readonly endpoints: EndpointConnections;
   /** The last known members, possibly from an earlier process. */
   readonly known: KnownMembers | undefined;
   readonly onMembers: (members: KnownMembers) => void;

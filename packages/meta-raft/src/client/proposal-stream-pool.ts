@@ -3,18 +3,18 @@ import { GROUP_IDS, type GroupName } from '../driver/group-id.js';
 import type { MetaError } from '../errors.js';
 import type { CommandResult } from '../state/command.js';
 import { REQUESTS_PER_CLIENT_MAX } from '../state/request-dedup-table.js';
-import type { Endpoint, Endpoints } from './endpoint-connections.js';
+import type { Endpoint, EndpointConnections } from './endpoint-connections.js';
 import { ProposalStream, type SubmitOptions } from './proposal-stream.js';
 
 export interface ProposalStreamsInit {
-  readonly endpoints: Endpoints;
+  readonly endpoints: EndpointConnections;
   readonly clock: Clock;
   readonly group: GroupName;
 }
 
 /** A client's proposal streams: one per endpoint, opened on first use. */
 export class ProposalStreamPool {
-  readonly #endpoints: Endpoints;
+  readonly #endpoints: EndpointConnections;
   readonly #clock: Clock;
   readonly #group: GroupName;
   readonly #open = new Map<Endpoint, ProposalStream>();

@@ -30,7 +30,7 @@ export type IntroductionHandler = (other: Introduction) => Promise<Introduction>
 export interface Introductions {
   readonly meet: Introduce;
   /** Sets the handler for incoming introductions. */
-  answerWith(answer: IntroductionHandler): void;
+  setHandler(answer: IntroductionHandler): void;
 }
 
 /**

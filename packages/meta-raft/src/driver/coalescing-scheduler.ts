@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 
 /** Coalesces requests into one turn, so that all input from one event-loop poll is processed as a batch. */
-export class TurnScheduler {
+export class CoalescingScheduler {
   readonly #clock: Clock;
   readonly #turn: () => void;
   #state: 'idle' | 'requested' | 'stopped' = 'idle';

@@ -5,7 +5,7 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { Raft } from '../core/raft.js';
 import { MetaError } from '../errors.js';
 import type { GroupId } from './group-id.js';
-import type { MemberSpace, Space } from './member-disk-space.js';
+import type { MemberDiskSpace, Space } from './member-disk-space.js';
 import type { ProposeOptions } from './raft-group-interface.js';
 
 /** The state of the disk that stores the log. */
@@ -17,7 +17,7 @@ export interface LogSpace {
    * dropped.
    */
   acceptsEntries(): boolean;
-  readonly space: MemberSpace;
+  readonly space: MemberDiskSpace;
 }
 
 export interface GroupSpaceOptions {
@@ -35,7 +35,7 @@ const YIELD_AFTER_MS = 1_000;
 /** The delay between transfer attempts. A failed transfer blocks proposals for an election timeout. */
 const YIELD_AGAIN_MS = 5_000;
 
-export class GroupSpace {
+export class FullDiskPolicy {
   readonly #options: GroupSpaceOptions;
   #entries: 'taken' | 'refused' = 'taken';
   /** The time of the next leadership transfer, or undefined while the disk has enough space. */

@@ -1,16 +1,16 @@
 // Leadership transfer. The core waits until the target has the whole log and sends it `timeout-now`. The target then
 // campaigns without a pre-vote. A leader that is low on disk starts a transfer by itself
-// (GroupSpace.transferIfLowOnDisk).
+// (FullDiskPolicy.transferIfLowOnDisk).
 
 import type { Raft } from '../core/raft.js';
 import type { NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import type { Call } from './pending-call.js';
+import type { PendingCall } from './pending-call.js';
 import { notLeader } from './pending-proposals.js';
 
 interface RequestedTransfer {
   readonly to: NodeId;
-  readonly call: Call<void>;
+  readonly call: PendingCall<void>;
 }
 
 /** Tracks transfer requests. A call is settled when another node becomes leader or the transfer times out. */
@@ -18,7 +18,7 @@ export class LeadershipTransfer {
   readonly #raft: Raft;
   #requested: RequestedTransfer[] = [];
   /** The call whose transfer is in progress. */
-  #current: Call<void> | undefined;
+  #current: PendingCall<void> | undefined;
 
   constructor(raft: Raft) {
     this.#raft = raft;
@@ -60,7 +60,7 @@ export class LeadershipTransfer {
     for (const { call } of this.#requested.splice(0)) call.reject(error);
   }
 
-  #begin(to: NodeId, call: Call<void>): void {
+  #begin(to: NodeId, call: PendingCall<void>): void {
     const outcome = this.#raft.transferLeadership(to);
     if (outcome.outcome === 'started') {
       this.#current?.reject(new MetaError('UNAVAILABLE', `Leadership is being transferred to node ${to} instead.`));

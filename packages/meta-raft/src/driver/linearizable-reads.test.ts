@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { Call } from './pending-call.js';
+import { PendingCall } from './pending-call.js';
 import { ReadBarriers } from './read-barriers.js';
 
-const newCall = () => new Call<void>({}, { nowMs: 0, timeoutMs: 1_000 });
+const newCall = () => new PendingCall<void>({}, { nowMs: 0, timeoutMs: 1_000 });
 
 it('a ReadIndex response confirms no read that arrived after its request', () => {
   const barriers = new ReadBarriers(10, 1_000);

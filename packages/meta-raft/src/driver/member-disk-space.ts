@@ -8,7 +8,7 @@ import type { HeartbeatResponse, Membership, NodeId } from '../core/types.js';
 
 export type Space = 'enough' | 'short';
 
-export class MemberSpace {
+export class MemberDiskSpace {
   readonly #node: NodeId;
   readonly #own: () => Space;
   readonly #lowPeers = new Set<NodeId>();

@@ -16,10 +16,10 @@ import type { Logger } from '@robustmq/stdx/logger';
 import type { StorageWrite } from '../core/ready.js';
 import type { InstallSnapshot, LogPosition, Membership, Message, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import { TurnScheduler } from './coalescing-scheduler.js';
+import { CoalescingScheduler } from './coalescing-scheduler.js';
 import type { GroupId } from './group-id.js';
 import type { LogStore, LogWrite } from './log-store-interface.js';
-import { MemberSpace, type Space } from './member-disk-space.js';
+import { MemberDiskSpace, type Space } from './member-disk-space.js';
 import type { GroupMessage, PeerReceiver, PeerTransport } from './peer-transport.js';
 import { type GroupHost, RaftGroup, type RaftGroupOptions } from './raft-group.js';
 import type { TurnOutput } from './ready-executor.js';
@@ -60,8 +60,8 @@ interface PendingWrite {
 export class MultiRaft implements GroupHost {
   readonly #options: MultiRaftOptions;
   readonly #groups = new Map<GroupId, AnyGroup>();
-  readonly #turns: TurnScheduler;
-  readonly space: MemberSpace;
+  readonly #turns: CoalescingScheduler;
+  readonly space: MemberDiskSpace;
   /** The start times of the writes in flight. */
   readonly #writingSinceMs: number[] = [];
   #ticker: Ticker | undefined;
@@ -72,9 +72,9 @@ export class MultiRaft implements GroupHost {
 
   constructor(options: MultiRaftOptions) {
     this.#options = options;
-    this.#turns = new TurnScheduler(options.clock, () => this.#turn());
+    this.#turns = new CoalescingScheduler(options.clock, () => this.#turn());
     const { node, logStore, space } = options;
-    this.space = new MemberSpace(node, () => (logStore.isFull || space?.() === 'short' ? 'short' : 'enough'));
+    this.space = new MemberDiskSpace(node, () => (logStore.isFull || space?.() === 'short' ? 'short' : 'enough'));
   }
 
   /** The number of event-loop stalls longer than a tick. */
@@ -171,7 +171,7 @@ export class MultiRaft implements GroupHost {
     }
     if (disk === 'healthy') for (const group of this.#groups.values()) group.tick(nowMs);
     else for (const group of this.#groups.values()) group.expire(nowMs);
-    if (this.#isAtRest()) this.#ticker?.rest();
+    if (this.#isQuiescent()) this.#ticker?.rest();
     else if ([...this.#groups.values()].some((group) => !group.isQuiet)) this.requestTurn();
     else this.#deferTicks();
   }
@@ -185,9 +185,9 @@ export class MultiRaft implements GroupHost {
   }
 
   /** Returns whether ticks can be suspended, because this is an idle single node. */
-  #isAtRest(): boolean {
+  #isQuiescent(): boolean {
     if (this.#turns.isDue || this.writesInFlight > 0 || this.space.own === 'short') return false;
-    for (const group of this.#groups.values()) if (!group.isAtRest) return false;
+    for (const group of this.#groups.values()) if (!group.isQuiescent) return false;
     return true;
   }
 

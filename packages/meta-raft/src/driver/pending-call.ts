@@ -5,7 +5,7 @@ import type { ReplicationCallOptions } from './raft-group-interface.js';
  * A pending call, settled exactly once by its outcome, deadline or abort signal. Deadlines are checked once per tick,
  * because a timer per call would cost more than the call itself.
  */
-export class Call<Value> {
+export class PendingCall<Value> {
   readonly promise: Promise<Value>;
   readonly deadlineMs: number;
   readonly #signal: AbortSignal | undefined;

@@ -2,15 +2,15 @@ import { expect, it } from '@jest/globals';
 import type { Raft } from '../core/raft.js';
 import type { CommittedSlice } from '../core/ready.js';
 import type { Membership } from '../core/types.js';
-import { Call } from './pending-call.js';
-import { Proposals } from './pending-proposals.js';
+import { PendingCall } from './pending-call.js';
+import { PendingProposals } from './pending-proposals.js';
 
 const payload = Buffer.from('command');
 
 /** Proposes at index 7 in term 2, then applies the entry that index 7 has in the end. */
 function proposeAndApply(term: number) {
-  const proposals = new Proposals<string>(10);
-  const call = new Call<string | Membership>({}, { nowMs: 0, timeoutMs: 1_000 });
+  const proposals = new PendingProposals<string>(10);
+  const call = new PendingCall<string | Membership>({}, { nowMs: 0, timeoutMs: 1_000 });
   proposals.enqueue({ payload, onlyInTerm: undefined, call });
   const leader = { propose: () => ({ outcome: 'appended', firstIndex: 7, term: 2 }) };
   proposals.submitTo(leader as unknown as Raft, 1024); // nothing else is called

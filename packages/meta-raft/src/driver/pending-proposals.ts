@@ -7,7 +7,7 @@ import type { Raft } from '../core/raft.js';
 import type { CommittedSlice } from '../core/ready.js';
 import type { Entry, LogIndex, Membership, MembershipChange, NodeId, Term } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import type { Call } from './pending-call.js';
+import type { PendingCall } from './pending-call.js';
 
 export interface QueuedProposal<Result> {
   readonly payload: Buffer;
@@ -16,7 +16,7 @@ export interface QueuedProposal<Result> {
 }
 
 /** A call that waits for a command's result, or for the membership after a change. */
-export type AppendedCall<Result> = Call<Result | Membership>;
+export type AppendedCall<Result> = PendingCall<Result | Membership>;
 
 export interface RequestedChange<Result> {
   readonly change: MembershipChange;
@@ -30,7 +30,7 @@ interface AppendedProposal<Result> {
   readonly call: AppendedCall<Result>;
 }
 
-export class Proposals<Result> {
+export class PendingProposals<Result> {
   readonly #max: number;
   #queued: QueuedProposal<Result>[] = [];
   /** Membership changes to submit in the next turn. */

@@ -20,14 +20,14 @@ import type {
   NodeId,
 } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import { GroupSpace, type LogSpace } from './full-disk-policy.js';
+import { FullDiskPolicy, type LogSpace } from './full-disk-policy.js';
 import type { GroupId } from './group-id.js';
 import { LeadershipListeners } from './leadership-listeners.js';
 import { LeadershipTransfer } from './leadership-transfer.js';
 import type { CompactionLimits } from './log-compaction.js';
 import type { Space } from './member-disk-space.js';
-import { Call } from './pending-call.js';
-import { Proposals } from './pending-proposals.js';
+import { PendingCall } from './pending-call.js';
+import { PendingProposals } from './pending-proposals.js';
 import type {
   GroupStatus,
   Leadership,
@@ -86,11 +86,11 @@ export class RaftGroup<Result> implements Replication<Result> {
   readonly #options: RaftGroupOptions<Result>;
   readonly #raft: Raft;
   readonly #executor: ReadyExecutor<Result>;
-  readonly #proposals: Proposals<Result>;
+  readonly #proposals: PendingProposals<Result>;
   readonly #reads: ReadBarriers;
   readonly #transfer: LeadershipTransfer;
   readonly #leadership: LeadershipListeners;
-  readonly #space: GroupSpace;
+  readonly #space: FullDiskPolicy;
   #phase: Phase = { kind: 'running' };
   #inbox: Message[] = [];
   #droppedMessages = 0;
@@ -105,11 +105,11 @@ export class RaftGroup<Result> implements Replication<Result> {
     this.group = group;
     this.#options = options;
     this.#raft = raft;
-    this.#proposals = new Proposals(limits.proposalsMax);
+    this.#proposals = new PendingProposals(limits.proposalsMax);
     this.#reads = new ReadBarriers(limits.readsMax, clock.wallTime());
     this.#transfer = new LeadershipTransfer(raft);
     this.#leadership = new LeadershipListeners(logger);
-    this.#space = new GroupSpace({ group, raft, disk: host, logger });
+    this.#space = new FullDiskPolicy({ group, raft, disk: host, logger });
     this.#executor = new ReadyExecutor({
       raft,
       stateMachine,
@@ -259,7 +259,7 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /** Whether ticks can be suspended: this node is the leader and only member, and has no pending work. */
-  get isAtRest(): boolean {
+  get isQuiescent(): boolean {
     if (this.#phase.kind !== 'running') return true;
     const { role, log, membership } = this.#raft;
     const isDone = log.appliedIndex === log.lastIndex && this.#isIdle;
@@ -365,9 +365,9 @@ export class RaftGroup<Result> implements Replication<Result> {
   }
 
   /** Creates a call and queues it for the next turn, unless it is already settled (for example, aborted). */
-  #call<Value>(options: ReplicationCallOptions, enqueue: (call: Call<Value>) => void): Promise<Value> {
+  #call<Value>(options: ReplicationCallOptions, enqueue: (call: PendingCall<Value>) => void): Promise<Value> {
     const { clock, limits, host } = this.#options;
-    const call = new Call<Value>(options, { nowMs: clock.now(), timeoutMs: limits.callTimeoutMs });
+    const call = new PendingCall<Value>(options, { nowMs: clock.now(), timeoutMs: limits.callTimeoutMs });
     if (this.#refusal) call.reject(this.#refusal);
     if (!call.isSettled) {
       enqueue(call);

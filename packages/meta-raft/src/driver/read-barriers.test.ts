@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
-import { Call } from './pending-call.js';
+import { PendingCall } from './pending-call.js';
 import { ReadBarriers } from './read-barriers.js';
 
 /** Sends one read, and returns its id. */
 function asked(startedMs: number) {
   const barriers = new ReadBarriers(10, startedMs);
-  const call = new Call<void>({}, { nowMs: 0, timeoutMs: 1_000 });
+  const call = new PendingCall<void>({}, { nowMs: 0, timeoutMs: 1_000 });
   barriers.enqueue(call);
   return { barriers, call, requestId: barriers.nextRequest()?.id ?? Number.NaN };
 }
@@ -22,8 +22,8 @@ it('a read ignores responses meant for the previous process', () => {
 it('a deferred read blocks no other read, and becomes immediate if no heartbeat confirms it', () => {
   const barriers = new ReadBarriers(10, 1_000);
   const limits = { nowMs: 0, timeoutMs: 1_000 };
-  const deferred = new Call<void>({}, limits);
-  const urgent = new Call<void>({}, limits);
+  const deferred = new PendingCall<void>({}, limits);
+  const urgent = new PendingCall<void>({}, limits);
   barriers.enqueue(deferred, 'with heartbeats');
   expect(barriers.nextRequest()?.pace).toBe('with heartbeats');
   expect(barriers.hasRequests).toBe(false);

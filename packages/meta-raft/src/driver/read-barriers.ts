@@ -10,7 +10,7 @@ import type { ReadPace } from '../core/read-index-queue.js';
 import type { ReadState } from '../core/ready.js';
 import type { LogIndex } from '../core/types.js';
 import { MetaError } from '../errors.js';
-import type { Call } from './pending-call.js';
+import type { PendingCall } from './pending-call.js';
 
 /** The initial request timeout in ticks. A heartbeat round trip takes far less, unless a message was lost. */
 const FIRST_TIMEOUT_TICKS = 4;
@@ -23,7 +23,7 @@ const LONGEST_TIMEOUT_TICKS = 32;
 const IDS_PER_MS = 1024;
 
 interface WaitingRead {
-  readonly call: Call<void>;
+  readonly call: PendingCall<void>;
   /** The id of the first request sent after the read arrived. */
   since: number | undefined;
 }
@@ -34,7 +34,7 @@ interface DeferredRead extends WaitingRead {
 
 interface ConfirmedReads {
   readonly index: LogIndex;
-  readonly calls: readonly Call<void>[];
+  readonly calls: readonly PendingCall<void>[];
 }
 
 export class ReadBarriers {
@@ -71,7 +71,7 @@ export class ReadBarriers {
     return this.#waiting.length === 0 && this.#confirmed.length === 0 && !this.#hasNewDeferred;
   }
 
-  enqueue(call: Call<void>, pace: ReadPace = 'at once'): void {
+  enqueue(call: PendingCall<void>, pace: ReadPace = 'at once'): void {
     if (this.#waiting.length + this.#deferred.length >= this.#max) {
       call.reject(new MetaError('OVERLOADED', `${this.#max} reads are already pending. Retry later.`));
       return;
@@ -174,7 +174,7 @@ export class ReadBarriers {
     return this.#deferred.at(-1)?.since === undefined && this.#deferred.length > 0;
   }
 
-  #all(): Call<void>[] {
+  #all(): PendingCall<void>[] {
     return [
       ...[...this.#waiting, ...this.#deferred].map(({ call }) => call),
       ...this.#confirmed.flatMap(({ calls }) => calls),

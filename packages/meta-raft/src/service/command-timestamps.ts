@@ -5,7 +5,7 @@ import type { Clock } from '@robustmq/stdx/clock';
  * machine's monotonic clock. The wall clock is not used for this, because it may be ahead on a new leader. All clients
  * would then look idle, and their deduplication records would be discarded.
  */
-export class LogTime {
+export class CommandTimestamps {
   readonly #clock: Clock;
   #timeMs: number;
   #readMs: number;

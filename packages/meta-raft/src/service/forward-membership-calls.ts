@@ -80,7 +80,7 @@ export function onLeader<Request, Response>(
     return retrying(options, serve).catch((error: unknown) => {
       const isRefused = method === 'memberAdd' && error instanceof MetaError && error.next === 'never';
       if (isRefused && !isForwarded)
-        context.refusals?.say(
+        context.refusals?.log(
           { caller: call.getPeer(), reason: error.message },
           'rejected a request to join the cluster',
         );

@@ -1,4 +1,4 @@
-import { MAPPED_BLOCK_BYTES, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator, MAPPED_BLOCK_BYTES } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -14,7 +14,7 @@ import type { LeaseId, LeaseRecord } from '../state/record-codec.js';
 import { leaseNotFound } from '../state/transaction.js';
 import type { WatchHub } from '../state/watch-hub.js';
 import type { MetaStateMachine } from '../storage/persistent-state-machine.js';
-import { LogTime } from './command-timestamps.js';
+import { CommandTimestamps } from './command-timestamps.js';
 import { LeaseDeadlines } from './lease-deadlines.js';
 
 /** The interval for checking whether the disk filled up while waiting for a write. */
@@ -24,7 +24,7 @@ const SPACE_CHECK_MS = 250;
 const FORMER_LEADER_MS = 250;
 
 /** An arena for proposed commands. Like the log, it is freed in FIFO order. */
-const proposed = new PackedBytes(MAPPED_BLOCK_BYTES);
+const proposed = new BufferSlabAllocator(MAPPED_BLOCK_BYTES);
 
 /** A pending call to the leader. */
 interface PendingLeaderCall {
@@ -74,7 +74,7 @@ export class ReplicatedStateAccess implements StateAccess {
   readonly #deps: ReplicatedStateAccessDeps;
   readonly #leases: LeaseDeadlines;
   readonly #revision: Watermark;
-  readonly #time: LogTime;
+  readonly #time: CommandTimestamps;
   readonly #unsubscribe: readonly (() => void)[];
   readonly #leaderCalls = new Set<PendingLeaderCall>();
   #leaving: Timer | undefined;
@@ -83,7 +83,7 @@ export class ReplicatedStateAccess implements StateAccess {
     this.#deps = deps;
     const { machine, replication, clock, heartbeatMs } = deps;
     this.#revision = new Watermark(machine.state.versions.revision);
-    this.#time = new LogTime(clock);
+    this.#time = new CommandTimestamps(clock);
     this.#leases = new LeaseDeadlines({
       clock,
       expire: (lease, term) => this.#expire(lease, term),

@@ -1,6 +1,6 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { RequestLimits } from '../client/call-to-command-mapping.js';
 import type { StateAccess } from '../client/state-access-interface.js';
 import type { ResponseHeader } from '../gen/etcdserverpb/rpc.js';
@@ -49,7 +49,7 @@ export interface ServiceContext {
   /** The shared secret that the node's gRPC server requires, if any. */
   readonly secret?: string | undefined;
   /** Logs rejected joins, because this node's operator may not see the rejected node's log. */
-  readonly refusals?: LimitedLog;
+  readonly refusals?: RateLimitedLog;
   readonly limits: RequestLimits;
   readonly clock: Clock;
   /** Generates lease ids. */

@@ -26,7 +26,7 @@
 //     4 transact  same as the kind transact; at most 8 levels deep, including the outermost
 
 import { unreachable } from '@robustmq/stdx/assert';
-import { MAPPED_BLOCK_BYTES, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator, MAPPED_BLOCK_BYTES } from '@robustmq/stdx/buffer-slab-allocator';
 import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
@@ -58,7 +58,7 @@ const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'createRevision',
  * order.
  */
 const encoder = new ByteWriter(8 * KiB);
-const encoded = new PackedBytes(MAPPED_BLOCK_BYTES);
+const encoded = new BufferSlabAllocator(MAPPED_BLOCK_BYTES);
 
 export function encodeCommand(command: Command): Buffer {
   const out = encoder.restart();

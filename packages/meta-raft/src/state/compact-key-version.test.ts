@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { MemoryVersion } from './compact-key-version.js';
+import { CompactKeyVersion } from './compact-key-version.js';
 import { keyFromText } from './key-range.js';
 
 const DRAFT = { key: keyFromText('k'), modRevision: 3, sub: 0, createRevision: 2, version: 2, lease: undefined };
@@ -8,7 +8,7 @@ it('A stored value is unaffected by changes to its source buffer', () => {
   for (const size of [0, 1, 256, 2048, 2049, 5000]) {
     const given = Buffer.from(Array.from({ length: size }, (_, i) => i % 256));
     const expected = Buffer.from(given);
-    const kept = new MemoryVersion({ ...DRAFT, value: given }, 0, undefined);
+    const kept = new CompactKeyVersion({ ...DRAFT, value: given }, 0, undefined);
     given.fill(7);
     expect(kept.value).toEqual(expected);
     expect(kept.bytes).toBe(1 + size);
@@ -17,5 +17,5 @@ it('A stored value is unaffected by changes to its source buffer', () => {
 
 it('A checksum stays unsigned', () => {
   for (const crc of [0, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1])
-    expect(new MemoryVersion({ ...DRAFT, value: undefined }, crc, undefined).crc).toBe(crc);
+    expect(new CompactKeyVersion({ ...DRAFT, value: undefined }, crc, undefined).crc).toBe(crc);
 });

@@ -7,7 +7,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { KeyBytes } from './key-range.js';
 import { type Draft, isStoredAsText, type LeaseId, type StoredVersion, type Version } from './record-codec.js';
 
-export class MemoryVersion implements Version {
+export class CompactKeyVersion implements Version {
   readonly key: KeyBytes;
   readonly modRevision: number;
   readonly sub: number;
@@ -18,10 +18,10 @@ export class MemoryVersion implements Version {
   /** Stored as a signed integer, which V8 does not box. */
   readonly #crc: number;
   /** The key's previous version; undefined if there is none or it was compacted. */
-  before: MemoryVersion | undefined;
+  before: CompactKeyVersion | undefined;
 
   /** Copies the value. */
-  constructor(draft: Draft<StoredVersion>, crc: number, before: MemoryVersion | undefined) {
+  constructor(draft: Draft<StoredVersion>, crc: number, before: CompactKeyVersion | undefined) {
     this.key = before === undefined ? draft.key : before.key; // shares the string between versions
     this.modRevision = draft.modRevision;
     this.sub = draft.sub;

@@ -12,7 +12,7 @@ import {
   TRANSACTION_DEPTH_MAX,
 } from './command.js';
 import { decodeCommand, encodeCommand } from './command-codec.js';
-import { MemoryVersion } from './compact-key-version.js';
+import { CompactKeyVersion } from './compact-key-version.js';
 import { type KeyBytes, keyFromBytes, keyFromText, keyToText, prefixRange, rangeContains } from './key-range.js';
 import { MetaState } from './kv-state-machine.js';
 import { REQUESTS_PER_CLIENT_MAX } from './request-dedup-table.js';
@@ -352,7 +352,7 @@ function mutated(): fc.Arbitrary<Uint8Array> {
 
 /** Converts the key versions of the state to plain objects. */
 function plain(value: unknown): unknown {
-  if (value instanceof MemoryVersion) {
+  if (value instanceof CompactKeyVersion) {
     const { key, modRevision, sub, createRevision, version, lease, crc } = value;
     return { key, modRevision, sub, createRevision, version, lease, value: value.value, crc };
   }

@@ -1,5 +1,5 @@
 import { unreachable } from '@robustmq/stdx/assert';
-import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator } from '@robustmq/stdx/buffer-slab-allocator';
 import { UnexpectedEnd } from '@robustmq/stdx/byte-reader';
 import {
   type Command,
@@ -16,7 +16,7 @@ import { LeaseTable } from './lease-table.js';
 import { MvccStore } from './mvcc-store.js';
 import { type Digest, noSink, type RecordSink, RecordWriter } from './record-change-sink.js';
 import { decodeLease, decodeRequest, decodeVersion, type LeaseId } from './record-codec.js';
-import { RESULT_BYTES_MAX, RequestTable } from './request-dedup-table.js';
+import { RESULT_BYTES_MAX, RequestDedupTable } from './request-dedup-table.js';
 import { decodeResult, encodeResult } from './result-codec.js';
 import { checkQuery, deleteKey, executeTransaction, leaseNotFound } from './transaction.js';
 
@@ -42,7 +42,7 @@ export const LEASE_TTL_MS_MAX = 9_000_000_000_000;
 export class MetaState {
   readonly versions: MvccStore;
   readonly leases: LeaseTable;
-  readonly requests: RequestTable;
+  readonly requests: RequestDedupTable;
   readonly #recordWriter: RecordWriter;
   /** During loading, the keys that have a lease in any of their versions. */
   readonly #loadedUnderLease = new Set<KeyBytes>();
@@ -52,7 +52,7 @@ export class MetaState {
     this.#recordWriter = new RecordWriter(sink);
     this.versions = new MvccStore(this.#recordWriter);
     this.leases = new LeaseTable(this.#recordWriter);
-    this.requests = new RequestTable(this.#recordWriter);
+    this.requests = new RequestDedupTable(this.#recordWriter);
   }
 
   /** The timestamp of the last applied command, or 0 if there is none. */
@@ -215,7 +215,7 @@ export function tryDecodeCommand(payload: Buffer): Command | Rejection {
 }
 
 /** An arena for stored results, which are discarded in roughly FIFO order. */
-const remembered = new PackedBytes();
+const remembered = new BufferSlabAllocator();
 
 /** Returns the result to store for retries, or a FORGOTTEN rejection if the result is too large. */
 function rememberable(result: CommandResult): Buffer {

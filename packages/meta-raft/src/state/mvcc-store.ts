@@ -1,6 +1,6 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { RangeAnswer, RangeQuery, SortTarget } from './command.js';
-import { MemoryVersion } from './compact-key-version.js';
+import { CompactKeyVersion } from './compact-key-version.js';
 import type { KeyBytes, KeyRange } from './key-range.js';
 import { OrderedIndex } from './ordered-index.js';
 import type { RecordWriter } from './record-change-sink.js';
@@ -15,13 +15,13 @@ import {
 } from './record-codec.js';
 
 /** All versions of one revision, ordered by sub number. */
-export type Change = readonly MemoryVersion[];
+export type Change = readonly CompactKeyVersion[];
 
 /** The heap overhead of a version, excluding key and value. */
 const VERSION_BYTES = 300;
 
 /** Estimates a version's heap usage. */
-function heapBytesOf(version: MemoryVersion): number {
+function heapBytesOf(version: CompactKeyVersion): number {
   return VERSION_BYTES + version.bytes;
 }
 
@@ -39,11 +39,11 @@ function heapBytesOf(version: MemoryVersion): number {
 export class MvccStore {
   readonly #recordWriter: RecordWriter;
   /** The latest version of each key, linked to its older versions. */
-  readonly #keys = new OrderedIndex<MemoryVersion>();
+  readonly #keys = new OrderedIndex<CompactKeyVersion>();
   /** The keys in `#keys` whose latest version is a deletion. */
   readonly #deleted = new OrderedIndex<true>();
   /** The changes of all revisions from #changesFrom onward. As in etcd, the empty store has revision 1. */
-  #changes: MemoryVersion[][] = [[]];
+  #changes: CompactKeyVersion[][] = [[]];
   #changesFrom = 1;
   #revision = 1;
   #compactedRevision = 0;
@@ -201,7 +201,7 @@ export class MvccStore {
     return version;
   }
 
-  #record(version: MemoryVersion): void {
+  #record(version: CompactKeyVersion): void {
     this.#historyBytes += heapBytesOf(version);
     const at = version.modRevision - this.#changesFrom;
     const change = this.#changes[at];
@@ -215,9 +215,9 @@ export class MvccStore {
   }
 
   /** Makes a version the key's latest. */
-  #index(draft: Draft<StoredVersion>, crc: number): MemoryVersion {
+  #index(draft: Draft<StoredVersion>, crc: number): CompactKeyVersion {
     const before = this.#keys.get(draft.key);
-    const version = new MemoryVersion(draft, crc, before);
+    const version = new CompactKeyVersion(draft, crc, before);
     this.#keys.set(version.key, version);
     const existed = before !== undefined && isLive(before);
     if (isLive(version)) this.#deleted.delete(version.key);
@@ -232,7 +232,7 @@ export class MvccStore {
    * too.
    */
   #prune(key: KeyBytes, revision: number): void {
-    let above: MemoryVersion | undefined;
+    let above: CompactKeyVersion | undefined;
     let first = this.#keys.get(key);
     while (first !== undefined && first.modRevision > revision) {
       above = first;
@@ -240,7 +240,7 @@ export class MvccStore {
     }
     assert(first !== undefined, 'a key of a change has a version from then');
     const gone = first.modRevision < revision && !isLive(first);
-    const forgotten: MemoryVersion[] = [];
+    const forgotten: CompactKeyVersion[] = [];
     for (let version = gone ? first : first.before; version !== undefined; version = version.before)
       forgotten.push(version);
     for (const { modRevision, sub, crc } of forgotten.reverse())
@@ -314,7 +314,7 @@ function withoutValue({ key, modRevision, sub, createRevision, version, lease, c
 }
 
 /** Returns the newest version at or below a revision, unless that is a deletion. */
-function newestUpTo(newest: MemoryVersion | undefined, revision: number): LiveVersion | undefined {
+function newestUpTo(newest: CompactKeyVersion | undefined, revision: number): LiveVersion | undefined {
   let version = newest;
   while (version !== undefined && version.modRevision > revision) version = version.before;
   return version !== undefined && isLive(version) ? version : undefined;

@@ -35,7 +35,7 @@ interface ClientEntry {
  * `settledBelow`. That value is stored in the client's latest record, so it survives a restart and the removal of older
  * records.
  */
-export class RequestTable {
+export class RequestDedupTable {
   readonly #recordWriter: RecordWriter;
   /** The clients, least recently active first. The order is identical on all replicas. */
   readonly #clients = new Map<string, ClientEntry>();

@@ -4,14 +4,14 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
-import { SpaceGuard } from './disk-space-guard.js';
+import { DiskSpaceGuard } from './disk-space-guard.js';
 
 const BALLAST = '/data/ballast';
 
-async function startGuard(disk: SimDisk, clock: ManualClock, reserveBytes = 4 * MiB): Promise<SpaceGuard> {
+async function startGuard(disk: SimDisk, clock: ManualClock, reserveBytes = 4 * MiB): Promise<DiskSpaceGuard> {
   await disk.makeDirectory('/data');
   const options = { directory: '/data', reserveBytes, ballastBytes: 2 * MiB, checkMs: 500 };
-  const guard = new SpaceGuard(options, { disk, clock, logger: nullLogger });
+  const guard = new DiskSpaceGuard(options, { disk, clock, logger: nullLogger });
   await guard.start();
   return guard;
 }
@@ -65,7 +65,7 @@ it('frees space before anything is opened on a full disk', async () => {
   await first.stop();
   disk.capacityBytes = disk.usedBytes;
   const options = { directory: '/data', reserveBytes: 4 * MiB, ballastBytes: 2 * MiB, checkMs: 500 };
-  await new SpaceGuard(options, { disk, clock, logger: nullLogger }).freeSpaceForStartup();
+  await new DiskSpaceGuard(options, { disk, clock, logger: nullLogger }).freeSpaceForStartup();
   expect(await disk.freeBytes()).toBe(2 * MiB);
 });
 

@@ -8,7 +8,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Ballast, type Disk, nextSpaceLookMs } from '@robustmq/wal';
+import { type Disk, DiskSpaceReserve, nextSpaceLookMs } from '@robustmq/wal';
 
 export interface SpaceGuardOptions {
   readonly directory: string;
@@ -27,10 +27,10 @@ const NEEDED_BYTES = MiB;
 /** Hysteresis: the disk counts as recovered only when the free space reaches this multiple of the reserve. */
 const RESUME_FACTOR = 1.25;
 
-export class SpaceGuard {
+export class DiskSpaceGuard {
   readonly #options: SpaceGuardOptions;
   readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger };
-  readonly #ballast: Ballast;
+  readonly #ballast: DiskSpaceReserve;
   #timer: Timer | undefined;
   #state: 'running' | 'stopped' = 'running';
   #space: 'enough' | 'short' = 'enough';
@@ -44,7 +44,7 @@ export class SpaceGuard {
   ) {
     this.#options = options;
     this.#deps = deps;
-    this.#ballast = new Ballast({ path: `${options.directory}/ballast`, bytes: options.ballastBytes }, deps);
+    this.#ballast = new DiskSpaceReserve({ path: `${options.directory}/ballast`, bytes: options.ballastBytes }, deps);
   }
 
   get space(): 'enough' | 'short' {

@@ -12,7 +12,7 @@
 // and lose earlier ones.
 
 import { assert } from '@robustmq/stdx/assert';
-import { MAPPED_BLOCK_BYTES, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator, MAPPED_BLOCK_BYTES } from '@robustmq/stdx/buffer-slab-allocator';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
@@ -77,7 +77,7 @@ export class LevelStateStore implements RecordSink {
   /** The records changed since the last batch. Undefined marks a deletion. */
   #pending = new Map<string, Buffer | undefined>();
   /** Holds the pending records. In the Node.js pool, they would retain the short-lived buffers next to them. */
-  readonly #packed = new PackedBytes(MAPPED_BLOCK_BYTES);
+  readonly #packed = new BufferSlabAllocator(MAPPED_BLOCK_BYTES);
   #pendingBytes = 0;
   /** The header of the last commit; undefined once it is written. */
   #pendingHeader: StoredHeader | undefined;

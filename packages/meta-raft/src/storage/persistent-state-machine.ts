@@ -10,7 +10,7 @@ import type { LevelDatabase } from './level-database.js';
 import { LevelStateStore } from './level-state-store.js';
 import { ReopeningDatabase, type ReopeningDeps } from './reopen-after-disk-full.js';
 import { decodeStateStream, encodeStateStream } from './snapshot-stream-codec.js';
-import type { StateCopy } from './state-backup.js';
+import type { StateBackup } from './state-backup.js';
 import type { StoredHeader } from './state-header.js';
 import type { StoredRecord } from './state-row-reader.js';
 
@@ -138,7 +138,7 @@ export class MetaStateMachine implements StateMachine<CommandResult> {
     };
   }
 
-  copyTo(copy: StateCopy): void {
+  copyTo(copy: StateBackup): void {
     this.#keepCopy = () => copy.write(() => this.snapshot());
   }
 

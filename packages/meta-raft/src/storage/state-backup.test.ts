@@ -8,7 +8,7 @@ import { encodeCommand } from '../state/command-codec.js';
 import { keyFromText } from '../state/key-range.js';
 import { openMemoryDatabase } from '../testing/level-memory-database.js';
 import { MetaStateMachine } from './persistent-state-machine.js';
-import { StateCopy } from './state-backup.js';
+import { StateBackup } from './state-backup.js';
 
 const membership = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
@@ -28,7 +28,7 @@ it.each([
   const machine = await MetaStateMachine.open(db, clock);
   const disk = new SimDisk(createPrng('copy'));
   await disk.makeDirectory('meta');
-  const copy = new StateCopy('meta', 'metadata', { disk, logger: nullLogger });
+  const copy = new StateBackup('meta', 'metadata', { disk, logger: nullLogger });
   expect(await copy.isMissing(machine.loadedBytes)).toBe(isNeeded);
   await copy.write(() => machine.snapshot());
   expect(await copy.isMissing(0)).toBe(!isNeeded);

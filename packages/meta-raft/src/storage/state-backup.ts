@@ -25,7 +25,7 @@ export function stateCopyPath(directory: string, name: GroupName): string {
   return `${stateDirectoryIn(directory, name)}.copy`;
 }
 
-export class StateCopy {
+export class StateBackup {
   readonly #directory: string;
   readonly #name: GroupName;
   readonly #deps: StateCopyDeps;

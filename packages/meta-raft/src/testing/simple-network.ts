@@ -45,7 +45,7 @@ export class SimpleNetwork {
         if (!answer) throw new MetaError('UNAVAILABLE', `Node ${peer} cannot be reached.`);
         return answer(introduction);
       },
-      answerWith: (answer) => {
+      setHandler: (answer) => {
         this.#answers.set(node, answer);
       },
     };

@@ -4,7 +4,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
 import { channelCredentials } from '../client/first-byte-timeout.js';
 import { fromRpcFailure, toRpcFailure } from '../client/rpc-status.js';
@@ -80,13 +80,13 @@ export class GrpcPeerTransport implements PeerTransport {
   readonly #incoming = new Map<DeliverCall, Caller>();
   /** The last rejected incarnation of each node, so that it is logged only once. */
   readonly #rejectedIncarnations = new Map<NodeId, string>();
-  readonly #refusals: LimitedLog;
+  readonly #refusals: RateLimitedLog;
 
   constructor(options: GrpcPeerTransportOptions, deps: GrpcPeerTransportDeps) {
     this.#options = options;
     this.#deps = { logger: nullLogger, ...deps };
     const refusals = { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS } as const;
-    this.#refusals = new LimitedLog(deps.clock, this.#deps.logger, refusals);
+    this.#refusals = new RateLimitedLog(deps.clock, this.#deps.logger, refusals);
     this.#credentials = channelCredentials(options.credentials);
     this.service = {
       deliver: (call) => this.#deliver(call),
@@ -217,7 +217,7 @@ export class GrpcPeerTransport implements PeerTransport {
   #deliver(call: DeliverCall): void {
     const peer = checkHandshake(this.#options, call.metadata);
     if ('code' in peer) {
-      this.#refusals.say({ caller: call.getPeer(), reason: peer.details }, 'rejected a peer connection');
+      this.#refusals.log({ caller: call.getPeer(), reason: peer.details }, 'rejected a peer connection');
       call.emit('error', peer);
       return;
     }

@@ -26,7 +26,7 @@ const ACKS_MIN = 2;
 assert(MISSED_ACKS_MAX * CHECK_INTERVAL_MS > 2 * ACK_INTERVAL_MS, 'one late acknowledgement is tolerated');
 
 /** One instance per peer, shared by its successive connections. */
-export class OneWayDetector {
+export class OneWayFailureDetector {
   #acks = 0;
   #missedAcks = 0;
   #missedAcksMax = MISSED_ACKS_MAX;

@@ -1,7 +1,7 @@
 // Converts between Raft core messages and wire messages (raft.proto). Decoding throws RangeError for malformed input.
 
 import { assert, unreachable } from '@robustmq/stdx/assert';
-import { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator } from '@robustmq/stdx/buffer-slab-allocator';
 import type {
   AppendResponse,
   Entry,
@@ -173,7 +173,7 @@ function outcomeFromWire(outcome: WireOutcome): AppendResponse['outcome'] {
 }
 
 /** An arena for received entries. Like the log, it is freed in FIFO order. */
-const received = new PackedBytes();
+const received = new BufferSlabAllocator();
 
 function entryFromWire({ term, kind, payload }: WireEntry, index: number): Entry {
   for (const [known, code] of Object.entries(ENTRY_KINDS)) {

@@ -10,7 +10,7 @@ import type { NodeId } from '../core/types.js';
 import type { GroupMessage } from '../driver/peer-transport.js';
 import { type DeliverRequest, type DeliverResponse, RaftPeerServiceClient } from '../gen/robustmq/raft/v1/raft.js';
 import { handshake, isRemovalError, type PeerIdentity } from './handshake.js';
-import { OneWayDetector } from './one-way-failure-detector.js';
+import { OneWayFailureDetector } from './one-way-failure-detector.js';
 import { messageBytes, messageToWire } from './peer-message-codec.js';
 
 export interface PeerStreamInit {
@@ -67,7 +67,7 @@ export class PeerStream {
   #lastGoodAddress: string | undefined;
   #client: RaftPeerServiceClient;
   readonly #backoff: Backoff;
-  readonly #oneWay = new OneWayDetector();
+  readonly #oneWay = new OneWayFailureDetector();
   #phase: StreamPhase;
   #queuedBytes = 0;
   #sent = 0;

@@ -8,7 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { readPrefix } from '../metadata/read-prefix.js';
 import { MqttError } from '../protocol/errors.js';
@@ -233,7 +233,7 @@ async function readRules(value: Buffer, { name, before, clock, logger }: ReadDep
   try {
     const lines = rulesIn(value);
     if (lines === undefined) throw new MqttError('INVALID_OPTION', 'the record is not a list of rules');
-    await inPortions(clock, lines, (line) => rules.push(known.get(line) ?? parseStoredRule(line)));
+    await forEachTimeSliced(clock, lines, (line) => rules.push(known.get(line) ?? parseStoredRule(line)));
     return rules;
   } catch (error) {
     logger.error(

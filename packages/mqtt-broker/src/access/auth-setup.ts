@@ -4,7 +4,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
@@ -106,7 +106,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const { rules = [], http } = aclOptions;
   const acl = new Acl(rules.map(parseConfiguredRule), aclOptions);
   const { meta, tenant, clock, logger, metrics, onProgress } = deps;
-  const refusals = new LimitedLog(clock, logger);
+  const refusals = new RateLimitedLog(clock, logger);
   warnOfUncheckedUsers(options, logger);
   const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger };
   const authorizer =

@@ -7,7 +7,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { retry } from '@robustmq/stdx/retry';
 import { FlapDetector, type ResolvedFlappingOptions } from '../limits/flap-detector.js';
 import { type Changes, type ChangesFrom, PrefixWatcher } from '../metadata/prefix-watcher.js';
@@ -43,7 +43,7 @@ export class BanEnforcer {
   #listener: () => void = () => {};
   readonly #unwritten = new BoundedQueue<Ban>(OWN_MAX);
   readonly #closing = new AbortController();
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   #writes = 0;
   #flapped = 0;
 
@@ -52,7 +52,7 @@ export class BanEnforcer {
     this.#flapping = flapping;
     this.#detector = new FlapDetector(flapping);
     this.#list = new BanList(deps.clock, deps.logger);
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#store = new BanStore(deps.meta, deps.clock, deps.tenant);
   }
 
@@ -127,7 +127,7 @@ export class BanEnforcer {
     if (leftMs <= 0) return;
     const isRetryable = (error: unknown) => {
       const fields = { clientId: ban.value, error: errorMessage(error) };
-      this.#failures.say(fields, 'a ban applies on this node only: the metadata write failed');
+      this.#failures.log(fields, 'a ban applies on this node only: the metadata write failed');
       return !(error instanceof MqttError); // invalid ban: do not retry
     };
     const delays = { nextDelayMs: () => RETRY_MS };

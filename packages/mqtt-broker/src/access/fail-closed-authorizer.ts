@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Authorizer, ClientIdentity, Decision } from './authorizer.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
@@ -30,11 +30,11 @@ const TIMED_OUT =
  */
 export class FailClosedAuthorizer {
   readonly #deps: FailClosedAuthorizerDeps;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
 
   constructor(deps: FailClosedAuthorizerDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
   mayPublish(client: ClientIdentity, packet: PublishPacket): Decision | Promise<Decision> {
@@ -65,13 +65,13 @@ export class FailClosedAuthorizer {
   }
 
   #timedOut(error: unknown, { clientId }: ClientIdentity): 'undecided' {
-    this.#failures.say({ clientId, error: errorMessage(error) }, TIMED_OUT);
+    this.#failures.log({ clientId, error: errorMessage(error) }, TIMED_OUT);
     return 'undecided';
   }
 
   #failed(error: unknown, client: ClientIdentity): 'deny' {
     const { clientId } = client;
-    this.#failures.say({ clientId, error: errorMessage(error) }, 'the authorizer failed: access denied');
+    this.#failures.log({ clientId, error: errorMessage(error) }, 'the authorizer failed: access denied');
     return 'deny';
   }
 }

@@ -19,7 +19,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { pause } from '@robustmq/stdx/pause';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { AuthHttpClient, fieldOf, isUnavailable } from './auth-http-client.js';
@@ -47,7 +47,7 @@ export interface HttpAuthorizerOptions {
 
 export interface HttpAuthorizerDeps {
   readonly clock: Clock;
-  readonly refusals: LimitedLog;
+  readonly refusals: RateLimitedLog;
   readonly metrics: MetricsRegistry;
 }
 
@@ -146,7 +146,7 @@ export class HttpAuthorizer implements Authorizer {
       this.#outcomes[busy ? 'busy' : 'failed']++;
       const why = errorMessage(error);
       if (busy || isUnavailable(error)) throw new MqttError('NOT_AUTHORIZED', `acl.http: ${why}`, { cause: error });
-      this.#deps.refusals.say(
+      this.#deps.refusals.log(
         { clientId, action, topic, error: why },
         'the HTTP authorizer responded in an unknown format: denied',
       );

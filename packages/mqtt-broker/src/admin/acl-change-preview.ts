@@ -6,7 +6,7 @@
 //     if the subscription covers that filter.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { type AclRule, plainNamesOf } from '../access/acl-rule.js';
 import type { ClientIdentity, Verdict } from '../access/authorizer.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
@@ -70,7 +70,7 @@ export async function comparePermissions(
   const lost = new Map<string, PermissionChange>();
   const gained = new Map<string, PermissionChange>();
   let more = 0;
-  await inPortions(deps.clock, usesOf(deps, compared.before), (use) => {
+  await forEachTimeSliced(deps.clock, usesOf(deps, compared.before), (use) => {
     for (const change of changesOf(use, compared)) {
       const { clientId, action, topic, was, becomes } = change;
       const changes = was === 'allow' || becomes === 'deny' ? lost : gained;

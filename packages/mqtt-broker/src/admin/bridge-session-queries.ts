@@ -2,7 +2,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import { isBridge } from '../access/bridge-client-id.js';
 import { earliest } from '../delivery/oldest-queued-message.js';
@@ -31,9 +31,9 @@ const REMOVED = { payload: Buffer.alloc(0), properties: undefined, publisherId: 
 
 export class BridgeSessionQueries implements BridgeSessions {
   readonly #deps: BridgeSessionQueriesDeps;
-  readonly #timeSlices: SharedPortions;
+  readonly #timeSlices: SharedTimeSlice;
 
-  constructor(deps: BridgeSessionQueriesDeps, timeSlices: SharedPortions) {
+  constructor(deps: BridgeSessionQueriesDeps, timeSlices: SharedTimeSlice) {
     this.#deps = deps;
     this.#timeSlices = timeSlices;
   }

@@ -1,7 +1,7 @@
 // Reports this broker's clients to operators: their connection state and their backlog.
 
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { earliest } from '../delivery/oldest-queued-message.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { intervalRate } from '../diagnostics/message-rate.js';
@@ -94,7 +94,7 @@ export class ClientStatusQueries {
     const about = this.#aboutAll();
     const first = new TopK<Found>(limit, top === undefined ? byId : (a, b) => b.amount - a.amount || byId(a, b));
     let total = 0;
-    await inPortions(clock, sessions(), (session) => {
+    await forEachTimeSliced(clock, sessions(), (session) => {
       const hasState = state === 'connected' ? session.link !== undefined : !state || stateOf(session, about) === state;
       if (!hasState || !matches(session, matching)) return;
       total++;
@@ -127,7 +127,7 @@ export class ClientStatusQueries {
   async subscriptions({ clientId: only, topicFilter: filter, matchTopic, after = '', limit }: SubscriptionsQuery) {
     type Match = { key: string; clientId: string; topicFilter: string; qos: QoS; noLocal: boolean };
     const first = new TopK<Match>(limit, (one, other) => (one.key < other.key ? -1 : 1));
-    await inPortions(this.#deps.clock, this.#deps.sessions(), ({ clientId, subscriptions }) => {
+    await forEachTimeSliced(this.#deps.clock, this.#deps.sessions(), ({ clientId, subscriptions }) => {
       if (clientId !== (only ?? clientId)) return;
       for (const { record, target } of subscriptions.values()) {
         const { topicFilter, qos, noLocal } = record;
@@ -143,7 +143,7 @@ export class ClientStatusQueries {
   /** Counts the subscriptions per filter. Only the first FILTERS_MAX distinct filters are counted. */
   async filters(): Promise<ReadonlyMap<string, number>> {
     const counts = new Map<string, number>();
-    await inPortions(this.#deps.clock, this.#deps.sessions(), ({ subscriptions }) => {
+    await forEachTimeSliced(this.#deps.clock, this.#deps.sessions(), ({ subscriptions }) => {
       for (const filter of subscriptions.keys())
         if (counts.has(filter) || counts.size < FILTERS_MAX) counts.set(filter, (counts.get(filter) ?? 0) + 1);
     });

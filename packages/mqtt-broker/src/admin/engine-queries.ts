@@ -3,7 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { DistinctTopicSketch } from '../diagnostics/distinct-topic-sketch.js';
 import type { BrokerEvent, EventLog, EventQuery } from '../diagnostics/event-log.js';
 import type { Counting, LiveTopicCounters } from '../diagnostics/live-topic-counters.js';
@@ -132,7 +132,7 @@ export class EngineQueries {
   readonly #deps: EngineQueriesDeps;
   readonly #clients: ClientStatusQueries;
   /** The time budget that queries share, so that they do not delay clients. */
-  readonly portions: SharedPortions;
+  readonly portions: SharedTimeSlice;
   readonly retained: RetainedQueries;
   readonly bridges: BridgeSessionQueries;
   readonly streams: StreamQueries;
@@ -140,7 +140,7 @@ export class EngineQueries {
   constructor(deps: EngineQueriesDeps) {
     const { clock, events, replays, retained, sessions, streams, knownEndOf, counter } = deps;
     this.#deps = deps;
-    this.portions = new SharedPortions(clock);
+    this.portions = new SharedTimeSlice(clock);
     this.retained = new RetainedQueries({ clock, retained, portions: this.portions });
     const bridgeDeps = { sessions, replays, clock, retained, streams, knownEndOf, counter };
     this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);

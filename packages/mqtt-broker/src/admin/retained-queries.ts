@@ -3,7 +3,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { nextTurn } from '@robustmq/stdx/pause';
-import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { StoredMessage } from '../log/stored-message.js';
 import type { RetainedStore } from '../retained/retained-store.js';
 
@@ -27,7 +27,7 @@ const VISIT_BATCH_SIZE = 2_048;
 export interface RetainedQueriesDeps {
   readonly clock: Clock;
   readonly retained: RetainedStore;
-  readonly portions: SharedPortions;
+  readonly portions: SharedTimeSlice;
 }
 
 export class RetainedQueries {

@@ -10,7 +10,7 @@ import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type AedesOptions, type AedesPublishPacket, Aedes as LibraryAedes } from 'aedes';
 import type { Authorizer, ClientIdentity } from '../access/authorizer.js';
 import { notify, settleWithTimeout } from '../access/safe-callbacks.js';
@@ -117,7 +117,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   readonly isStandalone: boolean;
   readonly admitsAnonymous: boolean;
   readonly #deps: BrokerAedesDeps;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #heartbeatMs: number;
   readonly #handled = new WeakMap<PeerAddress, Client>();
   readonly #byConnection = new WeakMap<ClientIdentity, Client>();
@@ -142,7 +142,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     Object.assign(mq, { on: this.subscribe.bind(this), removeListener: this.unsubscribe.bind(this) });
     Object.assign(mq, { emit: this.publish.bind(this) });
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'error' });
     this.#heartbeatMs = options.heartbeatInterval ?? HEARTBEAT_MS;
     this.isStandalone = deps.role === 'standalone';
     this.admitsAnonymous = deps.role === 'hooks';
@@ -368,7 +368,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
    */
   #bounded(published: Promise<void>): Promise<void> {
     const failed = (error: unknown) =>
-      this.#failures.say(
+      this.#failures.log(
         { error: asError(error).message },
         naming(pluginOf.get(this.published), 'the published handler failed'),
       );
@@ -417,7 +417,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
       const plugin = pluginOfListener(listener);
       notify(
         () => runAsPlugin(plugin, () => Reflect.apply(listener, emitter, values)),
-        (err) => this.#failures.say({ event, err: asError(err) }, naming(plugin, 'an aedes event listener failed')),
+        (err) => this.#failures.log({ event, err: asError(err) }, naming(plugin, 'an aedes event listener failed')),
       );
     }
   }
@@ -453,7 +453,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   logFailure(plugin: string | undefined, what: string, error: unknown): void {
-    runAsBroker(() => this.#failures.say({ err: asError(error) }, naming(plugin, what)));
+    runAsBroker(() => this.#failures.log({ err: asError(error) }, naming(plugin, what)));
   }
 
   warn(plugin: string | undefined, message: string): void {

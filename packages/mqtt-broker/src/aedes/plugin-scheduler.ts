@@ -9,7 +9,7 @@
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { MqttError } from '../protocol/errors.js';
 import type { Done } from './default-handlers.js';
 import { currentChain, currentPlugin, inChain, type MessageChain, naming, runAsBroker } from './plugin-context.js';
@@ -42,7 +42,7 @@ interface Weight {
 
 export class PluginScheduler {
   readonly #clock: Clock;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #queue = new BoundedQueue<() => void>(UNFINISHED_MAX + REFUSALS_MAX);
   #started = 0;
   #isScheduled = false;
@@ -54,7 +54,7 @@ export class PluginScheduler {
   #refused = 0;
   #onIdle: (() => void) | undefined;
 
-  constructor(clock: Clock, failures: LimitedLog) {
+  constructor(clock: Clock, failures: RateLimitedLog) {
     this.#clock = clock;
     this.#failures = failures;
   }
@@ -104,7 +104,7 @@ export class PluginScheduler {
   }
 
   #refuse(message: string, done: Done): void {
-    if (this.#refused === 0) this.#failures.say({}, message);
+    if (this.#refused === 0) this.#failures.log({}, message);
     if (message.endsWith(OVERLOAD) && ++this.#refused > REFUSALS_MAX) return;
     const finish = this.#begin({ bytes: 0, suspects: 0 }, done);
     this.#queue.push(() => finish(new MqttError('QUOTA_EXCEEDED', message)));

@@ -532,7 +532,7 @@ export class ClusterFacade {
     if (isMessageFrame(frame)) {
       this.messagesReceived++;
       const { stored, at, producerId } = decodeMessageFrame(frame);
-      this.#engine?.onMessage(stored, { sender: from, at, producerId, came: from.isHeldUp() ? 'late' : 'in time' });
+      this.#engine?.onMessage(stored, { sender: from, at, producerId, came: from.isStalled() ? 'late' : 'in time' });
     } else if (type === FrameType.filter) this.#onFilter(content, from);
     else if (type === FrameType.isRetained)
       this.#retainedBarrier.respond(content, from, this.#engine?.pendingRetainedWrites());

@@ -52,7 +52,7 @@ export class FramedTransport {
    * Passes `early` and all later frames to the receiver. If the connection has already closed, the receiver is still
    * notified of that.
    */
-  handTo(receiver: FrameReceiver, early: Iterable<BrokerFrame> = []): void {
+  setReceiver(receiver: FrameReceiver, early: Iterable<BrokerFrame> = []): void {
     this.#receiver = receiver;
     if (this.#cause === undefined) this.#handOver(early);
     else receiver.onClose(this.#cause);

@@ -4,7 +4,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Moment } from '@robustmq/stdx/dual-clock-timestamp';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { acceptHandshake, HANDSHAKE_MS_MAX, type HandshakePeer } from './broker-handshake.js';
@@ -39,7 +39,7 @@ export interface PeerConnectionPoolDeps extends Omit<PeerConnectionDeps, 'failur
 
 export class PeerConnectionPool {
   readonly #deps: PeerConnectionPoolDeps;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #peers = new Map<number, PeerConnection>();
   /** The time from which each peer's silence is measured, by epoch. */
   readonly #silenceFromMs = new Map<number, number>();
@@ -51,7 +51,7 @@ export class PeerConnectionPool {
 
   constructor(deps: PeerConnectionPoolDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 2 });
   }
 
   values(): IterableIterator<PeerConnection> {
@@ -135,8 +135,8 @@ export class PeerConnectionPool {
    */
   get isIsolated(): boolean {
     const silentFromMs = this.#deps.clock.now() - SILENCE_MS;
-    for (const { isRefused, lastSignMs } of this.#peers.values())
-      if (!isRefused && lastSignMs >= silentFromMs) return false;
+    for (const { isRefused, lastActivityMs } of this.#peers.values())
+      if (!isRefused && lastActivityMs >= silentFromMs) return false;
     return this.#hasHadPeers === 'some';
   }
 
@@ -157,7 +157,7 @@ export class PeerConnectionPool {
   #logFailure({ peer: { address } }: ClientTransport, error: unknown): void {
     const needsHelp = error instanceof MqttError && error.code === 'NOT_AUTHORIZED';
     const fields = { address, error: errorMessage(error) };
-    if (needsHelp) this.#failures.say(fields, 'a broker was refused as a cluster member');
+    if (needsHelp) this.#failures.log(fields, 'a broker was refused as a cluster member');
     else this.#deps.logger.debug(fields, 'a handshake between brokers failed');
   }
 
@@ -174,7 +174,7 @@ export class PeerConnectionPool {
     const nowMs = this.#deps.clock.now();
     const unreachable = new Map<number, Unreachability>();
     for (const [epoch, peer] of this.#peers) {
-      const sinceMs = Math.max(peer.lastSignMs, this.#silenceFromMs.get(epoch) ?? 0);
+      const sinceMs = Math.max(peer.lastActivityMs, this.#silenceFromMs.get(epoch) ?? 0);
       const isSilent = nowMs - sinceMs > SILENCE_MS;
       if (peer.isRefused) unreachable.set(epoch, isSilent ? 'gone' : 'refused');
       else if (isSilent) unreachable.set(epoch, 'silent');

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { type Clock, ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import { transportPair } from '../testing/transport-pair.js';
 import type { ClientTransport } from '../transport/transport.js';
@@ -37,7 +37,7 @@ function pair(ofOlder: Partial<PeerConnectionDeps> = {}, ofYounger: Partial<Peer
   /** Bytes that the slow network has not transferred yet. */
   let unsentBytes = 0;
   let writes = 0;
-  const common = { clock, logger: nullLogger, failures: new LimitedLog(clock, nullLogger), secret: 'x' };
+  const common = { clock, logger: nullLogger, failures: new RateLimitedLog(clock, nullLogger), secret: 'x' };
   const depsOf = (epoch: number, more: Partial<PeerConnectionDeps>): PeerConnectionDeps => ({
     ...common,
     self: { cluster: 'c', node: epoch, epoch },
@@ -557,7 +557,7 @@ it('an unresolvable peer name is logged once with advice, even for a younger pee
     await settle(); // it has arrived by then
     throw Object.assign(new Error('getaddrinfo ENOTFOUND pc2'), { code: 'ENOTFOUND' });
   };
-  pair({ network: { dial }, failures: new LimitedLog(clock, logger, { level: 'warn' }) });
+  pair({ network: { dial }, failures: new RateLimitedLog(clock, logger, { level: 'warn' }) });
   for (let i = 0; i < 4; i++) {
     await settle();
     clock.advance(250);

@@ -18,7 +18,7 @@ import { CLOCK_SKEW_MS_MAX } from '@robustmq/stdx/clock-steps';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { Backlog, type BacklogKinds, NO_LIMITS, type PausablePublisher } from '../limits/backlog.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
@@ -75,7 +75,7 @@ export interface PeerConnectionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Rate-limited log for recurring problems that need an operator's attention. */
-  readonly failures: LimitedLog;
+  readonly failures: RateLimitedLog;
   readonly network: BrokerDialer;
   readonly self: BrokerIdentity;
   readonly secret: string;
@@ -191,7 +191,7 @@ export class PeerConnection {
    * Like `lastHeard`, but also counts received bytes. On a slow network, a large message can delay a heartbeat response
    * for a long time.
    */
-  get lastSignMs(): number {
+  get lastActivityMs(): number {
     const isTransient = this.#frames !== undefined && this.#read.atMs - this.#lastAnswered.nowMs < TRANSIENT_MS_MAX;
     return isTransient ? Math.max(this.#lastAnswered.nowMs, this.#read.atMs) : this.#lastAnswered.nowMs;
   }
@@ -315,7 +315,7 @@ export class PeerConnection {
         if (this.#frames === frames) this.#onDisconnected(cause);
       },
     };
-    frames.handTo(receiver, early);
+    frames.setReceiver(receiver, early);
   }
 
   /**
@@ -355,7 +355,7 @@ export class PeerConnection {
     } else if (type === FrameType.taken) this.#payloads?.onTaken();
     else if (type === FrameType.unused) this.#arriving.forget(frame);
     else if (type === FrameType.behind) this.#onFrame(this.#arriving.complete(frame));
-    else if (type !== FrameType.message || !this.isHeldUp()) {
+    else if (type !== FrameType.message || !this.isStalled()) {
       if (isNumbered(type)) this.#applied++;
       this.#deps.onFrame(frame, this);
     }
@@ -389,7 +389,7 @@ export class PeerConnection {
    * true until the peer answers a heartbeat sent after the detection. Responses to earlier heartbeats do not count,
    * because they may have been delayed together with the frames.
    */
-  isHeldUp(): boolean {
+  isStalled(): boolean {
     const nowMs = this.#deps.clock.now();
     if (nowMs - Math.max(this.#lastAnswered.nowMs, this.#qos0FromMs) >= REACHABLE_MS) this.#qos0FromMs = nowMs;
     return this.#lastAnswered.nowMs < this.#qos0FromMs;
@@ -522,13 +522,13 @@ export class PeerConnection {
     } catch (error) {
       const needsHelp = error instanceof MqttError && error.code === 'NOT_AUTHORIZED';
       if (needsHelp)
-        failures.say(
+        failures.log(
           { node, address, error: error.message },
           'a peer broker does not accept this broker as a cluster member',
         );
       else if (isUnknownName(error) && this.#nameMayBeWrong) {
         this.#nameMayBeWrong = false;
-        failures.say(
+        failures.log(
           { node, address, error: errorMessage(error) },
           'a peer broker is unreachable because its host name cannot be resolved: if it is running, set advertise_host on it',
         );

@@ -3,7 +3,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { TopicTrie } from '../routing/topic-trie.js';
 import type { PeerConnection } from './peer-connection.js';
 
@@ -82,7 +82,7 @@ export class PeerRoutingTable {
    */
   async dismiss(peer: PeerConnection, clock: Clock): Promise<void> {
     const bit = this.#bitOf(peer);
-    await inPortions(clock, this.#filters.entries(), ([filter, wanted]) => {
+    await forEachTimeSliced(clock, this.#filters.entries(), ([filter, wanted]) => {
       for (const kind of FILTER_KINDS) wanted[kind] &= ~bit;
       this.#deleteUnwanted(filter, wanted);
     });

@@ -4,8 +4,8 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
-import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { endClient } from '../admin/disconnect-client.js';
@@ -178,7 +178,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     groupsOf: (member) => index.groupsOf(member),
   });
   // The listeners of broker.subscribe().
-  const inProcessSubscribers = new InProcessSubscribers(new LimitedLog(clock, logger, { level: 'warn' }));
+  const inProcessSubscribers = new InProcessSubscribers(new RateLimitedLog(clock, logger, { level: 'warn' }));
   // Subscriptions that changed while the messages of peers were in flight.
   const changedSubscriptions = new ChangedSubscriptions({ clock, announcer: cluster.announcer, dispatched });
   // Pauses the publisher of a large QoS 0 message.
@@ -325,7 +325,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   // Waits until this broker has dispatched up to some log ends.
   const catchUp = new LogEndCatchUp({ clock, publishPath, dispatched, endsNow: sessionLogManager.endsNow });
   // Resumes the persistent sessions after a scan, a few at a time.
-  const resumeAfterScan = new PortionedLoop<PersistentSessionDelivery>(clock, {
+  const resumeAfterScan = new TimeSlicedLoop<PersistentSessionDelivery>(clock, {
     items: () => registry.deliveries(),
     visit: (delivery) => delivery.onSearched(),
   });

@@ -19,7 +19,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import { type Access, openAccess } from '../access/auth-setup.js';
 import { both, reservedTopicsAuthorizer } from '../access/authorizer.js';
@@ -313,9 +313,9 @@ async function openBroker(
   const checks = new ProtocolChecks(options.checks, { clock, logger });
   const level = deps.refusalsAt ?? 'info';
   // The rate-limited log of refused connections.
-  const refusals = new LimitedLog(clock, logger, { level });
+  const refusals = new RateLimitedLog(clock, logger, { level });
   // The rate-limited log of denied requests.
-  const denials = new LimitedLog(clock, logger, { level });
+  const denials = new RateLimitedLog(clock, logger, { level });
   // The counts of packets and connections.
   const counters = newConnectionCounters();
   // Reads the cluster's id from `meta`, or creates it.

@@ -217,7 +217,7 @@ export class ClientReader implements ClientIdentity {
   reportRefused(why: string): void {
     const { refusals, limitReporter } = this.#deps.connections;
     const { clientId, username, peer } = this;
-    refusals.say({ clientId, username, address: peer.address }, why);
+    refusals.log({ clientId, username, address: peer.address }, why);
     limitReporter.events.add('refused', { client: clientId, user: username, address: peer.address, reason: why });
   }
 

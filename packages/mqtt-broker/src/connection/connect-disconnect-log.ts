@@ -3,7 +3,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventKind, EventLog } from '../diagnostics/event-log.js';
 import type { MqttError } from '../protocol/errors.js';
@@ -22,22 +22,22 @@ type Named = Pick<ClientIdentity, 'clientId' | 'username' | 'peer'>;
 
 export class ConnectDisconnectLog {
   /** Separate rate limits, so that a flood of one kind does not hide the others. */
-  readonly #connects: LimitedLog;
-  readonly #disconnects: LimitedLog;
-  readonly #faults: LimitedLog;
+  readonly #connects: RateLimitedLog;
+  readonly #disconnects: RateLimitedLog;
+  readonly #faults: RateLimitedLog;
 
   readonly #events: EventLog;
 
   constructor(clock: Clock, logger: Logger, events: EventLog) {
     this.#events = events;
-    this.#connects = new LimitedLog(clock, logger, { linesMax: LINES_MAX });
-    this.#disconnects = new LimitedLog(clock, logger, { linesMax: LINES_MAX });
-    this.#faults = new LimitedLog(clock, logger);
+    this.#connects = new RateLimitedLog(clock, logger, { linesMax: LINES_MAX });
+    this.#disconnects = new RateLimitedLog(clock, logger, { linesMax: LINES_MAX });
+    this.#faults = new RateLimitedLog(clock, logger);
   }
 
   connected(client: ClientIdentity, session: { readonly sessionPresent: boolean }): void {
     const fields = () => ({ ...namesOf(client), mqtt: VERSIONS[client.version], ...session });
-    this.#connects.say(fields, 'a client connected');
+    this.#connects.log(fields, 'a client connected');
     this.#record('connected', client, session.sessionPresent ? 'its session is resumed' : 'its session is new');
   }
 
@@ -50,13 +50,13 @@ export class ConnectDisconnectLog {
   }
 
   left(client: ClientIdentity, why: string): void {
-    this.#disconnects.say(() => namesOf(client), `a client left: ${why}`);
+    this.#disconnects.log(() => namesOf(client), `a client left: ${why}`);
     this.#record('left', client, why);
   }
 
   /** Logs that the broker closed the connection for a reason other than a protocol error. */
   closed(client: ClientIdentity, why: string): void {
-    this.#disconnects.say(() => namesOf(client), `a client was closed: ${why}`);
+    this.#disconnects.log(() => namesOf(client), `a client was closed: ${why}`);
     this.#record('closed', client, why);
   }
 
@@ -68,7 +68,7 @@ export class ConnectDisconnectLog {
   /** Logs a client that was closed for a protocol violation, possibly before its client id was known. */
   closedFor(fault: Pick<MqttError, 'code' | 'message' | 'clientId'>, { clientId, username, peer }: Named): void {
     const client = { clientId: fault.clientId ?? clientId, username, peer };
-    this.#faults.say({ ...namesOf(client), code: fault.code }, `a client was closed: ${fault.message}`);
+    this.#faults.log({ ...namesOf(client), code: fault.code }, `a client was closed: ${fault.message}`);
     this.#record('closed', client, fault.message);
   }
 

@@ -2,7 +2,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Authentication, Authenticator, Credentials } from '../access/authenticator.js';
 import type { BanEnforcer } from '../access/ban-enforcer.js';
 import type { DenialCause } from '../access/denial-cause.js';
@@ -116,12 +116,12 @@ export interface ConnectionDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly connectionLog: ConnectDisconnectLog;
-  readonly refusals: LimitedLog;
+  readonly refusals: RateLimitedLog;
   /**
    * The log for authorization denials. It has its own rate limit, so that a device that keeps retrying does not hide
    * connection refusals.
    */
-  readonly denials: LimitedLog;
+  readonly denials: RateLimitedLog;
   readonly denialCause: DenialCause;
   readonly limitReporter: LimitViolationReporter;
   readonly checks: ProtocolChecks;

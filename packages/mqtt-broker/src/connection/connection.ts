@@ -205,7 +205,7 @@ export class Connection
 
   resumeReading(): void {
     this.resumed();
-    this.#packets.unhold(Hold.engine);
+    this.#packets.releaseHold(Hold.engine);
   }
 
   resumed(): void {
@@ -267,14 +267,14 @@ export class Connection
     this.resumed(); // allow a full keep-alive interval to make progress
   }
 
-  onResponsesPileUp(): void {
+  onResponseBackpressure(): void {
     if (!this.writeBuffer.congested) this.#takenBytes = this.writeBuffer.takenBytes;
     this.#packets.hold(Hold.congestion);
   }
 
   onResponsesSent(): void {
     if (this.#packets.isHeldBy(Hold.congestion)) this.resumed();
-    this.#packets.unhold(Hold.congestion);
+    this.#packets.releaseHold(Hold.congestion);
   }
 
   onOverflow(pendingBytes: number, limit: 'unread' | 'node_queue'): void {
@@ -446,7 +446,7 @@ export class Connection
 
   closeWithoutConnack(cause: string): void {
     const { clientId, peer, username } = this;
-    this.#deps.refusals.say({ clientId, username, address: peer.address }, `closed without CONNACK: ${cause}`);
+    this.#deps.refusals.log({ clientId, username, address: peer.address }, `closed without CONNACK: ${cause}`);
     this.#end({ kind: 'refused', detach: { kind: 'lost', cause }, error: closedBecause(cause) });
     this.#transport.destroy();
   }
@@ -468,7 +468,7 @@ export class Connection
   }
 
   continueReading(): void {
-    this.#packets.unhold(Hold.admission);
+    this.#packets.releaseHold(Hold.admission);
   }
 
   onAuth(packet: AuthPacket): void {
@@ -482,7 +482,7 @@ export class Connection
 
   resumeAfterAuth(): void {
     this.resumed();
-    this.#packets.unhold(Hold.admission);
+    this.#packets.releaseHold(Hold.admission);
   }
 
   onAuthenticated(proved: AuthenticatedIdentity): void {
@@ -496,7 +496,7 @@ export class Connection
     if (this.#state.phase !== 'attached') this.onRefused(reasonCode, why);
     else {
       const { clientId, username, peer } = this;
-      this.#deps.refusals.say({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
+      this.#deps.refusals.log({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
       this.evict(reasonCode, why); // [MQTT-4.12.1-2]
     }
   }
@@ -540,12 +540,12 @@ export class Connection
     countUp(this.#deps.counters.redirected, kind);
     this.#serverReference = serverReference;
     const { clientId, username } = this;
-    this.#deps.refusals.say({ clientId, username, kind, serverReference }, 'a client is redirected to another server');
+    this.#deps.refusals.log({ clientId, username, kind, serverReference }, 'a client is redirected to another server');
   }
 
   onRefused(reason: ReasonCode, why: string): void {
     const { clientId, peer, username } = this;
-    this.#deps.refusals.say(
+    this.#deps.refusals.log(
       { clientId, username, address: peer.address, reasonCode: reason },
       `a client was refused: ${why}`,
     );
@@ -682,7 +682,7 @@ function reportConnectTimeout(
 ): { readonly reason: ReasonCode; readonly cause: string } {
   const timeout = TIMEOUTS[phase];
   if (isOverLimit) return timeout; // the connection limit was already logged
-  if (phase === 'awaiting-connect') refusals.say({ address }, connectTimedOut('its CONNECT'));
-  else refusals.say({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
+  if (phase === 'awaiting-connect') refusals.log({ address }, connectTimedOut('its CONNECT'));
+  else refusals.log({ clientId, address, limitMs: limits.admissionTimeoutMs }, `a client was closed: ${timeout.cause}`);
   return timeout;
 }

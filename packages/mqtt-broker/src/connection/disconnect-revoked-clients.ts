@@ -1,6 +1,6 @@
 // Disconnects connected clients when they are banned or their user is removed.
 
-import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { bannedBecause } from '../access/ban-record-codec.js';
 import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -14,7 +14,7 @@ export function excludeOnChange(
   readers: Iterable<ClientReader>,
   deps: ConnectionDeps,
 ): void {
-  const pass = new PortionedLoop<Connection>(deps.clock, {
+  const pass = new TimeSlicedLoop<Connection>(deps.clock, {
     items: () => connections,
     visit: (connection) => endIfExcluded(connection, deps),
   });
@@ -36,6 +36,6 @@ function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): vo
     connection.onRefused(ban === undefined ? ReasonCode.notAuthorized : ReasonCode.banned, why);
     return;
   }
-  refusals.say({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
+  refusals.log({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
   connection.evict(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
 }

@@ -10,7 +10,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Decision, Verdict } from '../access/authorizer.js';
 import { isThenable, notify, settleWithTimeout } from '../access/safe-callbacks.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
@@ -57,7 +57,7 @@ export interface Recipient extends ClientIdentity, Pick<SessionPort, 'writeBuffe
 
 export class HookRunner {
   readonly #deps: HookRunnerDeps;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   /** Whether a redirect hook is set. */
   readonly mayRedirect: boolean;
   /** Whether the corresponding hook is set. */
@@ -68,7 +68,7 @@ export class HookRunner {
 
   constructor(deps: HookRunnerDeps) {
     this.#deps = deps;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
     const { redirect, onConnect, onPublish, onSubscribe, onDeliver } = deps.hooks;
     this.mayRedirect = redirect !== undefined;
     this.seesConnect = onConnect !== undefined;
@@ -143,7 +143,7 @@ export class HookRunner {
     try {
       return this.deliver(client, message, retain);
     } catch (error) {
-      this.#failures.say(
+      this.#failures.log(
         { clientId: client.clientId, hook: 'onDeliver', error: errorMessage(error), at: originOf(error) },
         UNDELIVERED,
       );
@@ -179,7 +179,7 @@ export class HookRunner {
     const judge = (answer: unknown) => read(answer) ?? refused('a result in an unknown format');
     const failed = (error: unknown) => {
       if (fallback === 'deny') return refused(error);
-      this.#failures.say(
+      this.#failures.log(
         { clientId: client.clientId, hook, error: errorMessage(error), at: originOf(error) },
         DENIED_ON_FAILURE,
       );
@@ -196,12 +196,12 @@ export class HookRunner {
 
   #failed(hook: keyof BrokerHooks, { clientId }: ClientIdentity, error: unknown): 'deny' {
     const fields = { clientId, hook, error: errorMessage(error) };
-    this.#failures.say(fields, 'a hook failed: the request is refused');
+    this.#failures.log(fields, 'a hook failed: the request is refused');
     return 'deny';
   }
 
   #report(hook: keyof BrokerHooks, { clientId }: ClientIdentity, error: unknown): void {
-    this.#failures.say({ clientId, hook, error: errorMessage(error) }, 'a hook failed');
+    this.#failures.log({ clientId, hook, error: errorMessage(error) }, 'a hook failed');
   }
 }
 

@@ -130,7 +130,7 @@ export function reportRefused(
   { clientId, username }: ClientIdentity,
   { action, topic, why }: DeniedRequest & { readonly why: () => string },
 ): void {
-  denials.say({ clientId, username, action, topic }, () => {
+  denials.log({ clientId, username, action, topic }, () => {
     const what = action === 'publish' ? 'a message was refused' : 'a subscription was refused';
     return `${what}: ${why()}`;
   });

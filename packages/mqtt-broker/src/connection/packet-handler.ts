@@ -170,7 +170,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   onReserved(): void {
     assert(this.isHeldBy(Hold.memory), 'reading must be paused for memory');
     this.#owner.resumed();
-    this.unhold(Hold.memory);
+    this.releaseHold(Hold.memory);
   }
 
   onTooSlow(): void {
@@ -191,7 +191,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#iteration = this.#deps.readScheduler.number;
     this.#decoder.allow(this.freePackets);
     this.#owner.resumed();
-    this.unhold(Hold.turn);
+    this.releaseHold(Hold.turn);
   }
 
   /**
@@ -212,7 +212,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   finish(onServed: () => void): void {
     assert(!this.isHeldBy(Hold.end), 'a closed connection must not process packets');
     this.#onServed = onServed;
-    this.unhold(Hold.congestion); // few responses remain, and a closed client may never read them
+    this.releaseHold(Hold.congestion); // few responses remain, and a closed client may never read them
     this.#checkServed();
   }
 
@@ -257,7 +257,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
   onRateAllows(): void {
     assert(this.isHeldBy(Hold.rate), 'reading must be paused by the rate limit');
     this.#owner.resumed();
-    this.unhold(Hold.rate);
+    this.releaseHold(Hold.rate);
   }
 
   /** Returns whether any of these hold flags is set. */
@@ -274,7 +274,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
     this.#holds |= hold;
   }
 
-  unhold(hold: Hold): void {
+  releaseHold(hold: Hold): void {
     assert(hold !== Hold.end, 'a closed connection must not resume reading');
     if ((this.#holds & hold) === 0) return;
     this.#holds &= ~hold;
@@ -490,7 +490,7 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
       this.#deps.ownership.refresh();
       if (this.link !== undefined) go(this.link, settled);
       this.#owner.resumed();
-      this.unhold(Hold.permission);
+      this.releaseHold(Hold.permission);
     });
   }
 }

@@ -30,7 +30,7 @@ import { at } from '@robustmq/stdx/at';
 import { rebased, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type Producer, StorageError } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import { DELAYED_SHARD } from '../delivery/delivery-interfaces.js';
@@ -103,7 +103,7 @@ const RECHECK_MS = 60_000;
 
 export class DelayedPublisher {
   readonly #deps: DelayedPublisherDeps;
-  readonly #refusals: LimitedLog;
+  readonly #refusals: RateLimitedLog;
   #timer: Timer | undefined;
   /** The due time for which the timer is set. */
   #armedForMs = Number.POSITIVE_INFINITY;
@@ -117,9 +117,9 @@ export class DelayedPublisher {
   readonly #retryQueue = new TopicRetryQueue();
   /** Pending deletions of published messages. They run concurrently with the next publishes. */
   #removals: Promise<void>[] = [];
-  readonly #failures: LimitedLog;
-  readonly #unstored: LimitedLog;
-  readonly #forgotten: LimitedLog;
+  readonly #failures: RateLimitedLog;
+  readonly #unstored: RateLimitedLog;
+  readonly #forgotten: RateLimitedLog;
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #producers = new WeakMap<DelayedEntry, Producer>();
   /** Messages that are published but not yet deleted from storage. This process does not publish them again. */
@@ -138,10 +138,10 @@ export class DelayedPublisher {
 
   constructor(deps: DelayedPublisherDeps) {
     this.#deps = deps;
-    this.#refusals = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
-    this.#unstored = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
-    this.#forgotten = new LimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1 });
+    this.#refusals = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#unstored = new RateLimitedLog(deps.clock, deps.logger, { level: 'error' });
+    this.#forgotten = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn', linesMax: 1 });
     this.#stopShifting = deps.clock.steps?.onStep(({ byMs }) => {
       deps.store.shift(byMs);
       this.#armedForMs += byMs;
@@ -229,7 +229,7 @@ export class DelayedPublisher {
     const { done, value: oldest } = this.#unrecorded.keys().next();
     if (this.#unrecorded.size >= messagesMax && done !== true) {
       this.#unrecorded.delete(oldest);
-      this.#forgotten.say(
+      this.#forgotten.log(
         { messagesMax },
         'too many packet ids of delayed QoS 2 messages could not be recorded, so the oldest is dropped: if its client resends it to another broker, it may be published twice. Check the storage errors',
       );
@@ -318,7 +318,7 @@ export class DelayedPublisher {
    */
   #logStoreFailure({ topicName, qos }: Message, error: unknown): void {
     const advice = qos > 0 ? ': its client must send it again' : '';
-    this.#unstored.say(
+    this.#unstored.log(
       { topic: topicName, qos, error: errorMessage(error) },
       mayBeApplied(error)
         ? `it is unknown whether a delayed message was stored${advice}`
@@ -425,7 +425,7 @@ export class DelayedPublisher {
 
   #retry(entry: DelayedEntry, error: unknown): void {
     this.#retryQueue.hold(entry, this.#deps.clock.now() + RETRY_MS);
-    this.#failures.say({ error: errorMessage(error) }, 'delayed messages could not be published; retrying');
+    this.#failures.log({ error: errorMessage(error) }, 'delayed messages could not be published; retrying');
   }
 
   /** Publishes a due message and deletes it. Safe to retry after any failure. */
@@ -458,7 +458,7 @@ export class DelayedPublisher {
   }
 
   #notRepeated({ topicName }: StoredMessage, error: unknown): void {
-    this.#unstored.say(
+    this.#unstored.log(
       { topic: topicName, error: errorMessage(error) },
       'publishing a delayed QoS 0 message failed: it is already removed from the store and is not retried',
     );
@@ -518,7 +518,7 @@ export class DelayedPublisher {
     const message = { topicName, payload, qos, retain, properties };
     if (permissions.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
     stats.drop('revoked', { client: publisherId, topic: topicName });
-    this.#refusals.say(
+    this.#refusals.log(
       { ...who, topic: topicName },
       'a delayed message is not published: its client no longer has permission',
     );

@@ -50,7 +50,7 @@ class RecordingOwner implements WriteBufferOwner {
   readonly events: string[] = [];
   onWritable = () => this.events.push('writable');
   onCongested = () => this.events.push('congested');
-  onResponsesPileUp = () => {};
+  onResponseBackpressure = () => {};
   onResponsesSent = () => {};
   onOverflow = (pending: number) => this.events.push(`overflow ${pending}`);
 }

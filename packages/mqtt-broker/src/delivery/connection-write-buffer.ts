@@ -40,7 +40,7 @@ export interface WriteBufferOwner extends TracedClient {
   onWritable(): void;
   onCongested(): void;
   /** Called when too many responses are unsent. The owner stops reading from the client until onResponsesSent(). */
-  onResponsesPileUp(): void;
+  onResponseBackpressure(): void;
   onResponsesSent(): void;
   /**
    * Called when more than `bytesMax` bytes are unsent. Also called when the node exceeds its memory limit, for the
@@ -249,7 +249,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
       this.#limits.highWaterBytes * RESPONSES_HIGH_WATERS,
       this.flushScheduler.outboundMemory.share,
     );
-    if (this.#responseBytes > bytesMax && this.#state !== 'closed') this.#owner.onResponsesPileUp();
+    if (this.#responseBytes > bytesMax && this.#state !== 'closed') this.#owner.onResponseBackpressure();
   }
 
   #trace(firstByte = 0, packetId?: number): void {
@@ -571,7 +571,7 @@ export class ConnectionWriteBuffer implements Flushable, BatchMember {
     if (slab === undefined) return undefined;
     this.#slab = undefined;
     assert(this.#position <= this.#end, 'writes must stay within the range');
-    this.flushScheduler.giveBack(slab, { usedTo: this.#position, end: this.#end });
+    this.flushScheduler.releaseUnused(slab, { usedTo: this.#position, end: this.#end });
     return slab.subarray(this.#start, this.#position);
   }
 

@@ -57,8 +57,8 @@ export abstract class FilterOffsets {
     if (this.#byShard?.size === 0) this.#byShard = undefined;
   }
 
-  thin(rangesMax: number): void {
-    for (const ranges of this.#byShard?.values() ?? []) ranges.thin(rangesMax);
+  coalesce(rangesMax: number): void {
+    for (const ranges of this.#byShard?.values() ?? []) ranges.coalesce(rangesMax);
   }
 
   #open(shard: number): OffsetRanges {

@@ -113,7 +113,7 @@ export class FlushScheduler {
   }
 
   /** Releases the unused end of a range, if it is the most recent reservation. */
-  giveBack(slab: Buffer, range: { readonly usedTo: number; readonly end: number }): void {
+  releaseUnused(slab: Buffer, range: { readonly usedTo: number; readonly end: number }): void {
     if (slab !== this.slab || range.end !== this.#taken) return;
     assert(range.usedTo <= range.end, 'a range must not be used beyond its end');
     this.#taken = range.usedTo;

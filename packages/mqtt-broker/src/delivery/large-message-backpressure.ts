@@ -36,7 +36,7 @@ export class LargeMessageBackpressure {
     if (length < LARGE_BYTES || port.isLeaving) return;
     const { pendingBytes, flushScheduler } = port.writeBuffer;
     if (pendingBytes <= Math.min(HOLDING_BYTES, flushScheduler.outboundMemory.share / 2)) return;
-    this.#queueBudget.crowds(message, this.#full.get(port) ?? this.#add(port, pendingBytes));
+    this.#queueBudget.pauseIfFull(message, this.#full.get(port) ?? this.#add(port, pendingBytes));
   }
 
   close(): void {

@@ -16,7 +16,7 @@ class ManyPlaces extends FilterOffsets {
     return [];
   }
 
-  override thin(): void {
+  override coalesce(): void {
     thinned++;
   }
 }

@@ -12,7 +12,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { inPortions } from '@robustmq/stdx/portioned-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/portioned-loop';
 import type { StoredAt } from '../log/message-position.js';
 import { groupByShard, type OffsetRange, OffsetRanges } from '../log/offset-ranges.js';
 import type { OfflineIndexView, UnreadRange } from '../log/unread-offset-tracker.js';
@@ -226,14 +226,14 @@ export class OfflineIndex {
         yield;
       }
     };
-    await inPortions(this.#clock, steps(), () => {});
+    await forEachTimeSliced(this.#clock, steps(), () => {});
     if (ranges > RANGES_MAX) await this.#thin(ranges);
   }
 
   async #thin(ranges: number): Promise<void> {
     assert(this.#indexed.size > 0, 'indexed offsets require an indexed filter');
     const each = Math.floor(RANGES_MAX / 2 / this.#indexed.size);
-    await inPortions(this.#clock, this.#indexed, (places) => places.thin(each));
+    await forEachTimeSliced(this.#clock, this.#indexed, (places) => places.coalesce(each));
     this.#logger.warn(
       { ranges, rangesMax: RANGES_MAX },
       'the offline index is full and was coarsened: reconnecting clients will read more of the log',

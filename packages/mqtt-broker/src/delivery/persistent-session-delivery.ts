@@ -263,7 +263,7 @@ export class PersistentSessionDelivery
     assert(this.#link === undefined, 'a migrating session must be disconnected');
     const byShard = groupByShard([...this.#positions.unreadRanges(), ...(this.#flight?.inflight.ownRanges() ?? [])]);
     return [...byShard].flatMap(([shard, ranges]) => {
-      ranges.thin(RANGES_MOVED_MAX);
+      ranges.coalesce(RANGES_MOVED_MAX);
       return Array.from(ranges.values(), ({ from, to }) => ({ shard, offset: from, to }));
     });
   }

@@ -61,7 +61,7 @@ export class QueueMemoryBudget {
   }
 
   /** Records that a message's publisher must be paused, if the subscriber's backlog is full. */
-  crowds(message: OutgoingMessage, backlog: Backlog): void {
+  pauseIfFull(message: OutgoingMessage, backlog: Backlog): void {
     if (backlog.isFull) this.#crowding = { message, backlog };
   }
 

@@ -106,7 +106,7 @@ export class SubscriberQueue<T extends { readonly message: OutgoingMessage }> {
     this.#waiting.push(item);
     this.#backlog.add(bytes);
     if (this.#backlog.bytes + bytes > bytesMax) this.#backlog.fill(); // no space for another of this size
-    queueBudget.crowds(message, this.#backlog);
+    queueBudget.pauseIfFull(message, this.#backlog);
     return 'waits';
   }
 

@@ -9,7 +9,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
-import { RecordTime } from '@robustmq/stdx/non-decreasing-clock';
+import { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { PacketTraces } from './packet-traces.js';
 import { TopK } from './top-k.js';
@@ -85,7 +85,7 @@ export interface EventQuery {
 export class EventLog {
   /** Each event is also added to the traces that match it. */
   readonly traces: PacketTraces;
-  readonly #time: RecordTime;
+  readonly #time: NonDecreasingClock;
   readonly #rings = new Map<EventKind, Ring>();
   readonly #startMs: number;
   #number = 0;
@@ -93,7 +93,7 @@ export class EventLog {
   #bytes = 0;
 
   constructor(clock: Clock, traces = new PacketTraces(clock)) {
-    this.#time = new RecordTime(clock);
+    this.#time = new NonDecreasingClock(clock);
     this.#startMs = this.#time.now();
     this.traces = traces;
   }

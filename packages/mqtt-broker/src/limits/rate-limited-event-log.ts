@@ -13,7 +13,7 @@ interface Counted {
 /**
  * Counts events by name, and logs at most one line per name every ten seconds, with the count since the previous line.
  * Suits a small set of known causes, where a frequent cause must not hide a rare one. To log individual events, use
- * LimitedLog.
+ * RateLimitedLog.
  */
 export class RateLimitedEventLog<Name extends string> {
   readonly #clock: Clock;

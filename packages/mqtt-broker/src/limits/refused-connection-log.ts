@@ -1,10 +1,10 @@
 // Writes a log line and records an event for each client that a listener refuses before CONNECT.
 
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { LimitViolationReporter } from './limit-violation-reporter.js';
 
 export interface RefusalLog {
-  say(fields: { readonly address: string; readonly [field: string]: unknown }, message: string): void;
+  log(fields: { readonly address: string; readonly [field: string]: unknown }, message: string): void;
 }
 
 /** Returns the log message for a connection whose `step` did not complete within the connect timeout. */
@@ -13,10 +13,10 @@ export const connectTimedOut = (step: string): string =>
 
 const PREFIX = 'a client was refused: ';
 
-export function refusalLog(log: LimitedLog, { events }: LimitViolationReporter): RefusalLog {
+export function refusalLog(log: RateLimitedLog, { events }: LimitViolationReporter): RefusalLog {
   return {
-    say: (fields, message) => {
-      log.say(fields, message);
+    log: (fields, message) => {
+      log.log(fields, message);
       const reason = message.startsWith(PREFIX) ? message.slice(PREFIX.length) : message;
       events.add('refused', { address: fields.address, reason });
     },

@@ -11,7 +11,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import {
   type AppendedPage,
   type Offset,
@@ -52,7 +52,7 @@ export class CachedPageReader {
   /** Newest first. */
   #smallPages: readonly CachedPage[] = [];
   readonly #reads: ReadCoalescer[] = [];
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly counter: RecordCounter;
   bytesRead = 0;
 
@@ -69,7 +69,7 @@ export class CachedPageReader {
   ) {
     this.#storage = deps.storage;
     this.clock = deps.clock;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#logger = deps.logger;
     this.#limitReporter = deps.limitReporter;
     this.#onLost = deps.onLost;
@@ -113,7 +113,7 @@ export class CachedPageReader {
 
   /** Logs a consumer's read failure. */
   onFailed(consumer: string, error: unknown): void {
-    this.#failures.say({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
+    this.#failures.log({ consumer, error: errorMessage(error) }, 'stored messages could not be read; retrying');
   }
 
   #cachedPage(shard: number, offset: number): MessagePage | undefined {

@@ -49,17 +49,17 @@ export class OffsetRanges {
   /** Adds a range, which must not start before the last range does. */
   add(from: number, to: number = from + 1): void {
     this.#append(from, to);
-    if (this.size > RANGES_MAX) this.thin(RANGES_MAX / 2);
+    if (this.size > RANGES_MAX) this.coalesce(RANGES_MAX / 2);
   }
 
   /** Adds ranges in any order. */
   merge(added: Iterable<OffsetRange>): void {
     this.#replace([...this.values(), ...added].sort((a, b) => a.from - b.from));
-    if (this.size > RANGES_MAX) this.thin(RANGES_MAX / 2);
+    if (this.size > RANGES_MAX) this.coalesce(RANGES_MAX / 2);
   }
 
   /** Merges adjacent ranges, closest first, until at most `rangesMax` remain. */
-  thin(rangesMax: number): void {
+  coalesce(rangesMax: number): void {
     while (this.size > Math.max(1, rangesMax)) {
       this.#gap *= 2;
       assert(Number.isSafeInteger(this.#gap), 'the merge gap must stay a safe integer');

@@ -110,7 +110,7 @@ export class ListenerProcess {
       accept: (transport) => this.#accept(listener, transport),
       clock: this.#deps.clock,
       logger: this.#logger({}),
-      refusals: { say: (fields, message) => this.#report({ what: 'refused', listener, fields, message }) },
+      refusals: { log: (fields, message) => this.#report({ what: 'refused', listener, fields, message }) },
       connectTimeoutMs,
       sockets,
       limitReporter: { report },

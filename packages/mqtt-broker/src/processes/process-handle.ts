@@ -193,7 +193,7 @@ export class ProcessHandle {
         this.#deps.reports[report.level](report.fields, report.message);
         return;
       case 'refused':
-        this.#listeners.get(report.listener)?.deps.refusals.say(report.fields, report.message);
+        this.#listeners.get(report.listener)?.deps.refusals.log(report.fields, report.message);
         return;
       case 'limit':
         this.#listeners.get(report.listener)?.deps.limitReporter.report(report.limit, report.who);

@@ -4,17 +4,17 @@
 // affected.
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { notify } from '../access/safe-callbacks.js';
 import type { MessageListener } from '../delivery/in-process-message-types.js';
 import type { OutgoingMessage } from '../protocol/outgoing-message.js';
 import { TopicTrie } from '../routing/topic-trie.js';
 
 export class InProcessSubscribers {
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #byFilter = new TopicTrie<Set<MessageListener>>();
 
-  constructor(failures: LimitedLog) {
+  constructor(failures: RateLimitedLog) {
     this.#failures = failures;
   }
 
@@ -40,7 +40,7 @@ export class InProcessSubscribers {
     const { topicName, payload, qos, retain, properties, publisherId, packetId } = message;
     const notified = () => ({ topicName, payload, qos, retain, properties, publisherId, packetId });
     const failed = (error: unknown) =>
-      this.#failures.say({ topic: topicName, error: errorMessage(error) }, 'a listener in this process failed');
+      this.#failures.log({ topic: topicName, error: errorMessage(error) }, 'a listener in this process failed');
     for (const listeners of found) for (const listener of listeners) notify(() => listener(notified()), failed);
   }
 }

@@ -19,7 +19,7 @@ import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { rebased } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
-import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardDescription } from '@robustmq/storage-adapter';
 import type { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
@@ -480,7 +480,7 @@ export class RetainedStore {
   }
 
   /** Returns the messages of the first matching topics, sorted level by level. */
-  first(query: FirstTopicsQuery<Buffer>, timeSlices: SharedPortions): Promise<readonly Buffer[]> {
+  first(query: FirstTopicsQuery<Buffer>, timeSlices: SharedTimeSlice): Promise<readonly Buffer[]> {
     return firstTopics(this.#trie.root, query, timeSlices);
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import fc from 'fast-check';
 import { topicMatches } from '../protocol/topic-filter.js';
 import { type PageLimits, type RetainedMatch, RetainedTrie } from './retained-trie.js';
@@ -54,7 +54,7 @@ describe('RetainedTrie', () => {
   });
 
   it('counts matches, and finds the first topics in order, even after a deleted topic', async () => {
-    const timeSlices = new SharedPortions(systemClock);
+    const timeSlices = new SharedTimeSlice(systemClock);
     const levelsOf = (name: string) => name.split('/');
     const inOrder = (one: string, other: string) => {
       const [these, those] = [levelsOf(one), levelsOf(other)];

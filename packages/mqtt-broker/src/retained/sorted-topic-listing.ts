@@ -2,7 +2,7 @@
 // a node with many children is sorted only as far as needed.
 
 import { at } from '@robustmq/stdx/at';
-import type { SharedPortions } from '@robustmq/stdx/time-sliced-loop';
+import type { SharedTimeSlice } from '@robustmq/stdx/time-sliced-loop';
 import { TopK } from '../diagnostics/top-k.js';
 import { MULTI, type RetainedNode, SINGLE } from './retained-trie.js';
 
@@ -41,7 +41,7 @@ const byLevel = (one: { readonly level: string }, other: { readonly level: strin
 export async function firstTopics<Value>(
   root: RetainedNode<Value>,
   { filter, after, limit, isWanted }: FirstTopicsQuery<Value>,
-  timeSlices: SharedPortions,
+  timeSlices: SharedTimeSlice,
 ): Promise<readonly Value[]> {
   const levels = filter.split('/');
   const begin = after?.split('/');
@@ -75,7 +75,7 @@ export async function firstTopics<Value>(
 }
 
 /** Selects the next batch of children in sorted order. */
-async function sortNext<Value>(branch: Branch<Value>, wanted: string, timeSlices: SharedPortions): Promise<void> {
+async function sortNext<Value>(branch: Branch<Value>, wanted: string, timeSlices: SharedTimeSlice): Promise<void> {
   const { node, from, level, sorted, batchSize } = branch;
   branch.next = 0;
   if (wanted !== SINGLE && wanted !== MULTI) {

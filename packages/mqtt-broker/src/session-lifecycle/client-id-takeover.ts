@@ -7,7 +7,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { DetachReason } from '../engine-api/engine-contract.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import type { LinkToClient } from '../session/session.js';
@@ -32,7 +32,7 @@ interface ClientIdTakeoverDeps {
 /** Drains connections that are being taken over, and logs the takeover. */
 export class ClientIdTakeover {
   readonly #clock: Clock;
-  readonly #log: LimitedLog;
+  readonly #log: RateLimitedLog;
   /** Connections being drained, each with its completion callback. */
   readonly #draining = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
 
@@ -41,7 +41,7 @@ export class ClientIdTakeover {
   constructor({ clock, logger, events }: ClientIdTakeoverDeps) {
     this.#clock = clock;
     this.#events = events;
-    this.#log = new LimitedLog(clock, logger);
+    this.#log = new RateLimitedLog(clock, logger);
   }
 
   /**
@@ -71,7 +71,7 @@ export class ClientIdTakeover {
   /** Logs the takeover and returns the detach reason for the old connection. */
   report({ port, session: { clientId } }: LinkToClient, { username, address }: NewOwner): DetachReason {
     const addresses = { address, before: addressOf(port.peer) };
-    this.#log.say({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
+    this.#log.log({ clientId, username, ...addresses }, 'a client id was taken over by a new connection');
     const client = { client: clientId, user: username, address };
     this.#events.add('taken over', { ...client, reason: `previously connected from ${addresses.before}` });
     return { kind: 'lost', cause: 'the session was taken over' };

@@ -8,8 +8,8 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { inPortions } from '@robustmq/stdx/portioned-loop';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { forEachTimeSliced } from '@robustmq/stdx/portioned-loop';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { FilterOffsets } from '../delivery/filter-offsets.js';
@@ -88,7 +88,7 @@ const DISABLED_GRACE_MS = 3_600_000;
 export class IndexCheckpoints {
   readonly #deps: IndexCheckpointsDeps;
   readonly #store: CheckpointStore;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #startedAtMs: number;
   /** The checkpoints from which share groups may be restored. */
   #forGroups: readonly LoadedCheckpoint[] = [];
@@ -108,7 +108,7 @@ export class IndexCheckpoints {
   constructor(deps: IndexCheckpointsDeps) {
     this.#deps = deps;
     this.#store = new CheckpointStore(deps.storage, deps.options.tenant, deps.shards.ids);
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
     this.#baseline = deps.logSize();
     this.#startedAtMs = deps.clock.now();
   }
@@ -279,7 +279,7 @@ export class IndexCheckpoints {
     const writer = new CheckpointWriter();
     this.#staleRecords = ends.reduce((unscanned, end) => unscanned - end, size.records);
     try {
-      await inPortions(clock, this.#collect(writer, ends), () => {});
+      await forEachTimeSliced(clock, this.#collect(writer, ends), () => {});
       this.#notBeforeMs = clock.now() + writer.bytes * PAUSE_MS_PER_BYTE;
       this.#lastBytes = writer.bytes;
       // If a session was adopted meanwhile, the checkpoint may be incomplete. The session may need ranges that were
@@ -290,7 +290,7 @@ export class IndexCheckpoints {
       this.#baseline = size;
     } catch (error) {
       this.#staleRecords = Math.max(this.#staleRecords, staleRecords);
-      this.#failures.say({ error: errorMessage(error) }, 'failed to write the index checkpoint; retrying');
+      this.#failures.log({ error: errorMessage(error) }, 'failed to write the index checkpoint; retrying');
     }
   }
 

@@ -1,4 +1,4 @@
-import type { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Session } from '../session/session.js';
 import type { WillPublisher } from '../will/will-publisher.js';
 
@@ -7,7 +7,7 @@ export function resumeOrDiscard(
   session: Session,
   client: { readonly cleanStart: boolean; readonly username: string | undefined },
   wills: Pick<WillPublisher, 'discard'>,
-  refusals: LimitedLog,
+  refusals: RateLimitedLog,
 ): 'resume' | 'discard' {
   if (client.cleanStart || belongsToAnotherUser(session, client, refusals)) return 'discard';
   if (!isUnknownToClient(session)) return 'resume';
@@ -22,12 +22,12 @@ export function resumeOrDiscard(
 function belongsToAnotherUser(
   session: Session,
   { username }: { readonly username: string | undefined },
-  refusals: LimitedLog,
+  refusals: RateLimitedLog,
 ): boolean {
   const owner = session.username;
   if (owner === undefined || owner === username) return false;
   const fields = { clientId: session.clientId, owner, username };
-  refusals.say(fields, 'a session belongs to another user, so it is discarded instead of resumed');
+  refusals.log(fields, 'a session belongs to another user, so it is discarded instead of resumed');
   return true;
 }
 

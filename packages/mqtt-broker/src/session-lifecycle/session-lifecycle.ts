@@ -26,7 +26,7 @@ import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
@@ -119,8 +119,8 @@ export class SessionLifecycle {
   readonly #deps: SessionLifecycleDeps;
   readonly #registry: SessionRegistry;
   readonly #wills: WillPublisher;
-  readonly #refusals: LimitedLog;
-  readonly #failures: LimitedLog;
+  readonly #refusals: RateLimitedLog;
+  readonly #failures: RateLimitedLog;
   readonly #offlineWrites: DeferredOfflineWrites<Session>;
   readonly #expiries: ExpiryTimers<Session>;
   #isClosed = false;
@@ -133,8 +133,8 @@ export class SessionLifecycle {
     this.#deps = deps;
     this.#registry = registry;
     this.#wills = deps.wills;
-    this.#refusals = new LimitedLog(clock, logger, { level: 'warn' });
-    this.#failures = new LimitedLog(clock, logger, { level: 'error' });
+    this.#refusals = new RateLimitedLog(clock, logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(clock, logger, { level: 'error' });
     this.#expiries = new ExpiryTimers(clock, {
       sessions: () => registry.values(),
       onDue: (session) => this.#onExpired(session),
@@ -425,7 +425,7 @@ export class SessionLifecycle {
   async #takeBack(session: Session, requester: number, { is, epoch }: HandoverOutcome): Promise<'owned' | 'not owned'> {
     session.epoch = Math.max(session.epoch + RECEIVER_EPOCHS, this.#nextEpoch());
     // The requester may have written the record first.
-    if (is === 'returned') session.writer.doubt({ broker: requester, epoch: epoch ?? Number.MAX_VALUE });
+    if (is === 'returned') session.writer.invalidate({ broker: requester, epoch: epoch ?? Number.MAX_VALUE });
     try {
       await session.writer.save();
     } catch (error) {
@@ -560,7 +560,7 @@ export class SessionLifecycle {
       await session.writer.remove();
     } catch (error) {
       const fields = { clientId: session.clientId, error: errorMessage(error) };
-      this.#refusals.say(fields, 'the end of a session could not be recorded; retrying');
+      this.#refusals.log(fields, 'the end of a session could not be recorded; retrying');
       // If fenced, a peer owns the session and fenced() releases it.
       if (isTransient(error) || isFenced(error)) return 'metadata';
     }
@@ -652,7 +652,7 @@ export class SessionLifecycle {
 
   /** A failure is logged, and the next change retries the write. */
   async #writeRecord(session: Session): Promise<void> {
-    await session.writeChanges({ error: (fields, message) => this.#failures.say(fields, message) });
+    await session.writeChanges({ error: (fields, message) => this.#failures.log(fields, message) });
   }
 
   /**

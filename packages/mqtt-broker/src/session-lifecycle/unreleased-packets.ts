@@ -9,7 +9,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { StoredAt } from '../log/message-position.js';
 import { spansGap } from '../log/offset-gaps.js';
 import type { PublishPacket } from '../protocol/packets.js';
@@ -101,7 +101,7 @@ export class UnreleasedPackets {
   async persistBelow(offsets: readonly number[]): Promise<readonly number[]> {
     const loggedBelow = [...offsets];
     const writes: Promise<void>[] = [];
-    await inPortions(this.#clock, this.#sessions(), (session) => {
+    await forEachTimeSliced(this.#clock, this.#sessions(), (session) => {
       for (const [packetId, at] of unreleased(session)) {
         if (at.offset < (this.#loggedBelow[at.shard] ?? 0)) continue;
         if (at.offset >= (offsets[at.shard] ?? 0)) continue;

@@ -21,7 +21,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { GroupOffset, Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
 import type { CursorOwner, CursorOwners } from '../log/cursor-owner-interface.js';
@@ -427,7 +427,7 @@ export class CursorCommitter {
     lowest: number[],
     { owners, onLag }: { readonly owners: Iterable<CursorOwner>; readonly onLag: (owner: CursorOwner) => void },
   ): Promise<void> {
-    await inPortions(this.#deps.clock, owners, (owner) => {
+    await forEachTimeSliced(this.#deps.clock, owners, (owner) => {
       const committed = owner.committedAt ?? this.#deps.shards.starts;
       let lag = 0;
       for (const [shard, offset] of owner.needed().entries()) {

@@ -5,7 +5,7 @@
 
 import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { isLate, READING_MS } from '../limits/process-pause-detection.js';
 import { SESSION_NEVER_EXPIRES } from '../protocol/packets.js';
 import type { Session } from './session.js';
@@ -24,7 +24,7 @@ export interface ExpiringSession {
 export class ExpiryTimers<Expiring extends ExpiringSession> {
   readonly #clock: Clock;
   readonly #onDue: (session: Expiring) => void;
-  readonly #review: PortionedLoop<Expiring>;
+  readonly #review: TimeSlicedLoop<Expiring>;
   #nextReview: Timer | undefined;
   #state: 'open' | 'closed' = 'open';
 
@@ -35,7 +35,7 @@ export class ExpiryTimers<Expiring extends ExpiringSession> {
   ) {
     this.#clock = clock;
     this.#onDue = parts.onDue;
-    this.#review = new PortionedLoop(clock, { items: parts.sessions, visit: (session) => this.#arm(session) });
+    this.#review = new TimeSlicedLoop(clock, { items: parts.sessions, visit: (session) => this.#arm(session) });
   }
 
   /** Sets or replaces a session's expiry. `leftMs` is Infinity for a session that never expires. */

@@ -18,7 +18,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import type { StepOutcome } from '../delivery/durable-inflight.js';
 import type { StoredAt } from '../log/message-position.js';
@@ -83,7 +83,7 @@ export class Qos2SessionLog {
   readonly #id: ShardId;
   readonly #log: ShardAppender<PendingStep>;
   /** One failed write fails every step in it. */
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   /** The offset of the latest snapshot, and the sum of the message shard ends that it records. */
   #snapshotAt: number;
   #snapshotEnds: number;
@@ -102,7 +102,7 @@ export class Qos2SessionLog {
   ) {
     this.#deps = deps;
     this.#id = from.id;
-    this.#failures = new LimitedLog(deps.clock, deps.logger, { level: 'error' });
+    this.#failures = new RateLimitedLog(deps.clock, deps.logger, { level: 'error' });
     this.#snapshotAt = from.snapshotAt;
     this.#snapshotEnds = from.messageEnds;
     this.#dueAtBytes = deps.messageBytes() + MESSAGE_BYTES.min - from.scannedBytes;
@@ -217,7 +217,7 @@ export class Qos2SessionLog {
 
   #onFailed({ session, outcome }: PendingStep, error: unknown): void {
     outcome?.failed();
-    this.#failures.say(
+    this.#failures.log(
       { error: errorMessage(error), clientId: session?.clientId },
       'the session log could not be written',
     );

@@ -217,12 +217,12 @@ it('SessionRecordWriter overwrites a record of the broker that released the sess
   };
   await writeAs(6, 2);
   record = { ...record, epoch: 5 };
-  writer.doubt({ broker: 6, epoch: 2 });
+  writer.invalidate({ broker: 6, epoch: 2 });
   await writer.save();
   expect((await kept())?.holder?.broker).toBe(5);
   await writeAs(7, 6); // it received the session from the peer that now releases it
   record = { ...record, epoch: 9 };
-  writer.doubt({ broker: 6, epoch: 6 });
+  writer.invalidate({ broker: 6, epoch: 6 });
   await expect(writer.save()).rejects.toMatchObject({ code: 'SESSION_FENCED' });
 });
 
@@ -232,7 +232,7 @@ it('SessionRecordWriter does not overwrite the record of a broker that has regai
   const theirs = { ...record, epoch: 4, holder: { broker: 6, since: 4 } };
   await store.write('c', { born: 1, record: theirs, subscriptions: NONE }, (await store.read('c'))?.revision ?? 0);
   record = { ...record, epoch: 9 };
-  writer.doubt({ broker: 6, epoch: 2 });
+  writer.invalidate({ broker: 6, epoch: 2 });
   await expect(writer.save()).rejects.toMatchObject({ code: 'SESSION_FENCED' });
 });
 
@@ -274,7 +274,7 @@ describe('SessionRecordWriter, when the metadata applies a write after the next 
   it('keeps the session when that write was from the broker that released the session', async () => {
     await applyLate(() => writeAs(6, 2));
     record = { ...record, epoch: 5 };
-    writer.doubt({ broker: 6, epoch: 2 });
+    writer.invalidate({ broker: 6, epoch: 2 });
     await writer.save();
     expect(await kept()).toEqual(record);
   });

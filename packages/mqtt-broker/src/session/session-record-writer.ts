@@ -117,7 +117,7 @@ export class SessionRecordWriter {
   }
 
   /** Called after a peer briefly held the session. Forces a read before the next write. */
-  doubt(releasedBy: ReleasingPeer): void {
+  invalidate(releasedBy: ReleasingPeer): void {
     this.#releasedBy = releasedBy;
     this.#revision = 'unknown';
     this.#before = 'any';

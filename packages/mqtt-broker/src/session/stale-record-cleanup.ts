@@ -7,7 +7,7 @@
 
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { isTransient, type SessionRecordWriter } from './session-record-writer.js';
 
 /** The session store limits how many deletions run concurrently. */
@@ -17,13 +17,13 @@ const PENDING_MAX = 100_000;
 
 export class StaleRecordCleanup {
   readonly #clock: Clock;
-  readonly #abandoned: LimitedLog;
+  readonly #abandoned: RateLimitedLog;
   readonly #pending = new Set<SessionRecordWriter>();
   #retry: Timer | 'closed' | undefined;
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
-    this.#abandoned = new LimitedLog(clock, logger, { level: 'warn', linesMax: 1 });
+    this.#abandoned = new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 1 });
   }
 
   /** Deletes the record, and schedules a retry after a transient error. Errors: those of RecordWriter. */
@@ -45,7 +45,7 @@ export class StaleRecordCleanup {
 
   #removeLater(writer: SessionRecordWriter): void {
     if (this.#pending.size >= PENDING_MAX) {
-      this.#abandoned.say(
+      this.#abandoned.log(
         { bound: PENDING_MAX },
         'the metadata rejects writes: records of ended sessions remain, and the next startup publishes their wills',
       );

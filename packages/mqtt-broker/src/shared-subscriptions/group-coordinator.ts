@@ -19,7 +19,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import { type BrokerFrame, FrameType } from '../cluster/inter-broker-wire-format.js';
@@ -521,7 +521,7 @@ export class GroupCoordinator {
   }
 
   async #announceAll(isCoordinator: number): Promise<void> {
-    await inPortions(this.#deps.clock, this.#own.values(), (member) => this.#announceMember(member, 'known'));
+    await forEachTimeSliced(this.#deps.clock, this.#own.values(), (member) => this.#announceMember(member, 'known'));
     if (this.#coordinatorEpoch === isCoordinator) this.#sendUpdate({ is: 'all' });
   }
 

@@ -110,7 +110,7 @@ export class ShareBacklog implements CursorOwner {
   }
 
   /** Returns whether a member received this message before this broker took over the group. */
-  hadBefore(at: StoredAt): boolean {
+  wasDelivered(at: StoredAt): boolean {
     return this.#deliveredAhead.has(at);
   }
 

@@ -267,7 +267,7 @@ export class ShareDispatcher {
       endOfRange: (range) => backlog.endOfRange(range),
       offer: (message, at, nowMs) => {
         const isWanted = message.qos > 0 && topicMatches(backlog.name.filter, message.topicName);
-        if (!isWanted || backlog.hadBefore(at)) return 'taken';
+        if (!isWanted || backlog.wasDelivered(at)) return 'taken';
         if (!checkExpiry(message, nowMs, this.#deps.stats, backlog.shareName)) return 'taken';
         return this.#offerToMembers(backlog, { message, at });
       },

@@ -10,7 +10,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
-import { inPortions } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { isBridge } from '../access/bridge-client-id.js';
 import type { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
 import type { ExclusiveSubscriptionLocks } from '../cluster/exclusive-subscription-locks.js';
@@ -339,7 +339,9 @@ export class SubscribeHandler {
   /** Removes all subscriptions of an ending session: synchronously if there are few, otherwise in batches. */
   async withdrawAll(session: Session, continues: 'nowhere' | 'elsewhere' = 'nowhere'): Promise<void> {
     const filters = session.subscriptions.keys();
-    await inPortions(this.#deps.clock, filters, (topicFilter) => this.#withdraw(session, topicFilter, continues));
+    await forEachTimeSliced(this.#deps.clock, filters, (topicFilter) =>
+      this.#withdraw(session, topicFilter, continues),
+    );
   }
 
   /**

@@ -10,7 +10,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { inPortions, PortionedLoop } from '@robustmq/stdx/time-sliced-loop';
+import { forEachTimeSliced, TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { EventLog } from '../diagnostics/event-log.js';
@@ -45,14 +45,14 @@ interface SubscriptionRecheckDeps {
 
 export class SubscriptionRecheck {
   readonly #deps: SubscriptionRecheckDeps;
-  readonly #loop: PortionedLoop<void>;
+  readonly #loop: TimeSlicedLoop<void>;
   #changes = 0;
   /** For each connection, the value that `#changes` had when precheck() checked the connection's subscriptions. */
   readonly #prechecked = new WeakMap<SessionPort, number>();
 
   constructor(deps: SubscriptionRecheckDeps) {
     this.#deps = deps;
-    this.#loop = new PortionedLoop(deps.clock, { items: () => this.#stepsOfAll(), visit: () => {} });
+    this.#loop = new TimeSlicedLoop(deps.clock, { items: () => this.#stepsOfAll(), visit: () => {} });
   }
 
   /**
@@ -75,7 +75,7 @@ export class SubscriptionRecheck {
   async #checkInBatches(session: Session, port: SessionPort): Promise<void> {
     for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port) !== this.#changes; round++) {
       const asOf = this.#changes;
-      await inPortions(this.#deps.clock, stepsThrough(session), (some) => this.#withdraw(session, port, some));
+      await forEachTimeSliced(this.#deps.clock, stepsThrough(session), (some) => this.#withdraw(session, port, some));
       this.#prechecked.set(port, asOf);
     }
   }

@@ -117,7 +117,7 @@ class QuicClients {
     const client = { destroy: () => void hangUp(connection) };
     if (sockets.enter(client, peer.address) === 'full') return;
     const deadline = clock.setTimer(connectTimeoutMs, () => {
-      refusals.say({ address }, connectTimedOut('its CONNECT'));
+      refusals.log({ address }, connectTimedOut('its CONNECT'));
       client.destroy();
     });
     connection.addEventListener(events.EventQUICConnectionStopped.name, () => {

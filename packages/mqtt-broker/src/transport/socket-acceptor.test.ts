@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream';
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { SocketAcceptor } from './socket-acceptor.js';
 import { TrustedAddressSet } from './trusted-address-set.js';
@@ -19,7 +19,7 @@ it('keeps the client address of a socket when an older socket with the same port
     allowHalfOpen: 'no',
     timeoutMs: 1000,
     clock,
-    refusals: new LimitedLog(clock, nullLogger),
+    refusals: new RateLimitedLog(clock, nullLogger),
   });
   const arrive = async (client: string): Promise<Socket> => {
     const socket = Object.assign(new PassThrough(), {
@@ -49,7 +49,7 @@ it('drops a socket that was reset before it had an address, if a PROXY header is
     allowHalfOpen: 'no',
     timeoutMs: 1000,
     clock,
-    refusals: new LimitedLog(clock, nullLogger),
+    refusals: new RateLimitedLog(clock, nullLogger),
   } as const);
   const socket = Object.assign(new PassThrough(), { setNoDelay: () => socket, setKeepAlive: () => socket });
   acceptor.server.emit('connection', socket);

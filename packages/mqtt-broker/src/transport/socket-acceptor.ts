@@ -141,7 +141,7 @@ export class SocketAcceptor {
 
   #refuse(socket: Socket, why: string): void {
     const address = plainAddress(socket.remoteAddress);
-    this.#options.refusals.say({ address }, `a connection from a trusted proxy has no valid PROXY header: ${why}`);
+    this.#options.refusals.log({ address }, `a connection from a trusted proxy has no valid PROXY header: ${why}`);
     socket.destroy();
   }
 }

@@ -10,7 +10,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions, typ
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { describeExpiry, ExpiryReport } from '@robustmq/stdx/expiry-report';
+import { CertificateExpiryWarnings, describeExpiry } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import { mistakeInCertificates, mistakeInPair } from '@robustmq/stdx/pem-mistakes';
 import { partsOfPem } from '@robustmq/stdx/pem-validity';
@@ -60,7 +60,7 @@ interface Loaded {
 export class TlsCredentials {
   readonly #options: TlsOptions;
   readonly #deps: TlsCredentialsDeps;
-  readonly #expiry: ExpiryReport;
+  readonly #expiry: CertificateExpiryWarnings;
   readonly #files: WatchedFiles<Loaded>;
   #onReplaced: ((standard: SecureContextOptions) => void) | undefined;
 
@@ -68,7 +68,7 @@ export class TlsCredentials {
     this.#options = options;
     this.#deps = deps;
     this.#files = files;
-    this.#expiry = new ExpiryReport(deps.clock, deps.logger);
+    this.#expiry = new CertificateExpiryWarnings(deps.clock, deps.logger);
     files.onReload = (outcome) => (outcome === 'replaced' ? this.#useReloaded() : this.#logExpiry());
     this.#report();
   }

@@ -20,7 +20,7 @@ interface FailedClient extends TlsClient {
 /** Logs a client that was refused because its certificate is untrusted. */
 export function logUntrusted(refusals: RefusalLog, { socket, peer: { address } }: TlsClient): void {
   const error = verificationErrorOf(socket);
-  refusals.say({ address, error }, `a client was refused: ${whyDistrusted(error)}`);
+  refusals.log({ address, error }, `a client was refused: ${whyDistrusted(error)}`);
 }
 
 /** Logs a server's `tlsClientError` event. */
@@ -31,8 +31,8 @@ export function logHandshakeFailure(refusals: RefusalLog, { error, socket, peer,
   const isUntrusted = verificationErrorOf(socket) !== undefined;
   const reason = pskFailureOf(socket, error.code) ?? FAILURES[error.code ?? ''];
   if (isUntrusted) logUntrusted(refusals, { socket, peer });
-  else if (reason === undefined) refusals.say({ address, error: error.message }, 'a TLS handshake failed');
-  else refusals.say({ address, error: error.code }, reason);
+  else if (reason === undefined) refusals.log({ address, error: error.message }, 'a TLS handshake failed');
+  else refusals.log({ address, error: error.code }, reason);
 }
 
 /** Returns OpenSSL's verification error for the client certificate, or undefined if it is valid or was not checked. */

@@ -97,7 +97,7 @@ export function upgradesTo(
     const refusal = refusalOf(request, options);
     if (refusal !== undefined) {
       const { url } = request;
-      refusals.say({ address: peer.address, url }, `a WebSocket was refused: ${refusal.why}`);
+      refusals.log({ address: peer.address, url }, `a WebSocket was refused: ${refusal.why}`);
       refuse(stream, refusal);
       return;
     }

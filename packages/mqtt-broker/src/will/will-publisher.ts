@@ -22,7 +22,7 @@ import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import type { Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Producer } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
 import type { DeliveryStats } from '../delivery/delivery-stats.js';
@@ -79,7 +79,7 @@ interface DueWill {
 
 export class WillPublisher {
   readonly #deps: WillPublisherDeps;
-  readonly #refusals: LimitedLog;
+  readonly #refusals: RateLimitedLog;
   readonly #retries = new Set<Timer>();
   /** The state of each due will. Ensures that a will is sent once, however often its session disconnects or ends. */
   readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
@@ -89,7 +89,7 @@ export class WillPublisher {
 
   constructor(deps: WillPublisherDeps) {
     this.#deps = deps;
-    this.#refusals = new LimitedLog(deps.clock, deps.logger, { level: 'warn' });
+    this.#refusals = new RateLimitedLog(deps.clock, deps.logger, { level: 'warn' });
   }
 
   /**
@@ -211,7 +211,7 @@ export class WillPublisher {
     if (this.#deps.permissions.mayPublish({ clientId, username, due: 'will' }, will) === 'allow') return true;
     this.#deps.stats.drop('revoked', { client: clientId, topic: will.topicName });
     const fields = { clientId, username, topic: will.topicName };
-    this.#refusals.say(fields, 'a will is not published: its client no longer has permission');
+    this.#refusals.log(fields, 'a will is not published: its client no longer has permission');
     return false;
   }
 

@@ -3,7 +3,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { forgetNode, UNREACHABLE_NODES_MAX, UnreachableNodes } from './unreachable-node-tracker.js';
+import { forgetNode, UNREACHABLE_NODES_MAX, UnreachableNodeTracker } from './unreachable-node-tracker.js';
 
 const TTL_MS = 10_000;
 
@@ -14,7 +14,7 @@ function scene() {
   const warnings: unknown[] = [];
   const log = { warn: (fields: unknown) => void warnings.push(fields) };
   const nodesSeenFrom = (client: MetaClient = meta) =>
-    new UnreachableNodes({ meta: client, clock, log, removed: () => removed });
+    new UnreachableNodeTracker({ meta: client, clock, log, removed: () => removed });
   /** Starts a node that serves until its connection is closed or it is stopped. */
   const run = async (nodeId: number) => {
     const connection = meta.connect();

@@ -66,7 +66,7 @@ const LEAVE_MS_MAX = 2_500;
 /** Bounds the list when brokers get a new node id at every start. The oldest entries are dropped. */
 export const UNREACHABLE_NODES_MAX = 100;
 
-export class UnreachableNodes {
+export class UnreachableNodeTracker {
   readonly #deps: UnreachableNodesDeps;
   /** The result of the last successful poll. */
   #known: readonly UnreachableNode[] = [];

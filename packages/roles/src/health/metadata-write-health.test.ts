@@ -2,12 +2,12 @@ import { expect, it, jest } from '@jest/globals';
 import { MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { MetadataWrites } from './metadata-write-health.js';
+import { MetadataWriteHealth } from './metadata-write-health.js';
 
 function fixture(backend: 'embedded' | 'etcd') {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
-  return { clock, meta, transact: jest.spyOn(meta, 'transact'), writes: new MetadataWrites(backend, meta, clock) };
+  return { clock, meta, transact: jest.spyOn(meta, 'transact'), writes: new MetadataWriteHealth(backend, meta, clock) };
 }
 
 it('probes at most once in five seconds, and changes nothing', async () => {

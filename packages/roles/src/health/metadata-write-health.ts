@@ -26,7 +26,7 @@ const BACKENDS = {
   etcd: { name: 'etcd', advice: 'Check `etcdctl alarm list` and `etcdctl endpoint status`' },
 } as const;
 
-export class MetadataWrites {
+export class MetadataWriteHealth {
   readonly #backend: Config['meta']['backend'];
   readonly #clock: Clock;
   readonly #monitor: WriteMonitor;

@@ -5,7 +5,7 @@ import type { Bridge } from '@robustmq/bridges';
 import type { KafkaNode } from '@robustmq/kafka-server';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
-import type { Health, NodeMetrics, StartSteps } from '@robustmq/node-runtime';
+import type { Health, NodeMetrics, StartupShutdownSequence } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { randomSeed } from '../rpc-clients/random-seed.js';
@@ -37,7 +37,7 @@ export interface RunningBridges extends AsyncDisposable {
 }
 
 interface HostNode {
-  readonly steps: StartSteps;
+  readonly steps: StartupShutdownSequence;
   readonly health: Health;
   readonly metrics: NodeMetrics;
 }

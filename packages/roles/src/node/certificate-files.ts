@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Config } from '@robustmq/node-runtime';
 import { loadTlsFiles } from '@robustmq/node-runtime/tls';
 import type { Clock } from '@robustmq/stdx/clock';
-import { describeExpiry, ExpiryReport } from '@robustmq/stdx/expiry-report';
+import { CertificateExpiryWarnings, describeExpiry } from '@robustmq/stdx/expiry-report';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { TlsFiles, TlsPem } from '@robustmq/stdx/tls-files';
 import { WatchedFiles } from '@robustmq/stdx/watched-files';
@@ -25,7 +25,7 @@ export async function watchHttpCertificate(
   let paths = node.config.http.tls;
   if (paths.cert === undefined) return undefined;
   const files = await loadWatched(node, 'http.tls', () => paths);
-  const expiry = new ExpiryReport(node.clock, node.log);
+  const expiry = new CertificateExpiryWarnings(node.clock, node.log);
   files.onReload = (outcome) => {
     const { cert, key } = files.value;
     if (cert === undefined || key === undefined) return;

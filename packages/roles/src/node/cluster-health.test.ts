@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type Config, createMetrics, Health, registerNode } from '@robustmq/node-runtime';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { forgetNode, UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
+import { forgetNode, UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { ClusterHealth } from './cluster-health.js';
 import { registerHealthMetric } from './metrics.js';
 import { describeMetadata } from './status-descriptions.js';
@@ -19,7 +19,7 @@ function cluster(members: { voters: number[]; learners: number[] }) {
     const warnings: unknown[] = [];
     const log = { info: () => {}, warn: (text: unknown) => void warnings.push(text) };
     const health = new ClusterHealth({ clock, log, members: () => members });
-    const nodes = new UnreachableNodes({
+    const nodes = new UnreachableNodeTracker({
       meta: connection,
       clock,
       log,

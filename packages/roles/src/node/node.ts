@@ -16,7 +16,7 @@ import {
   openDataDirectory,
   otherStorages,
   type RunContext,
-  StartSteps,
+  StartupShutdownSequence,
 } from '@robustmq/node-runtime';
 import { loadRpcTls, type RpcTls } from '@robustmq/node-runtime/tls';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
@@ -24,7 +24,7 @@ import { watchExpiry } from '@robustmq/stdx/expiry-report';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
-import type { UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
+import type { UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
@@ -70,7 +70,7 @@ export interface Node {
   readonly log: NodeLogger;
   readonly metrics: NodeMetrics;
   readonly health: Health;
-  readonly steps: StartSteps;
+  readonly steps: StartupShutdownSequence;
   readonly clock: Clock;
   readonly prng: Prng;
   readonly disk: Disk;
@@ -109,7 +109,7 @@ export interface NodeFacts {
   /** The addresses of all nodes, once the metadata is connected. */
   nodes?: ClusterNodes;
   /** Nodes that became unreachable without a graceful shutdown. */
-  silentNodes?: UnreachableNodes;
+  silentNodes?: UnreachableNodeTracker;
   /** Failed nodes and lost redundancy, once this node is registered. */
   clusterHealth?: ClusterHealth;
   /** The members of the embedded metadata, once they are known. */
@@ -192,7 +192,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   const signal = AbortSignal.any([context.stopSignal, recoveryRequested]);
 
   // The roles start in steps.
-  await using steps = new StartSteps({
+  await using steps = new StartupShutdownSequence({
     log,
     signal,
     deadlineMs: config.start.deadline_ms,

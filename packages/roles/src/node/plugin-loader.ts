@@ -12,7 +12,7 @@ import { type LoadedConfig, type RunContext, RuntimeError } from '@robustmq/node
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 
 export interface Plugin {
   /** As written in the configuration. */
@@ -39,12 +39,12 @@ interface StartingNode {
 export async function preloadPlugins({ loaded, clock, log, context }: StartingNode): Promise<void> {
   if (!loaded.config.roles.includes('broker') || loaded.config.mqtt.plugins.length === 0) return;
   let plugins: readonly Plugin[] = [];
-  const failures = new LimitedLog(clock, log, { level: 'error' });
+  const failures = new RateLimitedLog(clock, log, { level: 'error' });
   const handlesFault = (fault: unknown): boolean => {
     const plugin = pluginAtFault(fault, plugins);
     if (plugin === undefined) return false;
     const err = fault instanceof Error || typeof fault === 'string' ? fault : inspect(fault);
-    failures.say({ plugin, err }, 'a plug-in did not handle an error');
+    failures.log({ plugin, err }, 'a plug-in did not handle an error');
     return true;
   };
   subscribe('net.server.socket', adoptSocket);

@@ -16,7 +16,7 @@ const NOT_IN_HEADER = /[^\t -~\x80-\xff]/;
 export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Promise<readonly string[]> {
   const warnings: string[] = [];
   for (const [name, settings] of Object.entries(bridges)) {
-    const { columnWarnings, Routes } = await import('@robustmq/bridges');
+    const { columnWarnings, TopicRoutes } = await import('@robustmq/bridges');
     warnings.push(...columnWarnings(settings.columns).map((warning) => `bridges.${name}.columns.${warning}`));
     for (const [header, value] of Object.entries(settings.headers))
       if (NOT_IN_HEADER.test(value))
@@ -25,7 +25,7 @@ export async function bridgeWarnings({ bridges }: Pick<Config, 'bridges'>): Prom
         );
     for (const direction of ['out', 'in'] as const) {
       try {
-        Routes.of(settings[direction], (warning) => warnings.push(`bridges.${name}.${direction}: ${warning}`));
+        TopicRoutes.of(settings[direction], (warning) => warnings.push(`bridges.${name}.${direction}: ${warning}`));
       } catch {}
     }
     for (const files of [settings, filesInUrl(settings.url[0])])

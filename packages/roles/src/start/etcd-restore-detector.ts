@@ -9,7 +9,7 @@ import { LossStore } from '@robustmq/mqtt-broker/access';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { WRITE_PROBE } from '../health/metadata-write-health.js';
 
 const MARKER_KEY = 'restore-marker';
@@ -32,7 +32,7 @@ export interface EtcdRestoreDetectorDeps {
 
 export class EtcdRestoreDetector {
   readonly #deps: EtcdRestoreDetectorDeps;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #closing = new AbortController();
   #next = new AbortController();
   #seen = { revision: 0, version: 0 };
@@ -41,7 +41,7 @@ export class EtcdRestoreDetector {
 
   constructor(deps: EtcdRestoreDetectorDeps) {
     this.#deps = deps;
-    this.#rounds = new Rounds(() => this.#round(), { clock: deps.clock, intervalMs: CHECK_EVERY_MS });
+    this.#rounds = new PeriodicTask(() => this.#round(), { clock: deps.clock, intervalMs: CHECK_EVERY_MS });
     this.#rounds.start();
   }
 

@@ -14,7 +14,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { writeKnownMembers } from '../data-directory/member-address-cache.js';
 import { cachedProbe } from '../health/cached-probe.js';
-import { ETCD_ALARMS, MetadataWrites } from '../health/metadata-write-health.js';
+import { ETCD_ALARMS, MetadataWriteHealth } from '../health/metadata-write-health.js';
 import { watchMissingPeers } from '../health/unreachable-peer-report.js';
 import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import type { MetadataStatus } from '../node/status-descriptions.js';
@@ -89,7 +89,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     await close();
     throw refusal;
   }
-  const writes = new MetadataWrites('embedded', meta.client, clock);
+  const writes = new MetadataWriteHealth('embedded', meta.client, clock);
   node.health.bind('metadata', () => metadataHealth(meta, writes));
   const otherGroups = config.meta.groups.filter((group) => group !== 'metadata');
   const others = new Map<GroupName, MetaClient>(
@@ -126,7 +126,7 @@ function noSpace({ config }: Node, meta: MetaService): MetaError {
 }
 
 /** A full disk does not make a node unready, because it still serves reads and another node could do no better. */
-async function metadataHealth(meta: MetaService, writes: MetadataWrites): Promise<CheckResult> {
+async function metadataHealth(meta: MetaService, writes: MetadataWriteHealth): Promise<CheckResult> {
   if (!meta.isReady()) return { ok: false, reason: meta.whyLeaderless() ?? NO_QUORUM };
   const warnings = meta.warnings();
   if (warnings.length === 0) return await writes.check('after a failure');
@@ -183,7 +183,7 @@ export async function connectMetaRole(node: Node, signal: AbortSignal): Promise<
     await client.close();
     throw error;
   }
-  const writes = new MetadataWrites(config.meta.backend, client, clock);
+  const writes = new MetadataWriteHealth(config.meta.backend, client, clock);
   for (const [group, other] of others) others.set(group, writes.monitored(other));
   const check = async () => {
     const [read, written] = await Promise.all([probeMetadata(node, client), writes.check('always')]);

@@ -13,7 +13,7 @@ import {
   startRpcServer,
 } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
-import { UnreachableNodes } from '../broker-election/unreachable-node-tracker.js';
+import { UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
@@ -139,7 +139,7 @@ export async function startRegistration(
   const cluster = new ClusterHealth({ clock, log, members: () => node.facts.members?.() });
   health.bind('cluster', () => cluster.check());
   node.facts.clusterHealth = cluster;
-  node.facts.silentNodes = new UnreachableNodes({
+  node.facts.silentNodes = new UnreachableNodeTracker({
     meta,
     clock,
     log,

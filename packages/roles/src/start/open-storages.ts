@@ -27,7 +27,7 @@ import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js'
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import type { MetaRole } from './meta-role.js';
-import { StorageOffsets } from './storage-rollback-detector.js';
+import { StorageRollbackDetector } from './storage-rollback-detector.js';
 
 type StorageType = Config['storage']['type'];
 
@@ -69,7 +69,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     if (wanted === 'journal' && deps.journal && deps.claim.join === undefined) return deps.journal;
     const mayRollBack = wanted === 'redis' || wanted === 'postgres';
     const offsets = mayRollBack
-      ? await StorageOffsets.read(wanted, {
+      ? await StorageRollbackDetector.read(wanted, {
           meta: deps.meta.client,
           clock: node.clock,
           logger: node.log.child({ part: 'storage' }),
@@ -151,7 +151,7 @@ async function openStorage(
     instance,
     meta,
     offsets,
-  }: Pick<StorageRoleDeps, 'instance' | 'meta'> & { readonly offsets: StorageOffsets | undefined },
+  }: Pick<StorageRoleDeps, 'instance' | 'meta'> & { readonly offsets: StorageRollbackDetector | undefined },
 ): Promise<ShardStorage> {
   const { clock, log, config } = node;
   if (type === 'journal') return await openRemoteJournal(node, instance, meta);

@@ -6,7 +6,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { parseShardId } from '@robustmq/storage-adapter';
 import { ROLLBACK_MARGIN, type Rollback } from '@robustmq/storage-adapter/external';
-import { StorageOffsets } from './storage-rollback-detector.js';
+import { StorageRollbackDetector } from './storage-rollback-detector.js';
 
 const shard = parseShardId('mqtt/default/messages/0');
 
@@ -14,7 +14,7 @@ function cluster() {
   const clock = new ManualClock();
   const meta = createMemoryMeta({ clock });
   const store = new LossStore(meta, clock);
-  const start = () => StorageOffsets.read('redis', { meta, clock, logger: nullLogger });
+  const start = () => StorageRollbackDetector.read('redis', { meta, clock, logger: nullLogger });
   /** Runs a broker that sees this log end, and then shuts down. */
   const run = async (end: number, rollbacks: readonly Rollback[] = [], of = shard) => {
     const offsets = await start();

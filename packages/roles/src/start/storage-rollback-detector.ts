@@ -10,7 +10,7 @@ import { limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type ExternalShardStorage, ROLLBACK_MARGIN, type Rollback } from '@robustmq/storage-adapter/external';
 
@@ -33,10 +33,10 @@ export interface StorageOffsetsDeps {
   readonly logger: Logger;
 }
 
-export class StorageOffsets {
+export class StorageRollbackDetector {
   readonly #type: string;
   readonly #deps: StorageOffsetsDeps;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #closing = new AbortController();
   /**
    * The checkpoints as read before the storage was opened. Later checkpoints cannot be used for the comparison, because
@@ -52,12 +52,12 @@ export class StorageOffsets {
     this.#atStart = checkpoints;
     this.#latest = checkpoints;
     const work = () => this.#checkpoint(this.#closing.signal);
-    this.#rounds = new Rounds(work, { clock: deps.clock, intervalMs: CHECKPOINT_EVERY_MS });
+    this.#rounds = new PeriodicTask(work, { clock: deps.clock, intervalMs: CHECKPOINT_EVERY_MS });
   }
 
   /** To be called before the storage is opened. Errors: MetaError. */
-  static async read(type: string, deps: StorageOffsetsDeps): Promise<StorageOffsets> {
-    return new StorageOffsets(type, deps, decode((await deps.meta.get(keyOf(type)))?.value));
+  static async read(type: string, deps: StorageOffsetsDeps): Promise<StorageRollbackDetector> {
+    return new StorageRollbackDetector(type, deps, decode((await deps.meta.get(keyOf(type)))?.value));
   }
 
   /** Returns the offset at which a shard that ends at `end` must continue. Errors: MetaError. */

@@ -5,11 +5,11 @@ import { createPrng } from '@robustmq/stdx/prng';
 import { appendResult } from '../contract/append-result.js';
 import { parseShardId } from '../contract/argument-validation.js';
 import { StorageError, type StorageErrorCode } from '../contract/errors.js';
-import { EngineAppends } from './append-batcher.js';
+import { AppendBatcher } from './append-batcher.js';
 import type { AppendOutcome, ExternalEngine, GroupedAppend } from './backend-interface.js';
 
 const queueOf = (appendGroup: ExternalEngine['appendGroup'], clock: ManualClock) =>
-  new EngineAppends(parseShardId('shard'), {
+  new AppendBatcher(parseShardId('shard'), {
     engine: { name: 'engine', appendGroup } as unknown as ExternalEngine, // the queue uses nothing else
     clock,
     writer: 'writer',

@@ -40,7 +40,7 @@ export interface EngineAppendsDeps {
  * Batches one shard's appends to an external backend. One group of appends is in flight at a time, and later appends
  * form the next group. Appends settle in submission order.
  */
-export class EngineAppends {
+export class AppendBatcher {
   readonly #shard: ShardId;
   readonly #deps: EngineAppendsDeps;
   #waiting: WaitingAppend[] = [];

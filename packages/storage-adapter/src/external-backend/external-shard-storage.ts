@@ -6,7 +6,7 @@ import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
-import { Rounds } from '@robustmq/stdx/periodic-task';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { createPrng } from '@robustmq/stdx/prng';
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
@@ -25,10 +25,10 @@ import {
   type TagQuery,
 } from '../contract/shard-storage.js';
 import type { WriterClaim } from '../contract/writer-fencing-rules.js';
-import { EngineAppends } from './append-batcher.js';
+import { AppendBatcher } from './append-batcher.js';
 import type { ExternalEngine } from './backend-interface.js';
 import type { ResolvedExternalStorageOptions } from './external-options.js';
-import { EndPoller } from './log-end-poller.js';
+import { LogEndPoller } from './log-end-poller.js';
 import { ROLLBACK_MARGIN, type Rollback, RollbackDetector, RollbackError } from './rollback-detector.js';
 
 export interface ExternalStorageDeps {
@@ -59,8 +59,8 @@ export class ExternalShardStorage extends ShardStorage {
   readonly #options: ResolvedExternalStorageOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #ends: EndPoller;
-  readonly #appends = new Map<ShardId, EngineAppends>();
+  readonly #ends: LogEndPoller;
+  readonly #appends = new Map<ShardId, AppendBatcher>();
   /** A unique writer id, which keeps the attempts of different processes apart. */
   readonly #writer = randomUUID();
   #pendingBytes = 0;
@@ -70,7 +70,7 @@ export class ExternalShardStorage extends ShardStorage {
   #rollback: RollbackError | undefined;
   /** Repeats this instance's claim, if it has one. */
   #claimAgain: (() => Promise<void>) | undefined;
-  readonly #retention: Rounds;
+  readonly #retention: PeriodicTask;
 
   constructor(engine: ExternalEngine, options: ResolvedExternalStorageOptions, deps: ExternalStorageDeps) {
     super();
@@ -90,7 +90,7 @@ export class ExternalShardStorage extends ShardStorage {
     this.#options = options;
     this.#clock = clock;
     this.#logger = logger;
-    this.#ends = new EndPoller(engine, {
+    this.#ends = new LogEndPoller(engine, {
       clock,
       logger,
       pollEveryMs: options.pollEveryMs,
@@ -108,7 +108,7 @@ export class ExternalShardStorage extends ShardStorage {
         probe: () => engine.probe(),
         onRollback: (rollbacks, missing) => this.#onRollback(rollbacks, missing),
       });
-    this.#retention = new Rounds(() => this.#housekeep(), { clock, intervalMs: options.retentionEveryMs });
+    this.#retention = new PeriodicTask(() => this.#housekeep(), { clock, intervalMs: options.retentionEveryMs });
     this.#retention.start();
   }
 
@@ -224,11 +224,11 @@ export class ExternalShardStorage extends ShardStorage {
     }
   }
 
-  #queue(shard: ShardId): EngineAppends {
+  #queue(shard: ShardId): AppendBatcher {
     let queue = this.#appends.get(shard);
     if (!queue) {
       const prng = createPrng(this.#writer);
-      queue = new EngineAppends(shard, {
+      queue = new AppendBatcher(shard, {
         engine: this.#engine,
         clock: this.#clock,
         writer: this.#writer,

@@ -15,7 +15,7 @@ interface EndPollerDeps {
 }
 
 /** Polls the backend for the log ends of shards with listeners, because other processes may append to them. */
-export class EndPoller {
+export class LogEndPoller {
   readonly #engine: ExternalEngine;
   readonly #clock: Clock;
   readonly #logger: Logger;

@@ -7,7 +7,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { StorageError } from '../contract/errors.js';
 import type { ShardId } from '../contract/record.js';
 import type { RollbackSupport, ShardProgress } from './backend-interface.js';
@@ -61,11 +61,11 @@ interface TrackedShard {
 export class RollbackDetector {
   readonly #deps: RollbackDetectorDeps;
   readonly #shards = new Map<ShardId, TrackedShard>();
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
 
   constructor(deps: RollbackDetectorDeps) {
     this.#deps = deps;
-    this.#rounds = new Rounds(() => this.#check(), { clock: deps.clock, intervalMs: CHECK_EVERY_MS });
+    this.#rounds = new PeriodicTask(() => this.#check(), { clock: deps.clock, intervalMs: CHECK_EVERY_MS });
     this.#rounds.start();
   }
 

@@ -12,7 +12,7 @@ import { decodeOffset, encodeOffset } from './level-values.js';
 
 const ALL = { limit: -1, bytesMax: Number.POSITIVE_INFINITY };
 
-export class LevelGroups {
+export class LevelConsumerGroups {
   readonly #database: LevelDatabase;
   readonly #queue: LevelCommitQueue;
   readonly #generations: Map<string, number>;

@@ -6,7 +6,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { Rounds } from '@robustmq/stdx/periodic-task';
+import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import type { Level } from 'level';
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
@@ -26,7 +26,7 @@ import {
 } from '../contract/shard-storage.js';
 import { LevelCatalogue } from './level-catalogue.js';
 import { LevelCommitQueue } from './level-commit-queue.js';
-import { LevelGroups } from './level-consumer-groups.js';
+import { LevelConsumerGroups } from './level-consumer-groups.js';
 import { LevelDatabase } from './level-database.js';
 import { newestKey } from './level-keys.js';
 import {
@@ -68,9 +68,9 @@ export class LevelShardStorage extends ShardStorage {
   readonly #database: LevelDatabase;
   readonly #catalogue: LevelCatalogue;
   readonly #queue: LevelCommitQueue;
-  readonly #groups: LevelGroups;
+  readonly #groups: LevelConsumerGroups;
   readonly #trimming: LevelTrimming;
-  readonly #retention: Rounds;
+  readonly #retention: PeriodicTask;
 
   /**
    * Opens or creates the database. Rejects with INVALID_ARGUMENT, UNAVAILABLE (locked by another process), DISK_FULL,
@@ -82,7 +82,7 @@ export class LevelShardStorage extends ShardStorage {
     try {
       const catalogue = new LevelCatalogue(database, deps.firstOffset);
       await catalogue.load();
-      const generations = await LevelGroups.load(database);
+      const generations = await LevelConsumerGroups.load(database);
       return new LevelShardStorage({ options, deps, database, catalogue, generations });
     } catch (error) {
       await database.close();
@@ -105,10 +105,10 @@ export class LevelShardStorage extends ShardStorage {
     this.#catalogue = catalogue;
     const shards = () => catalogue.shards.values();
     this.#queue = new LevelCommitQueue({ database, clock: deps.clock, shards, options });
-    this.#groups = new LevelGroups(database, this.#queue, generations);
+    this.#groups = new LevelConsumerGroups(database, this.#queue, generations);
     this.#trimming = new LevelTrimming(database, this.#queue, this.#logger);
     const intervalMs = options.retentionEveryMs;
-    this.#retention = new Rounds(() => this.#enforceRetention(), { clock: deps.clock, intervalMs });
+    this.#retention = new PeriodicTask(() => this.#enforceRetention(), { clock: deps.clock, intervalMs });
     this.#retention.start();
   }
 

@@ -2,7 +2,7 @@
 
 import { at } from '@robustmq/stdx/at';
 import { firstWhere } from '@robustmq/stdx/binary-search';
-import { ownCopy, PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import { BufferSlabAllocator, ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { appendResult } from '../contract/append-result.js';
 import type { Capabilities } from '../contract/capabilities.js';
@@ -110,7 +110,7 @@ export class MemoryShardStorage extends ShardStorage {
       logStart: this.#firstOffset,
       end: this.#firstOffset,
       payloadBytes: 0,
-      packed: new PackedBytes(),
+      packed: new BufferSlabAllocator(),
       lastTimestampMs: 0,
       newestByKey: new Map(),
       tombstones: new Map(),

@@ -1,4 +1,4 @@
-import type { PackedBytes } from '@robustmq/stdx/buffer-slab-allocator';
+import type { BufferSlabAllocator } from '@robustmq/stdx/buffer-slab-allocator';
 import type { ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { EndListener, ShardConfig } from '../contract/shard-storage.js';
@@ -12,7 +12,7 @@ export interface MemoryShard {
   end: number;
   payloadBytes: number;
   /** An arena for payloads that are freed in FIFO order. Compacted shards do not use it. */
-  readonly packed: PackedBytes;
+  readonly packed: BufferSlabAllocator;
   lastTimestampMs: number;
   readonly newestByKey: Map<string, number>;
   /** The time of each key's current tombstone in a compacted shard, oldest first. */

@@ -28,7 +28,7 @@ import {
 import type { S3ObjectCache } from './s3-object-cache.js';
 import { CLAIMANT, decodeProducers, encodeProducers } from './s3-producer-snapshot.js';
 import { type ShardMeta, TRUST_MS } from './s3-shard-meta.js';
-import type { S3Claim } from './s3-writer-fencing.js';
+import type { S3WriterFencing } from './s3-writer-fencing.js';
 
 /** A read may miss appends that other processes made within this time. Polling would not find them sooner. */
 const RECENT_MS = 1_000;
@@ -38,7 +38,7 @@ export interface S3LogDeps {
   readonly keys: S3Keys;
   readonly cache: S3ObjectCache;
   readonly clock: Clock;
-  readonly claim: S3Claim;
+  readonly claim: S3WriterFencing;
 }
 
 export interface ListedLogObject extends LogObjectSummary {

@@ -9,7 +9,7 @@ import type { Offset, ShardId } from '../contract/record.js';
 import type { ShardConfig } from '../contract/shard-storage.js';
 import type { S3Bucket } from './s3-bucket-client.js';
 import { descending, numberOf, type S3Keys } from './s3-keys.js';
-import type { S3Claim } from './s3-writer-fencing.js';
+import type { S3WriterFencing } from './s3-writer-fencing.js';
 
 /** The JSON content of a version. */
 export interface ShardMeta {
@@ -45,7 +45,7 @@ export interface ShardMetaDeps {
   readonly bucket: S3Bucket;
   readonly keys: S3Keys;
   readonly clock: Clock;
-  readonly claim: S3Claim;
+  readonly claim: S3WriterFencing;
 }
 
 export class ShardMetaChain {
@@ -53,7 +53,7 @@ export class ShardMetaChain {
   readonly #keys: S3Keys;
   readonly #shard: ShardId;
   readonly #clock: Clock;
-  readonly #claim: S3Claim;
+  readonly #claim: S3WriterFencing;
   #newest: MetaVersion | undefined;
   #readAt = LONG_AGO;
 

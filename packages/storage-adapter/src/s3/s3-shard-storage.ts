@@ -29,7 +29,7 @@ import { S3ObjectCache } from './s3-object-cache.js';
 import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js';
 import { S3ShardLog } from './s3-shard-log.js';
 import { ShardMetaChain } from './s3-shard-meta.js';
-import { S3Claim } from './s3-writer-fencing.js';
+import { S3WriterFencing } from './s3-writer-fencing.js';
 
 /**
  * Opens storage in a bucket. Rejects with CLIENT_MISSING, UNAVAILABLE, or ENGINE_UNFIT if the bucket is not writable or
@@ -68,7 +68,7 @@ class S3Engine implements ExternalEngine {
   readonly #clock: Clock;
   readonly #firstOffset: Offset | undefined;
   readonly #cache: S3ObjectCache;
-  readonly #claim: S3Claim;
+  readonly #claim: S3WriterFencing;
   readonly #shards = new Map<ShardId, OpenShard>();
 
   constructor(bucket: S3Bucket, keys: S3Keys, { clock, firstOffset }: ExternalStorageDeps) {
@@ -77,7 +77,7 @@ class S3Engine implements ExternalEngine {
     this.#keys = keys;
     this.#clock = clock;
     this.#cache = new S3ObjectCache(bucket);
-    this.#claim = new S3Claim(bucket, keys);
+    this.#claim = new S3WriterFencing(bucket, keys);
   }
 
   async claim(epoch: number): Promise<void> {

@@ -8,7 +8,7 @@ import { StorageError } from '../contract/errors.js';
 import type { S3Bucket } from './s3-bucket-client.js';
 import { descending, numberOf, type S3Keys } from './s3-keys.js';
 
-export class S3Claim {
+export class S3WriterFencing {
   readonly #bucket: S3Bucket;
   readonly #keys: S3Keys;
   /** This storage's epoch, or 0 without a claim. */

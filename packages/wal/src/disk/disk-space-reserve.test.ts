@@ -4,7 +4,7 @@ import path from 'node:path';
 import { deflateRawSync } from 'node:zlib';
 import { expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
-import { Ballast } from './disk-space-reserve.js';
+import { DiskSpaceReserve } from './disk-space-reserve.js';
 import { nodeDisk } from './node-disk.js';
 
 it.each([
@@ -15,7 +15,7 @@ it.each([
   const file = path.join(directory, 'ballast');
   const bytes = 2_500_000;
   if (before) fs.writeFileSync(file, before);
-  const ballast = new Ballast({ path: file, bytes }, { disk: nodeDisk(), logger: nullLogger });
+  const ballast = new DiskSpaceReserve({ path: file, bytes }, { disk: nodeDisk(), logger: nullLogger });
   expect(await ballast.isHeld()).toBe(before !== undefined);
   await ballast.hold();
   const held = fs.readFileSync(file);

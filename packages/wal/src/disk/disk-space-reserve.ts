@@ -20,7 +20,7 @@ export interface BallastOptions {
  * A file that occupies space until it is released. No method rejects, because a node works without ballast until its
  * disk is full.
  */
-export class Ballast {
+export class DiskSpaceReserve {
   readonly #options: BallastOptions;
   readonly #deps: { readonly disk: Disk; readonly logger: Logger };
   /** `zeros`: an earlier version created the file and filled it with zeros. */

@@ -124,7 +124,7 @@ export class History {
    * By client and QoS, the length of the prefix of #acknowledged that was received, or not needed, before a later
    * message.
    */
-  readonly #hadBefore = new Map<string, number>();
+  readonly #wasDelivered = new Map<string, number>();
   arrivals = 0;
 
   constructor(deps: HistoryDeps) {
@@ -192,7 +192,7 @@ export class History {
   #checkEarlier({ payload, sentMs }: Message, { client, qos }: Arrival): void {
     const subscriptions = this.subscriptions.filter((one) => one.client === client && !one.isOver);
     const key = `${client} ${qos}`;
-    let had = this.#hadBefore.get(key) ?? 0;
+    let had = this.#wasDelivered.get(key) ?? 0;
     for (; had < this.#acknowledged.length; had++) {
       const earlier = at(this.#acknowledged, had);
       const { ackedMs = 0, delaySeconds } = earlier;
@@ -205,7 +205,7 @@ export class History {
       if (subscriptions.some(isOwed))
         this.#violate(`${client} got ${payload}, and had not got what was acknowledged before: ${describe([earlier])}`);
     }
-    this.#hadBefore.set(key, had);
+    this.#wasDelivered.set(key, had);
   }
 
   #checkTimes({ payload, sentMs, lastSentMs, delaySeconds, expirySeconds }: Message, { client, dup }: Arrival): void {

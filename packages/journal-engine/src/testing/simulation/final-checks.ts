@@ -41,7 +41,7 @@ export interface JournalVerdictDeps {
   readonly writers: SimWriters | undefined;
 }
 
-export class JournalVerdict {
+export class FinalChecks {
   readonly #run: JudgedRun;
   readonly #deps: JournalVerdictDeps;
 

@@ -8,7 +8,7 @@ import { ackQuorum } from '../../model/quorum.js';
 import type { JournalOracle } from './journal-oracle.js';
 import type { SimJournalNode, SimMount } from './sim-journal-node.js';
 import type { SimMeta } from './sim-meta.js';
-import type { SimObjects } from './sim-object-store.js';
+import type { SimObjectStore } from './sim-object-store.js';
 import type { SimReplicaNetwork, Weather } from './sim-replica-network.js';
 
 export const JOURNAL_FAULTS = [
@@ -42,7 +42,7 @@ export interface JournalNemesisDeps {
   readonly nodes: readonly SimJournalNode[];
   readonly network: SimReplicaNetwork;
   readonly meta: SimMeta;
-  readonly objects: SimObjects | undefined;
+  readonly objects: SimObjectStore | undefined;
   readonly oracle: JournalOracle;
   /** The mean time between faults. */
   readonly meanMs: number;

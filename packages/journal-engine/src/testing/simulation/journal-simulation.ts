@@ -14,14 +14,14 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { parseShardId, StorageError } from '@robustmq/storage-adapter';
 import type { JournalOptions } from '../../model/options.js';
 import { HistoryRecorder } from '../history-anomaly-checker.js';
-import { JournalVerdict } from './final-checks.js';
+import { FinalChecks } from './final-checks.js';
 import { JournalNemesis } from './journal-nemesis.js';
 import { JournalOracle } from './journal-oracle.js';
 import { randomOptions, randomTierOptions } from './random-options.js';
 import { SimClients, type SimShard } from './sim-clients.js';
 import { SimJournalNode } from './sim-journal-node.js';
 import { SimMeta } from './sim-meta.js';
-import { SimObjects } from './sim-object-store.js';
+import { SimObjectStore } from './sim-object-store.js';
 import { SimReplicaNetwork } from './sim-replica-network.js';
 import { SimWriters } from './sim-writers.js';
 import { TierOracle } from './tier-oracle.js';
@@ -91,7 +91,7 @@ class JournalSimulation {
   readonly #nodes: readonly SimJournalNode[];
   readonly #network: SimReplicaNetwork;
   readonly #meta: SimMeta;
-  readonly #objects: SimObjects | undefined;
+  readonly #objects: SimObjectStore | undefined;
   readonly #oracle: JournalOracle;
   readonly #tierOracle: TierOracle | undefined;
   readonly #seen = new HistoryRecorder();
@@ -99,7 +99,7 @@ class JournalSimulation {
   /** Present in about half of the runs. */
   readonly #writers: SimWriters | undefined;
   readonly #nemesis: JournalNemesis;
-  readonly #verdict: JournalVerdict;
+  readonly #verdict: FinalChecks;
   readonly #shards: readonly SimShard[];
   readonly #replication: number;
   /** Disks per node. */
@@ -136,7 +136,7 @@ class JournalSimulation {
       answered: (to, request, answer) => this.#guard(() => this.#oracle.checkAnswer(to, request, answer)),
     });
     const tier = this.#prng.fork('tier');
-    this.#objects = tier.chance(0.5) ? new SimObjects(world, tier.fork('store')) : undefined;
+    this.#objects = tier.chance(0.5) ? new SimObjectStore(world, tier.fork('store')) : undefined;
     this.#tierOracle = this.#objects && new TierOracle(this.#objects);
     const diskHangMs = this.#prng.fork('hang').pick([300, 5_000]);
     // Every fourth seed has watchers and delays the spare replicas. The delay is long, so that it applies often.
@@ -176,7 +176,7 @@ class JournalSimulation {
       meanMs: setup.pick([300, 1000, 3000]),
       crash: (node, what, downMs) => this.#crash(node, what, downMs),
     });
-    this.#verdict = new JournalVerdict(
+    this.#verdict = new FinalChecks(
       {
         nowMs: () => this.#world.nowMs,
         hasFailed: () => this.#violation !== undefined,
@@ -346,7 +346,7 @@ class JournalSimulation {
   }
 
   /** Restarts all nodes a day later. The orphan collector needs old objects, and runs once after a restart. */
-  async #passDay(objects: SimObjects): Promise<void> {
+  async #passDay(objects: SimObjectStore): Promise<void> {
     this.#phase = 'later';
     for (const node of this.#nodes) this.#crash(node, 'process', 1_000);
     await this.#pass(500); // lets in-flight uploads arrive

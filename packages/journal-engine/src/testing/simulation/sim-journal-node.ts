@@ -10,7 +10,7 @@ import type { JournalOptions } from '../../model/options.js';
 import { startEngine } from '../../start-journal.js';
 import type { SimMeta } from './sim-meta.js';
 import { SimMounts } from './sim-mounts.js';
-import type { SimObjects } from './sim-object-store.js';
+import type { SimObjectStore } from './sim-object-store.js';
 import type { SimReplicaNetwork } from './sim-replica-network.js';
 
 export interface JournalInstance {
@@ -31,7 +31,7 @@ export interface SimJournalNodeDeps {
   readonly network: SimReplicaNetwork;
   readonly meta: SimMeta;
   /** The object store. If undefined, all segments stay on disk. */
-  readonly objects: SimObjects | undefined;
+  readonly objects: SimObjectStore | undefined;
   readonly prng: Prng;
   /** The number of disks. */
   readonly disks: number;

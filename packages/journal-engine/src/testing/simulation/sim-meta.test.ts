@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
-import { KeyWatch } from '../../cluster/metadata-prefix-watch.js';
+import { MetadataPrefixWatch } from '../../cluster/metadata-prefix-watch.js';
 import { SimMeta } from './sim-meta.js';
 
 it('ignores a dead process, regardless of the next instance of its node', async () => {
@@ -11,7 +11,7 @@ it('ignores a dead process, regardless of the next instance of its node', async 
   const others = meta.memory.connect();
   const client = meta.connect(host);
   const heard: string[] = [];
-  new KeyWatch('told/', {
+  new MetadataPrefixWatch('told/', {
     meta: client,
     clock: world.clock(host),
     prng: createPrng('watch'),

@@ -4,7 +4,7 @@
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { ObjectStore } from '../../segment/object-store.js';
-import { MemoryObjects } from '../memory-object-store.js';
+import { MemoryObjectStore } from '../memory-object-store.js';
 
 /** The store's fault rates for one run. */
 interface StoreWeather {
@@ -17,10 +17,10 @@ const CALM: StoreWeather = { lostPercent: 0, repeat: 0, damage: 0 };
 /** The maximum delay of a duplicated request. */
 const REPEATED_WITHIN_MS = 3_000;
 
-export class SimObjects {
+export class SimObjectStore {
   /** The host whose clock sets the objects' modification times. */
   readonly host: SimHost = { id: 0, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 };
-  readonly memory: MemoryObjects;
+  readonly memory: MemoryObjectStore;
   readonly #world: SimWorld;
   readonly #prng: Prng;
   #weather: StoreWeather;
@@ -31,7 +31,7 @@ export class SimObjects {
   constructor(world: SimWorld, prng: Prng) {
     this.#world = world;
     this.#prng = prng;
-    this.memory = new MemoryObjects(prng.fork('answers'));
+    this.memory = new MemoryObjectStore(prng.fork('answers'));
     this.#weather = {
       lostPercent: prng.pick([0, 0, 5, 20]),
       repeat: prng.pick([0, 0.1]),

@@ -11,14 +11,14 @@ import { Segment } from '../../segment/segment.js';
 import { keysOf, parseTierKey } from '../../segment/tier-object-keys.js';
 import { verifySegment } from '../../segment/verify-segment.js';
 import type { Chain } from './journal-oracle.js';
-import type { SimObjects } from './sim-object-store.js';
+import type { SimObjectStore } from './sim-object-store.js';
 
 export class TierOracle {
-  readonly #objects: SimObjects;
+  readonly #objects: SimObjectStore;
   /** The locations whose content has been verified. Objects are immutable, so each location is verified only once. */
   readonly #compared = new Set<string>();
 
-  constructor(objects: SimObjects) {
+  constructor(objects: SimObjectStore) {
     this.#objects = objects;
   }
 

@@ -18,7 +18,7 @@ import { agree, leaderOf } from './convergence.js';
 import { describe, describeCluster, judge } from './final-checks.js';
 import { Nemesis } from './nemesis.js';
 import { randomGroups, randomSettings } from './random-settings.js';
-import { SimBackground } from './sim-background-writes.js';
+import { SimBackgroundWrites } from './sim-background-writes.js';
 import { KEY_PREFIX, SimClients } from './sim-clients.js';
 import { type SimHost, SimWorld } from './sim-event-loop.js';
 import { SimNetwork } from './sim-network.js';
@@ -51,7 +51,7 @@ class MetaSimulation {
   readonly #network: SimNetwork;
   readonly #settings: NodeSettings;
   readonly #oracles: ReadonlyMap<GroupName, ClusterOracle>;
-  readonly #background: SimBackground;
+  readonly #background: SimBackgroundWrites;
   readonly #transactions: SimTransactions;
   readonly #nemesis: Nemesis;
   readonly #clients: SimClients;
@@ -92,7 +92,7 @@ class MetaSimulation {
     const { founders } = settings;
     const nemesis = { ...common, prng: this.#prng.fork('nemesis'), network: this.#network, founders, meanMs };
     this.#nemesis = new Nemesis(nemesis);
-    this.#background = new SimBackground({
+    this.#background = new SimBackgroundWrites({
       ...common,
       prng: this.#prng.fork('background'),
       groups: settings.groups.filter((name) => name !== settings.judged),

@@ -7,8 +7,8 @@ import { isJoint, isMember } from '../../core/membership.js';
 import type { MembershipChange, MembershipStep, NodeId } from '../../core/types.js';
 import type { GroupName } from '../../driver/group-id.js';
 import { leaderOf } from './convergence.js';
-import { LossBudget } from './node-loss-budget.js';
-import { SimDamage } from './sim-bit-flips.js';
+import { NodeLossBudget } from './node-loss-budget.js';
+import { SimBitFlips } from './sim-bit-flips.js';
 import type { SimWorld } from './sim-event-loop.js';
 import type { NetworkConditions, SimNetwork } from './sim-network.js';
 import type { SimNode } from './sim-node.js';
@@ -58,14 +58,14 @@ export class Nemesis {
   readonly #chosen: readonly Fault[];
   readonly counts = new Map<Fault, number>();
   #state: 'working' | 'stopped' = 'working';
-  readonly #budget: LossBudget;
-  readonly #damage: SimDamage;
+  readonly #budget: NodeLossBudget;
+  readonly #damage: SimBitFlips;
 
   constructor(deps: NemesisDeps) {
     this.#deps = deps;
     const { prng, network, world, nodes } = deps;
-    this.#budget = new LossBudget(nodes);
-    this.#damage = new SimDamage({
+    this.#budget = new NodeLossBudget(nodes);
+    this.#damage = new SimBitFlips({
       world,
       prng: prng.fork('damage'),
       budget: this.#budget,

@@ -7,7 +7,7 @@ import type { NodeId } from '../../core/types.js';
 import type { GroupName } from '../../driver/group-id.js';
 import type { SimNode } from './sim-node.js';
 
-export class LossBudget {
+export class NodeLossBudget {
   readonly #nodes: readonly SimNode[];
   #lost: NodeId | undefined;
   #changes = 0;

@@ -15,7 +15,7 @@ export interface SimBackgroundDeps {
 const PAUSE_MS = { shortest: 20, longest: 600 };
 const KEYS = 20;
 
-export class SimBackground {
+export class SimBackgroundWrites {
   readonly #deps: SimBackgroundDeps;
   #state: 'working' | 'stopped' = 'working';
 

@@ -4,21 +4,21 @@
 // (packages/wal, DESIGN.md). So the location is chosen first, and the bit is flipped once a later write is durable.
 
 import type { Prng } from '@robustmq/stdx/prng';
-import type { LossBudget } from './node-loss-budget.js';
+import type { NodeLossBudget } from './node-loss-budget.js';
 import type { SimWorld } from './sim-event-loop.js';
 import { LOG_DIRECTORY, type SimNode } from './sim-node.js';
 
 export interface SimDamageDeps {
   readonly world: SimWorld;
   readonly prng: Prng;
-  readonly budget: LossBudget;
+  readonly budget: NodeLossBudget;
   /** Stops the process and restarts it later. */
   readonly restart: (node: SimNode, after: 'power' | 'process') => void;
 }
 
 const LATER_MS = 400;
 
-export class SimDamage {
+export class SimBitFlips {
   readonly #deps: SimDamageDeps;
   #flipped = 0;
 

@@ -91,7 +91,7 @@ export class SimNetwork {
   }
 
   /** Sets the introduction handler of a node's current instance. */
-  answerWith(node: NodeId, answer: IntroductionHandler): void {
+  setHandler(node: NodeId, answer: IntroductionHandler): void {
     this.#answers.set(node, answer);
   }
 

@@ -25,7 +25,7 @@ import { recoverRaft } from '../../driver/startup-recovery.js';
 import { HistoryCompactor, type HistoryOptions } from '../../service/history-compactor.js';
 import { ReplicatedStateAccess } from '../../service/replicated-state-access.js';
 import type { CommandResult } from '../../state/command.js';
-import { SpaceGuard } from '../../storage/disk-space-guard.js';
+import { DiskSpaceGuard } from '../../storage/disk-space-guard.js';
 import { MetaStateMachine } from '../../storage/persistent-state-machine.js';
 import { RaftLogStore } from '../../storage/raft-log-store.js';
 import type { SimHost, SimWorld } from './sim-event-loop.js';
@@ -185,7 +185,7 @@ export class SimNode {
       const reopening = { open, freeBytes: () => disk.freeBytes(), clock, logger };
       machines.set(name, await MetaStateMachine.open(await open(), clock, reopening));
     }
-    const guard = new SpaceGuard({ ...settings.space, directory: '/data' }, { disk, clock, logger });
+    const guard = new DiskSpaceGuard({ ...settings.space, directory: '/data' }, { disk, clock, logger });
     const spool = await SnapshotSpool.open(disk, '/data/incoming');
     const { founders, tickMs, core, group: limits } = settings;
     const recovery = { node: id, founders, incarnations: file.identity.founders, logStore, config: core };
@@ -235,12 +235,12 @@ export class SimNode {
     const options = { directory: '/data', cluster: 'simulated', node: id, prng: prng.fork('incarnation') };
     const file = await IdentityFile.open(disk, options);
     if (!settings.founders.includes(id)) {
-      network.answerWith(id, async () => introductionOf(file, []));
+      network.setHandler(id, async () => introductionOf(file, []));
       await file.change(() => ({ clusterId: 'joined', joined: true }));
       return file;
     }
     const founding = new Bootstrap(file, settings.founders, nullLogger);
-    network.answerWith(id, async (other: Introduction) => {
+    network.setHandler(id, async (other: Introduction) => {
       await founding.handleIntroduction(other);
       return founding.introduction;
     });

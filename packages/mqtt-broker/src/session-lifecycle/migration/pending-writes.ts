@@ -1,7 +1,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
-import { LimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 
 /**
  * Longer than the failover of a shard's writer. The wait is limited because storage may be unreachable from this broker
@@ -15,13 +15,13 @@ export const PENDING_WRITES_MS_MAX = 5_000;
  */
 export class PendingWrites {
   readonly #clock: Clock;
-  readonly #failures: LimitedLog;
+  readonly #failures: RateLimitedLog;
   /** By client id. `all` resolves when all writes of the client have succeeded or failed permanently. */
   readonly #pending = new Map<string, { readonly all: Promise<void>; readonly sinceMs: number }>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
-    this.#failures = new LimitedLog(clock, logger, { level: 'warn' });
+    this.#failures = new RateLimitedLog(clock, logger, { level: 'warn' });
   }
 
   add(clientId: string, stored: Promise<unknown>): void {
@@ -41,7 +41,7 @@ export class PendingWrites {
     if (left === undefined) return;
     const restMs = left.sinceMs + PENDING_WRITES_MS_MAX - this.#clock.now();
     if (restMs > 0 && (await waitAtMost(this.#clock, restMs, left.all)) === 'done') return;
-    this.#failures.say(
+    this.#failures.log(
       { clientId, waitedMs: PENDING_WRITES_MS_MAX },
       'a client moves to another node before its last messages are stored: they may be ordered after its next ones',
     );
