@@ -87,7 +87,7 @@ async function replay({ traffic, watch }: Replay): Promise<never> {
       // In the first phase, the code that runs once a second becomes hot too.
       clock.advance(phase === 0 ? 1000 : (1000 * pairs * batch) / MESSAGES_PER_SECOND);
     }
-    if (broker.insight.silence.report().learning !== watch.length * pairs)
+    if (broker.admin.silence.report().learning !== watch.length * pairs)
       throw new Error('the topics were not recorded');
     process.stdout.write('\n');
     await once(process.stdin, 'data');

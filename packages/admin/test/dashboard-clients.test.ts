@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { expect, it } from '@jest/globals';
-import { runAsPlugin } from '@robustmq/mqtt-broker';
+import { runAsPlugin } from '@robustmq/mqtt-broker/internal';
 import { formatDiagnosis } from '../src/cli/diagnostic-commands.js';
 import { getDiagnosis } from '../src/operations/diagnosis.js';
 import { DashboardFixture } from './dashboard-fixture.js';

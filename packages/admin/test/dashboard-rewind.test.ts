@@ -121,15 +121,15 @@ it('lists a rewind as an event, except to a node of an earlier version, which wo
 it('retries while the session moves, but not forever', async () => {
   await using api = await start();
   const moving = { outcome: 'refused', reason: 'busy', message: '' } as const;
-  const atOwner = jest.spyOn(api.owner.broker.insight, 'rewindClient').mockResolvedValue(moving);
-  const elsewhere = jest.spyOn(api.broker.broker.insight, 'rewindClient');
+  const atOwner = jest.spyOn(api.owner.broker.admin, 'rewindClient').mockResolvedValue(moving);
+  const elsewhere = jest.spyOn(api.broker.broker.admin, 'rewindClient');
   expect(await api.whileTimePasses(api.rewind({}))).toMatchObject({
     status: 503,
     body: { detail: '"billing" is connecting or moving to another node. Nothing was changed. Try again later.' },
   });
   atOwner.mockRestore();
-  jest.spyOn(api.owner.broker.insight, 'client').mockResolvedValueOnce(undefined); // it is on no node
-  jest.spyOn(api.owner.broker.insight, 'rewindClient').mockResolvedValueOnce({ ...moving, reason: 'unknown' });
+  jest.spyOn(api.owner.broker.admin, 'client').mockResolvedValueOnce(undefined); // it is on no node
+  jest.spyOn(api.owner.broker.admin, 'rewindClient').mockResolvedValueOnce({ ...moving, reason: 'unknown' });
   expect((await api.whileTimePasses(api.rewind({}))).body).toMatchObject({ outcome: 'rewound', messages: 3 });
   expect(elsewhere).not.toHaveBeenCalled();
   expect(await api.audit()).toHaveLength(1);
@@ -137,11 +137,11 @@ it('retries while the session moves, but not forever', async () => {
 
 it('tells an owner that was not asked from one that did not confirm', async () => {
   await using api = await start();
-  const { insight } = api.owner.broker;
+  const { admin } = api.owner.broker;
   jest.spyOn(AuditLog.prototype, 'add').mockImplementationOnce(async () => {
-    jest.spyOn(insight, 'client').mockImplementationOnce((id) => {
+    jest.spyOn(admin, 'client').mockImplementationOnce((id) => {
       api.silence(2);
-      return insight.client(id);
+      return admin.client(id);
     });
   });
   const unavailable = (detail: RegExp) => ({ status: 503, body: { detail: expect.stringMatching(detail) } });

@@ -38,7 +38,7 @@ it('the topics of a gateway are one alarm, one problem and one event each, until
 
 it('a forgotten topic is listed until it is resumed', async () => {
   await using api = await withSilentTopics('gateway', ['attic'], 2);
-  api.broker.broker.insight.silence.configure(['#']);
+  api.broker.broker.admin.silence.configure(['#']);
   await api.ask('/silent/forget', { body: { filter: 'attic' } }, 2);
   expect((await api.ask('/silent', {}, 2)).body.dismissed).toEqual(['attic']);
   const resume = async () => (await api.ask('/silent/resume', { body: { filter: '#' } }, 2)).body;
@@ -88,7 +88,7 @@ it('a node that does not respond is named, and forgetting its topics can be retr
 
 it('a node on which the feature is off is named', async () => {
   await using api = await withSilentTopics('gateway', ['attic'], 2);
-  api.brokers[1]?.broker.insight.silence.configure([]);
+  api.brokers[1]?.broker.admin.silence.configure([]);
   expect((await api.ask('/silent')).body.notes).toContain('Node 2 has mqtt.topics.watch = [].');
 });
 

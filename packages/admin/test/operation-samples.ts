@@ -42,7 +42,7 @@ const STORED_MESSAGES: Samples = {
 };
 
 async function withWatched(api: DashboardFixture, topicName: string): Promise<Sample> {
-  api.broker.broker.insight.silence.configure(['#']);
+  api.broker.broker.admin.silence.configure(['#']);
   await api.broker.broker.publish({ topicName, payload: Buffer.from('1') });
   return { input: { topicFilter: topicName } };
 }
@@ -57,7 +57,7 @@ const WATCHED_TOPICS: Samples = {
   forgetWatchedTopics: (api) => withWatched(api, 'watched/2'),
   resumeWatchedTopics: async (api) => {
     const sample = await withWatched(api, 'watched/3');
-    await api.broker.broker.insight.silence.forget('watched/3');
+    await api.broker.broker.admin.silence.forget('watched/3');
     return sample;
   },
 };

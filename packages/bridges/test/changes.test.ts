@@ -39,11 +39,11 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
     ])('has each message once while a stream is %s at runtime', async (_, before, after) => {
       await using edge = await ChangingEdge.start(target, { out: ['s/#'], streams: before });
       if (state === 'online') await edge.drain();
-      const { streams, insight } = edge.two.edge.broker;
+      const { streams, admin } = edge.two.edge.broker;
       let count = 0;
       // Publish between all steps in which the bridge changes its subscriptions.
-      const subscriptionsOf = insight.bridges.subscriptionsOf.bind(insight.bridges);
-      insight.bridges.subscriptionsOf = async (clientId) => {
+      const subscriptionsOf = admin.bridges.subscriptionsOf.bind(admin.bridges);
+      admin.bridges.subscriptionsOf = async (clientId) => {
         if (count < 40) await edge.publish('s/a', count++);
         return await subscriptionsOf(clientId);
       };
@@ -52,7 +52,7 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
         await edge.publish('s/a', count++);
         await edge.two.advance(500);
       }
-      insight.bridges.subscriptionsOf = subscriptionsOf;
+      admin.bridges.subscriptionsOf = subscriptionsOf;
       expect([streams.status.active.length, streams.status.pending]).toEqual([after.length, undefined]);
       expect((await edge.drain()).toSorted()).toEqual(numbered('s/a', 0, count).sort());
       const left = await subscriptionsOf('$bridge/cloud');
@@ -62,12 +62,12 @@ describe.each(['broker', 'sink'] as const)('the backlog for a %s', (target) => {
 
   it('has each message once if a new stream is removed while the bridge moves to it', async () => {
     await using edge = await ChangingEdge.start(target, { out: ['s/#'] });
-    const { streams, insight } = edge.two.edge.broker;
-    const subscriptionsOf = insight.bridges.subscriptionsOf.bind(insight.bridges);
-    insight.bridges.subscriptionsOf = async (clientId) => {
+    const { streams, admin } = edge.two.edge.broker;
+    const subscriptionsOf = admin.bridges.subscriptionsOf.bind(admin.bridges);
+    admin.bridges.subscriptionsOf = async (clientId) => {
       const all = await subscriptionsOf(clientId);
       if (all?.length !== 2) return all;
-      insight.bridges.subscriptionsOf = subscriptionsOf;
+      admin.bridges.subscriptionsOf = subscriptionsOf;
       await streams.set([]);
       await edge.publish('s/a', 0);
       return all;
@@ -208,7 +208,7 @@ it('a new queue is prepared even if the local broker refuses the first connectio
   await two.idle();
   await two.advance(1000);
   await prepared;
-  expect(await broker.insight.bridges.subscriptionsOf('$bridge/cloud')).toMatchObject([{ filter: 's/#' }]);
+  expect(await broker.admin.bridges.subscriptionsOf('$bridge/cloud')).toMatchObject([{ filter: 's/#' }]);
 });
 
 it('ordinary clients cannot read a range of the log', async () => {

@@ -107,7 +107,7 @@ export async function runHistory(seed: number): Promise<string | undefined> {
   const arrived = numbersOf(await allOf(two, two.cloud, 'reader'));
   const letters = await allOf(two, two.edge, 'letters');
   const retainedAt = ({ broker }: TwoBrokers['edge']) =>
-    KEYS.map((key) => String(broker.insight.topic(key).retained?.payload ?? 'none')).join();
+    KEYS.map((key) => String(broker.admin.topic(key).retained?.payload ?? 'none')).join();
   const first = new Set(arrived);
   const refused = new Set(numbersOf(letters));
   const missing = device.acknowledged.filter((number) => !first.has(number) && !refused.has(number));

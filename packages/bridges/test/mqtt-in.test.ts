@@ -152,9 +152,9 @@ describe('an inbound message', () => {
     await two.bridge.close();
     await two.startBridge({ in: ['b/#'] });
     await two.advance(15_000);
-    const filters = (await two.cloud.broker.insight.client('edge-cloud'))?.subscriptions.map(({ filter }) => filter);
+    const filters = (await two.cloud.broker.admin.client('edge-cloud'))?.subscriptions.map(({ filter }) => filter);
     expect(filters).toEqual(['b/#']);
-    const here = await two.edge.broker.insight.client('$bridge/cloud');
+    const here = await two.edge.broker.admin.client('$bridge/cloud');
     expect(here?.subscriptions.map(({ filter }) => filter)).toEqual(['$bridge/in/b/#']);
   });
 });

@@ -239,7 +239,7 @@ describe('an outbound message', () => {
     for (const payload of all) await two.edge.broker.publish({ topicName: 'sensors/a', payload, qos: 1, retain: true });
     for (let minute = 0; minute < 25; minute++) await two.advance(60_000);
     expect([new Set(texts(reader)), two.bridge.stats.refused]).toEqual([new Set(all), 0]);
-    expect(String(two.cloud.broker.insight.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
+    expect(String(two.cloud.broker.admin.topic('sensors/a').retained?.payload)).toBe(all.at(-1));
   });
 
   it('is a dead letter if its route produces an invalid topic', async () => {

@@ -6,7 +6,7 @@ const BOTH = { out: ['s/#'], in: ['s/#'] };
 const retain = ({ broker }: TestBroker, topicName: string, payload: string, qos: 0 | 1 = 0) =>
   broker.publish({ topicName, payload, qos, retain: true });
 const statesAt = ({ broker }: TestBroker) =>
-  ['s/here', 's/there', 's/gone'].map((topic) => String(broker.insight.topic(topic).retained?.payload ?? 'none'));
+  ['s/here', 's/there', 's/gone'].map((topic) => String(broker.admin.topic(topic).retained?.payload ?? 'none'));
 
 it.each(['stays up', 'restarts'])('retained state converges after an outage, while this broker %s', async (how) => {
   await using two = await TwoBrokers.start();
@@ -51,7 +51,7 @@ it('retained messages are resent only if the remote session was lost', async () 
   two.cut();
   await two.advance(10_000);
   expect(texts(reader)).toEqual([]);
-  await two.cloud.broker.insight.endClient('edge-cloud', 'session');
+  await two.cloud.broker.admin.disconnectClient('edge-cloud', 'session');
   await two.advance(20_000);
   expect(texts(reader)).toEqual(['ON']);
 });

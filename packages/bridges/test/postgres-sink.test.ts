@@ -176,7 +176,7 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     await two.bridge.close();
     await server.ask(statement);
     await two.records.delete('cloud');
-    if (unbridged > 0) await two.edge.broker.insight.endClient('$bridge/cloud', 'session');
+    if (unbridged > 0) await two.edge.broker.admin.disconnectClient('$bridge/cloud', 'session');
     else engine.streams = ['two sensors/#'];
     await two.edge.restart();
     await publish(unbridged, 2);

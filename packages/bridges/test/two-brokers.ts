@@ -104,8 +104,8 @@ export class TwoBrokers implements AsyncDisposable {
       openLink: (options) => edge.broker.openLink(options),
       publish: (message) => edge.broker.publish(message),
       consume: (filter, options) => edge.broker.consume(filter, options),
-      get insight() {
-        return edge.broker.insight;
+      get admin() {
+        return edge.broker.admin;
       },
     };
     return { broker, clock, records };

@@ -23,11 +23,11 @@ import type { HookRunnerDeps } from './connection/hook-runner.js';
 import { bridgeLinkDeps, type LinkOptions } from './connection/in-process-bridge-connection.js';
 import { createReaders, type Readers } from './connection/readers.js';
 import { isRedirect, type Redirect } from './connection/server-redirect.js';
-import type { ListenedTo, MessageListener } from './delivery/in-process-message-types.js';
-import { type DrainOptions, drainBroker, type PeersAccept, rebalanceClients, type SendAwayOptions } from './drain.js';
+import type { MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
+import { type DrainOptions, drainBroker, type PeersAccept, type RebalanceOptions, rebalanceClients } from './drain.js';
 import type { Engine } from './engine.js';
 import type { EngineStats } from './engine-api/engine-contract.js';
-import type { InProcessPubSub, ProgramMessage } from './in-process-pubsub.js';
+import type { ApplicationMessage, InProcessPubSub } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
 import type { LimitName, LimitViolationReporter } from './limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
@@ -216,12 +216,12 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Admin queries: which topics are published, and which clients receive them. */
-  get insight(): Engine['insight'] {
-    return this.#engine.insight;
+  get admin(): Engine['admin'] {
+    return this.#engine.admin;
   }
 
   /** Evaluates a client request without executing it, and returns the verdict with its reason. */
-  judge(request: DryRunRequest): Promise<DryRunResult> {
+  checkAccess(request: DryRunRequest): Promise<DryRunResult> {
     return dryRunRequest(this.#connectionDeps, request);
   }
 
@@ -236,11 +236,11 @@ export class Broker implements AsyncDisposable {
     const { permissions: before } = this.#connectionDeps;
     if (before === undefined) return { lost: [], gained: [], more: 0 };
     const { acl, changed } = this.#access.rulesWith(name, rules);
-    return await this.insight.compareRights({ before, after: before.under(acl), changed, limit });
+    return await this.admin.comparePermissions({ before, after: before.under(acl), changed, limit });
   }
 
   /** Returns the ban that applies to this client, if any. */
-  banOf(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
+  findBan(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
     return this.#bans.find({ address: '', ...client });
   }
 
@@ -255,7 +255,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** The number of connections with input deferred to a later event-loop iteration. */
-  get connectionsInLine(): number {
+  get deferredConnectionCount(): number {
     return this.#connectionDeps.readScheduler.waiting;
   }
 
@@ -372,7 +372,7 @@ export class Broker implements AsyncDisposable {
    * broker until their clients reconnect to a peer or this broker stops. Resolves when no client is left or no peer
    * accepts clients. A second call continues with the remaining clients, using the new options.
    */
-  drain(options: DrainOptions): Promise<void> {
+  drain(options: DrainOptions = {}): Promise<void> {
     if (this.#state === 'open') this.#drained = this.#drain(options);
     else if (this.#state === 'drained' && this.#connections.size > 0)
       this.#drained = this.#drain({ ...options, delayMs: 0 }); // the listeners are already closed
@@ -424,14 +424,14 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Disconnects `count` clients so that they move to less loaded peers. Resolves when they have been notified. */
-  async sendAway(count: number, options: SendAwayOptions): Promise<void> {
+  async rebalance(count: number, options: RebalanceOptions = {}): Promise<void> {
     const peersAccept = () => (this.#state === 'open' ? this.#peersAccept() : 'no');
     const { clock } = this.#connectionDeps;
     await rebalanceClients({ clock, connections: this.#connections, peersAccept: peersAccept }, { ...options, count });
   }
 
   /** Whether at least one reachable peer accepts clients. */
-  get othersTakeClients(): boolean {
+  get hasAvailablePeer(): boolean {
     return this.#peersAccept() === 'yes';
   }
 
@@ -443,7 +443,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Whether at least one healthy peer accepts clients. */
-  get othersServeWell(): boolean {
+  get hasHealthyPeer(): boolean {
     const { cluster: { drained = [] } = {}, clusterNumbers: { peers = [] } = {} } = this.#engine;
     return peers.some(({ node, isHeard, isImpaired }) => isHeard && !isImpaired && !drained.includes(node));
   }
@@ -500,7 +500,7 @@ export class Broker implements AsyncDisposable {
    * stored if needed. Errors: TOPIC_NAME_INVALID, INVALID_OPTION, PACKET_TOO_LARGE, ENGINE_CLOSED (not stored after
    * close()), StorageError. Only StorageError can cause an unhandled rejection.
    */
-  publish(message: ProgramMessage): Promise<void> {
+  publish(message: ApplicationMessage): Promise<void> {
     return this.#pubSub.publish(message);
   }
 
@@ -509,7 +509,7 @@ export class Broker implements AsyncDisposable {
    * if the filter cannot match any topic name, such as `$share/group/a`. Errors: TOPIC_FILTER_INVALID if the filter is
    * not a string, INVALID_OPTION if the listener is not a function.
    */
-  subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void {
+  subscribe(topicFilter: string, listener: MessageListener, from?: SubscriptionScope): () => void {
     return this.#pubSub.subscribe(topicFilter, listener, from);
   }
 
@@ -550,6 +550,41 @@ export class Broker implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** @deprecated Use `admin`. */
+  get insight(): Engine['admin'] {
+    return this.admin;
+  }
+
+  /** @deprecated Use `deferredConnectionCount`. */
+  get connectionsInLine(): number {
+    return this.deferredConnectionCount;
+  }
+
+  /** @deprecated Use `hasAvailablePeer`. */
+  get othersTakeClients(): boolean {
+    return this.hasAvailablePeer;
+  }
+
+  /** @deprecated Use `hasHealthyPeer`. */
+  get othersServeWell(): boolean {
+    return this.hasHealthyPeer;
+  }
+
+  /** @deprecated Use `checkAccess()`. */
+  judge(request: DryRunRequest): Promise<DryRunResult> {
+    return this.checkAccess(request);
+  }
+
+  /** @deprecated Use `findBan()`. */
+  banOf(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
+    return this.findBan(client);
+  }
+
+  /** @deprecated Use `rebalance()`. */
+  sendAway(count: number, options: RebalanceOptions): Promise<void> {
+    return this.rebalance(count, options);
   }
 
   async #closeAcceptors(): Promise<void> {

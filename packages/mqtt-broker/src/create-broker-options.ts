@@ -17,6 +17,7 @@ export interface CreateBrokerOptions
         | 'onProgress'
         | 'onWarnings'
         | 'openListener'
+        | 'refusalLogLevel'
         | 'refusalsAt'
       >
     > {

@@ -42,14 +42,14 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   const stores = await openStores({ directory, storage, meta }, logger);
   let broker: Broker;
   try {
-    const refusalsAt = givenLogger === undefined ? 'warn' : 'info'; // the default logger omits info
+    const refusalLogLevel = givenLogger === undefined ? 'warn' : 'info'; // the default logger omits info
     const deps = {
       ...brokerOptions,
       storage: stores.storage,
       meta: stores.meta,
       clock: systemClock,
       logger,
-      refusalsAt,
+      refusalLogLevel,
       onClosed: () => stores.close(),
     } as const;
     broker = await startBroker({ ...brokerOptions, listeners }, deps);

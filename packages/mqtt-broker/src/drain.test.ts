@@ -4,7 +4,7 @@ import type { Connection } from './connection/connection.js';
 import { drainBroker, type PeersAccept, rebalanceClients } from './drain.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 
-const DRAIN = { delayMs: 5_000, overMs: 10_000 };
+const DRAIN = { delayMs: 5_000, durationMs: 10_000 };
 
 let clock: ManualClock;
 let connections: Set<Connection>;
@@ -128,7 +128,10 @@ describe('A draining broker', () => {
 it('A broker with more clients than its peers disconnects the surplus at an even rate', async () => {
   come(1, '$bridge/cloud'); // skipped: it would reconnect
   come(999);
-  const sent = rebalanceClients({ clock, connections, peersAccept: () => peersAccept }, { count: 500, overMs: 10_000 });
+  const sent = rebalanceClients(
+    { clock, connections, peersAccept: () => peersAccept },
+    { count: 500, durationMs: 10_000 },
+  );
   await pass(2_450);
   expect(left.length).toBe(250);
   await pass(2_550);
@@ -144,7 +147,7 @@ it('A broker with more clients than its peers disconnects the surplus at an even
 it('The list of servers is rotated for each redirected client', async () => {
   come(4);
   const broker = { clock, connections, peersAccept: () => peersAccept };
-  const sent = rebalanceClients(broker, { count: 4, overMs: 0, serverReference: 'b:1883 c:1883 d:1883' });
+  const sent = rebalanceClients(broker, { count: 4, durationMs: 0, serverReference: 'b:1883 c:1883 d:1883' });
   await pass(50);
   await sent;
   expect(left.map(({ told }) => (told as { serverReference: string }).serverReference)).toEqual([

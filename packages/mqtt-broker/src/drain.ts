@@ -7,12 +7,14 @@ import { isBridge } from './access/bridge-client-id.js';
 import type { Connection } from './connection/connection.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 
-export interface SendAwayOptions {
+export interface RebalanceOptions {
   /**
    * The period over which clients are disconnected. The rate is at least 100 per second, so a few clients take less
-   * time.
+   * time. Default 10,000.
    */
-  readonly overMs: number;
+  readonly durationMs?: number | undefined;
+  /** @deprecated Use `durationMs`. */
+  readonly overMs?: number | undefined;
   /**
    * The Server Reference for MQTT 5 clients: `broker-2:1883`, or a space-separated list, which is rotated for each
    * client. Default: none, so clients must know other addresses.
@@ -20,10 +22,12 @@ export interface SendAwayOptions {
   readonly serverReference?: string | undefined;
 }
 
-export interface DrainOptions extends SendAwayOptions {
-  /** How long to keep accepting clients, so that load balancers have time to notice the drain. */
-  readonly delayMs: number;
+export interface DrainOptions extends RebalanceOptions {
+  /** How long to keep accepting clients, so that load balancers have time to notice the drain. Default 0. */
+  readonly delayMs?: number | undefined;
 }
+
+const durationOf = ({ durationMs, overMs }: RebalanceOptions): number => durationMs ?? overMs ?? 10_000;
 
 /** Whether a peer accepts clients. `unheard`: such peers exist, but none is currently reachable. */
 export type PeersAccept = 'yes' | 'unheard' | 'no';
@@ -61,7 +65,7 @@ function stepsWhile(peersAccept: () => PeersAccept): () => Step {
 /** Drains the broker. Resolves when no client is left, no peer accepts clients, or the signal aborts. */
 export async function drainBroker(
   broker: DrainedBroker,
-  { delayMs, ...options }: DrainOptions,
+  { delayMs = 0, ...options }: DrainOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, connections, peersAccept, closeListeners } = broker;
@@ -73,7 +77,7 @@ export async function drainBroker(
   closeListeners();
   const reference = rotating(options.serverReference);
   const leave = (connection: Connection) => send(connection, reference(), ReasonCode.serverShuttingDown);
-  await evenly([...connections], { clock, overMs: options.overMs, next }, leave);
+  await evenly([...connections], { clock, durationMs: durationOf(options), next }, leave);
   while (next() !== 'end') await pause(clock, STEP_MS, signal); // wait for the connections to close
 }
 
@@ -83,7 +87,7 @@ export async function drainBroker(
  */
 export async function rebalanceClients(
   { clock, connections, peersAccept }: Omit<DrainedBroker, 'closeListeners'>,
-  { count, overMs, serverReference }: SendAwayOptions & { readonly count: number },
+  { count, serverReference, ...options }: RebalanceOptions & { readonly count: number },
 ): Promise<void> {
   const chosen = [...connections]
     .filter(({ phase, clientId }) => phase === 'attached' && !isBridge(clientId))
@@ -91,7 +95,7 @@ export async function rebalanceClients(
   const reference = rotating(serverReference);
   const leave = (connection: Connection) =>
     send(connection, reference(), ReasonCode.useAnotherServer, 'other nodes have fewer clients');
-  await evenly(chosen, { clock, overMs, next: stepsWhile(peersAccept) }, leave);
+  await evenly(chosen, { clock, durationMs: durationOf(options), next: stepsWhile(peersAccept) }, leave);
 }
 
 /** Rotates the server list on each call, because clients connect to the first server listed. */
@@ -113,12 +117,12 @@ function send(connection: Connection, serverReference: string | undefined, other
 
 interface Pace {
   readonly clock: Clock;
-  readonly overMs: number;
+  readonly durationMs: number;
   readonly next: () => Step;
 }
 
-async function evenly<Item>(items: readonly Item[], { clock, overMs, next }: Pace, visit: (item: Item) => void) {
-  const tookMs = Math.min(overMs, (items.length * 1000) / PER_SECOND_MIN);
+async function evenly<Item>(items: readonly Item[], { clock, durationMs, next }: Pace, visit: (item: Item) => void) {
+  const tookMs = Math.min(durationMs, (items.length * 1000) / PER_SECOND_MIN);
   let beganMs = clock.now();
   let visited = 0;
   for (let step = next(); visited < items.length && step !== 'end'; step = next()) {

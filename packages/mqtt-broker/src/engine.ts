@@ -52,14 +52,14 @@ export class Engine implements SessionEngine {
   readonly streams: StreamControl;
   readonly streamReader: StreamReader;
   /** The admin queries. */
-  readonly insight: EngineQueries;
+  readonly admin: EngineQueries;
   readonly #deps: EngineDeps;
 
   constructor(deps: EngineDeps) {
     this.#deps = deps;
     this.streams = deps.streamChanges;
     this.streamReader = deps.streamReader;
-    this.insight = deps.queries;
+    this.admin = deps.queries;
   }
 
   get stats(): EngineStats {
@@ -169,11 +169,11 @@ export function engineStats(sources: StatsSources): EngineStats {
   const { registry, lifecycle, index, groups, replays, retained, delayedStore, delayed } = sources;
   const { queueBudget, publishPath, stats, cursors, losses, silence } = sources;
   const { foreign } = groups; // remote share group members, which their own brokers count
-  const messagesKept = cursors.countStored(sources.counter);
-  return {
+  const logMessages = cursors.countStored(sources.counter);
+  const current = {
     sessions: registry.size,
     sessionsOnline: lifecycle.online,
-    sessionsOnlineMost: lifecycle.onlineMost,
+    sessionsOnlinePeak: lifecycle.onlineMost,
     sessionsExpired: lifecycle.expired,
     subscriptions: index.size - foreign + replays.size,
     sharedSubscriptions: index.sharedSize - foreign,
@@ -185,7 +185,7 @@ export function engineStats(sources: StatsSources): EngineStats {
     delayedBytes: delayedStore.bytes,
     delayedFired: delayed.fired,
     queuedBytes: queueBudget.bytes,
-    publishersHeld: pauseCounts(queueBudget.kinds),
+    publishersPaused: pauseCounts(queueBudget.kinds),
     messagesReceived: publishPath.received,
     messagesFromClients: publishPath.received - publishPath.sysMessages,
     payloadBytesReceived: publishPath.receivedBytes,
@@ -194,10 +194,16 @@ export function engineStats(sources: StatsSources): EngineStats {
     messagesStored: publishPath.stored,
     lossesUnconfirmed: losses.unconfirmed,
     silence: silence.counts,
-    messagesKept,
-    messageBytesKept:
-      publishPath.stored === 0 ? 0 : Math.round((messagesKept * publishPath.storedBytes) / publishPath.stored),
+    logMessages,
+    logBytes: publishPath.stored === 0 ? 0 : Math.round((logMessages * publishPath.storedBytes) / publishPath.stored),
     acks: publishPath.acks.numbers,
     messagesDropped: { ...stats.dropped },
   };
+  const deprecated = {
+    sessionsOnlineMost: current.sessionsOnlinePeak,
+    publishersHeld: current.publishersPaused,
+    messagesKept: current.logMessages,
+    messageBytesKept: current.logBytes,
+  };
+  return Object.assign(current, deprecated);
 }

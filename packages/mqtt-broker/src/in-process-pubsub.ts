@@ -6,7 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
 import { canBeSent } from './connection/hook-result-validation.js';
-import type { ListenedTo, LocalMessage, MessageListener } from './delivery/in-process-message-types.js';
+import type { LocalMessage, MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
 import { RateLimitedEventLog } from './limits/rate-limited-event-log.js';
 import { MqttError } from './protocol/errors.js';
@@ -15,7 +15,7 @@ import { type MessageProperties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './p
 import { checkTopicName, parseTopicFilter, type TopicLimits } from './protocol/topic-filter.js';
 
 /** A message for broker.publish(). */
-export interface ProgramMessage {
+export interface ApplicationMessage {
   readonly topicName: string;
   /** A string is sent as UTF-8. */
   readonly payload: string | Uint8Array;
@@ -61,7 +61,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     );
   }
 
-  publish(message: ProgramMessage): Promise<void> {
+  publish(message: ApplicationMessage): Promise<void> {
     const isOpen = this.#state === 'open';
     if (!isOpen) this.#warnClosed('publish()');
     let checked: LocalMessage;
@@ -91,7 +91,7 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     }
   }
 
-  subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void {
+  subscribe(topicFilter: string, listener: MessageListener, from?: SubscriptionScope): () => void {
     if (this.#state !== 'open') this.#warnClosed('subscribe()');
     if (typeof listener !== 'function')
       throw new MqttError(
@@ -134,7 +134,7 @@ function markHandled(published: Promise<void>): Promise<void> {
   return published;
 }
 
-function checkedMessage(message: ProgramMessage, limits: TopicLimits): LocalMessage {
+function checkedMessage(message: ApplicationMessage, limits: TopicLimits): LocalMessage {
   if (typeof message !== 'object' || message === null)
     throw new MqttError('INVALID_OPTION', "publish() takes one object, such as { topicName: 'a/b', payload: 'text' }");
   const { topicName, payload: given } = message;

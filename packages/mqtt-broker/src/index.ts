@@ -5,12 +5,27 @@ export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js
 export { hashPassword } from './access/password-hash.js';
 export type { InspectedMessage } from './admin/message-inspection.js';
 export type { RewindOptions, RewindResult } from './admin/rewind-client.js';
-export { installPlugins } from './aedes/plugin-chaining.js';
-export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
+export {
+  /** @deprecated Import it from the `internal` entry point. */
+  installPlugins,
+} from './aedes/plugin-chaining.js';
+export {
+  /** @deprecated Import it from the `internal` entry point. */
+  currentPlugin,
+  /** @deprecated Import it from the `internal` entry point. */
+  passedErrors,
+  /** @deprecated Import it from the `internal` entry point. */
+  runAsPlugin,
+} from './aedes/plugin-context.js';
 export type { Broker, Broker as RunningBroker } from './broker.js';
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
-export type { BrokerNetwork, ClusterPlace } from './cluster/cluster-facade.js';
+export type {
+  BrokerClusterOptions,
+  /** @deprecated Use `BrokerClusterOptions`. */
+  BrokerClusterOptions as ClusterPlace,
+  BrokerNetwork,
+} from './cluster/cluster-facade.js';
 export type { StreamsStatus } from './cluster/stream-status.js';
 export type { StartBrokerDeps } from './composition-root/start-broker.js';
 export { startBroker } from './composition-root/start-broker.js';
@@ -18,8 +33,12 @@ export type {
   AedesHooks,
   BrokerHooks,
   ConnectRequest,
-  PublishAnswer,
-  SubscribeAnswer,
+  PublishHookResult,
+  /** @deprecated Use `PublishHookResult`. */
+  PublishHookResult as PublishAnswer,
+  SubscribeHookResult,
+  /** @deprecated Use `SubscribeHookResult`. */
+  SubscribeHookResult as SubscribeAnswer,
 } from './connection/broker-hooks.js';
 export type { ClientReader, MessageFilter, ReaderLogin } from './connection/client-reader.js';
 export type { Readers } from './connection/readers.js';
@@ -37,10 +56,21 @@ export type {
   SourceSubscription,
 } from './import/import-source.js';
 export type { ImportStores } from './import/write-import.js';
-export type { ProgramMessage } from './in-process-pubsub.js';
+export type {
+  ApplicationMessage,
+  /** @deprecated Use `ApplicationMessage`. */
+  ApplicationMessage as ProgramMessage,
+} from './in-process-pubsub.js';
 export type { BrokerLogger } from './logger-adapter.js';
 export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
-export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';
+export {
+  /** @deprecated Import it from the `internal` entry point. */
+  type BrokerSettings,
+  /** @deprecated Import it from the `internal` entry point. */
+  CHANGEABLE_SETTINGS,
+  /** @deprecated Import it from the `internal` entry point. */
+  optionsFromSettings,
+} from './options-from-settings.js';
 export { type ImportOptions, type PlannedImport, planImport } from './plan-import.js';
 export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js';
 export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';

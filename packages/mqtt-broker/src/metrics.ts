@@ -54,7 +54,7 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
   );
   metrics.counter(
     { name: 'mqtt_publishers_held_total', help: 'Times a publisher was paused by backpressure, by cause.' },
-    () => Object.entries(engine().publishersHeld).map(([reason, value]) => ({ labels: { reason }, value })),
+    () => Object.entries(engine().publishersPaused).map(([reason, value]) => ({ labels: { reason }, value })),
   );
   metrics.gauge(
     {

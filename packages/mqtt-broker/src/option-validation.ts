@@ -31,6 +31,7 @@ type KeysOfAll<Union> = Union extends unknown ? keyof Union : never;
 /** For options whose values are checked where they are resolved. */
 const ANY: Kind = { isLegal: () => true, legal: 'anything' };
 const FUNCTION: Kind = { isLegal: (value) => typeof value === 'function', legal: 'a function' };
+const BOOLEAN: Kind = { isLegal: (value) => typeof value === 'boolean', legal: 'true or false' };
 const TEXT: Kind = { isLegal: (value) => typeof value === 'string', legal: 'text' };
 const LIST: Kind = { isLegal: Array.isArray, legal: 'a list' };
 const TEXTS: Kind = {
@@ -96,12 +97,17 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   ownership: internal(having('refresh')),
   waiting: internal({ ...OBJECT, isLegal: (value) => value instanceof OutboundMemoryPool }),
   reached: internal(having('countOf')),
+  leaseExpiresAtMs: internal(FUNCTION),
   soleUntilMs: internal(FUNCTION),
+  leaseExpiresAtWallMs: internal(FUNCTION),
   soleUntilWallMs: internal(FUNCTION),
   cluster: internal(having('onLost')),
+  timestampSource: internal(oneOf('this machine', 'several machines')),
   datedBy: internal(oneOf('this machine', 'several machines')),
-  keepsClockSteps: internal({ isLegal: (value) => typeof value === 'boolean', legal: 'true or false' }),
-  gathersWrites: internal({ isLegal: (value) => typeof value === 'boolean', legal: 'true or false' }),
+  callerTracksClockSteps: internal(BOOLEAN),
+  keepsClockSteps: internal(BOOLEAN),
+  batchSessionWrites: internal(BOOLEAN),
+  gathersWrites: internal(BOOLEAN),
 };
 
 const AUTH: KindsOf<AuthOptions> = {

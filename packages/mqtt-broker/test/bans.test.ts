@@ -112,7 +112,7 @@ describe('A ban', () => {
     await broker.advance('2s');
     expect((await connect('bad', { address: '10.0.0.1' })).reasonCode).toBe(0);
     expect(await store.list()).toEqual([]);
-    expect((await store.listKept()).map(({ value }) => value)).toEqual(['10.0.0.0/8', 'bad']);
+    expect((await store.listIncludingExpired()).map(({ value }) => value)).toEqual(['10.0.0.0/8', 'bad']);
     const { kvs } = await meta.range({ prefix: 'mqtt/default/bans/' });
     expect(kvs.map(({ lease }) => typeof lease)).toEqual(['string', 'string']); // it expires with its lease
   });

@@ -31,7 +31,7 @@ it.each([
   for (const { key, value } of pinned) await meta.put(key, Buffer.from(String(value).replace(/,"shard":\d+/, '')));
   engine.streams = streams;
   await broker.restart();
-  expect(await broker.broker.insight.bridges.subscriptionsOf(CLIENT_ID)).toMatchObject([
+  expect(await broker.broker.admin.bridges.subscriptionsOf(CLIENT_ID)).toMatchObject([
     { filter: 's/#', replay: { shard: 1, cursor: from, end: from + 5 } },
   ]);
 });

@@ -79,7 +79,7 @@ it('a trace lists the receiving clients of a message, and the peer nodes', async
   device.subscribe('t');
   const publisher = await cluster.connect(b, { clientId: 'p' });
   await cluster.pass(50);
-  const { traces } = (b.engine as Engine).insight;
+  const { traces } = (b.engine as Engine).admin;
   traces.begin({ id: 'x', of: 'client', value: 'p', payloads: false, forMs: 60_000 });
   publisher.publish('t', 'x');
   publisher.publish('u', 'x');

@@ -15,7 +15,7 @@ let b: Life;
 let c: Life;
 let phone: ScriptedClient;
 
-const watchOf = ({ engine }: Life) => (engine as Engine).insight.silence;
+const watchOf = ({ engine }: Life) => (engine as Engine).admin.silence;
 const report = (life: Life) => watchOf(life).report();
 const seconds = (count: number) => cluster.pass(count * 1000);
 const alarms = () => phone.received.map(({ topic, payload }) => `${payload === '' ? 'cleared' : 'raised'} ${topic}`);

@@ -37,7 +37,7 @@ it('a publisher that fills a remote queue is paused, and messages in flight are 
   publish(0, BURST); // in one burst, before its broker is told to pause it
   await cluster.pass(50);
   expect(publisher.paused).toBe(1);
-  expect(a.engine.stats.publishersHeld.elsewhere).toBe(1);
+  expect(a.engine.stats.publishersPaused.elsewhere).toBe(1);
   await catchUp(cluster, subscriber);
   expect(subscriber.payloads).toEqual(Array.from({ length: BURST }, (_, n) => String(n)));
   expect([publisher.paused, dropped(b)]).toEqual([0, 0]);

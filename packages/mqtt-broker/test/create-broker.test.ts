@@ -175,7 +175,7 @@ describe('options', () => {
     [{ cluster: { name: 'production' } }, /has no option cluster/],
     [{ bans: ['10.0.0.1'] }, /has no option bans/],
     [{ reached: { today: 5 } }, /has no option reached/],
-    [{ control: true }, /has no option control, so it has no effect: there are (?!.*datedBy)/],
+    [{ control: true }, /has no option control, so it has no effect: there are (?!.*timestampSource)/],
   ])('%j of an application get a warning, and the broker starts', async (options, warning) => {
     const warn = jest.fn();
     await using broker = await createBroker(untyped({ ...options, logger: { warn } }));

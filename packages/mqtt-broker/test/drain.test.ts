@@ -1,14 +1,14 @@
 // A broker drains its clients to its peers.
 
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
-import type { ServingTogether } from '../src/engine-api/engine-contract.js';
+import type { BrokerClusterStatus } from '../src/engine-api/engine-contract.js';
 import { TestBroker } from '../src/testing/index.js';
 
-const DRAIN = { delayMs: 0, overMs: 1_000 };
+const DRAIN = { delayMs: 0, durationMs: 1_000 };
 
 let broker: TestBroker;
 /** The cluster view of this broker, which is node 1. */
-let cluster: ServingTogether;
+let cluster: BrokerClusterStatus;
 
 beforeEach(async () => {
   broker = await TestBroker.start({ listeners: [{ kind: 'tcp', host: '127.0.0.1', port: 0 }] });
@@ -46,7 +46,7 @@ it('A repeated drain continues with the clients that remain after peers stopped 
 });
 
 it('A broker whose drain is being cancelled keeps its clients, even if another drain is requested meanwhile', async () => {
-  const first = broker.broker.drain({ ...DRAIN, overMs: 10_000 });
+  const first = broker.broker.drain({ ...DRAIN, durationMs: 10_000 });
   const serves = broker.broker.serve();
   const second = broker.broker.drain(DRAIN);
   await serves;

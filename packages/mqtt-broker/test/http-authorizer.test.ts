@@ -151,7 +151,7 @@ describe('An HTTP authorizer', () => {
       else held.push(response);
       most = Math.max(most, held.length);
     });
-    const { authorizer, clock, count } = open(served, { atOnceMax: 2 });
+    const { authorizer, clock, count } = open(served, { concurrencyMax: 2 });
     const verdicts: (Verdict | Promise<Verdict>)[] = [];
     for (let i = 0; i < 2 + 4096 + 3; i++) verdicts.push(authorizer.mayPublish(newClient(`c${i}`), 'a'));
     for (const verdict of verdicts.splice(-3))
@@ -239,7 +239,7 @@ describe('An HTTP authorizer', () => {
       { url: 'file:///etc/passwd' },
       { url: 'http://127.0.0.1/', timeoutMs: 0 },
       { url: 'http://127.0.0.1/', cacheMs: -1 },
-      { url: 'http://127.0.0.1/', atOnceMax: 0 },
+      { url: 'http://127.0.0.1/', concurrencyMax: 0 },
     ]) {
       await expect(TestBroker.start({ meta: createMemoryMeta(), auth: { acl: { http } } })).rejects.toMatchObject({
         code: 'INVALID_OPTION',

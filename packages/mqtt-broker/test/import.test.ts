@@ -118,7 +118,7 @@ describe('an imported session', () => {
     await startFrom(sourceOf(numbered(2), [session('c', ['#'], queue)]), { engine });
     await broker.broker.publish({ topicName: 'orders/1', payload: 'order', qos: 1 });
     expect(await drain(await resume('c', 1), 1)).toEqual(['0 q1']);
-    const rewound = await broker.broker.insight.rewindClient('c', { from: 'earliest' });
+    const rewound = await broker.broker.admin.rewindClient('c', { from: 'earliest' });
     expect(rewound).toMatchObject({ outcome: 'rewound', messages: 1 });
     await broker.kill();
     expect(await drain(await resume('c'))).toEqual(['1 q1', 'order q1']);

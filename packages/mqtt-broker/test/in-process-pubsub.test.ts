@@ -3,9 +3,9 @@ import { TestBroker, type TestBrokerOptions } from '@robustmq/mqtt-broker/testin
 import { systemClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage } from '@robustmq/storage-adapter';
-import type { ProgramMessage } from '../src/index.js';
+import type { ApplicationMessage } from '../src/index.js';
 
-const untyped = (message: unknown) => message as ProgramMessage;
+const untyped = (message: unknown) => message as ApplicationMessage;
 
 it.each([
   [{ topicName: '', payload: '1' }, 'TOPIC_NAME_INVALID'],

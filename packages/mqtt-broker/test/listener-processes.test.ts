@@ -92,7 +92,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
       server.clock.advance(ALIVE_EVERY_MS);
       await nextTurn();
     }
-    expect(server.processes.numbers).toMatchObject([{ restarts: 0, lastEnd: undefined }]);
+    expect(server.processes.stats).toMatchObject([{ restarts: 0, lastEnd: undefined }]);
   });
 
   it('that exits closes its connections at both ends, and its replacement accepts clients', async () => {
@@ -105,7 +105,7 @@ async function listening(options: ListenerOptions = { kind: 'tcp', port: 0 }) {
     server.clock.advance(ALIVE_EVERY_MS);
     await replaced;
     await server.client();
-    expect(server.processes.numbers).toMatchObject([{ restarts: 1, clients: 1 }]);
+    expect(server.processes.stats).toMatchObject([{ restarts: 1, clients: 1 }]);
   });
 });
 

@@ -114,7 +114,7 @@ describe('TLS', () => {
       await new Promise((closed) => socket.on('error', () => {}).once('close', closed));
       const why = /it speaks TLS, and this port is for clients without TLS/;
       expect(said.join()).toMatch(why);
-      const [event] = rig.broker.insight.events({ limit: 1 });
+      const [event] = rig.broker.admin.events({ limit: 1 });
       expect(event).toMatchObject({ address: expect.stringMatching(/^127/), reason: expect.stringMatching(why) });
     },
   );

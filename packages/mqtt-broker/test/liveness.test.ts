@@ -10,7 +10,7 @@ import mqtt from 'mqtt';
 import { createBroker } from '../src/index.js';
 import { TestBroker } from '../src/testing/index.js';
 import { memoryLink } from '../src/testing/memory-transport.js';
-import { heldElsewhere } from '../src/testing/simulated-listener-process.js';
+import { simulateListenerProcess } from '../src/testing/simulated-listener-process.js';
 import { TestClient } from '../src/testing/test-client.js';
 import { unsentBytesOf } from '../src/transport/stream-transport.js';
 import type { Liveness } from '../src/transport/transport.js';
@@ -47,7 +47,7 @@ it.each([
   const link = memoryLink({ later });
   const told: Liveness[] = [];
   Object.assign(link.transport, { kind: 'ws', admitted: (liveness: Liveness) => told.push(liveness) });
-  broker.broker.accept(heldElsewhere(link.transport, { later }));
+  broker.broker.accept(simulateListenerProcess(link.transport, { later }));
   await new TestClient(link, 5).connect({ keepAlive });
   expect(told).toEqual([{ keepAliveSeconds: keepAlive, probeSeconds }]);
 });

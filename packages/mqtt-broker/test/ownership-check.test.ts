@@ -24,8 +24,8 @@ async function startSoleBroker(clock: ManualClock, storage: MemoryShardStorage) 
       storage,
       meta,
       clock,
-      soleUntilMs: () => SOLE_UNTIL_MS,
-      soleUntilWallMs: () => startMs + SOLE_UNTIL_MS,
+      leaseExpiresAtMs: () => SOLE_UNTIL_MS,
+      leaseExpiresAtWallMs: () => startMs + SOLE_UNTIL_MS,
     },
   );
   opened.push(async () => {

@@ -2,7 +2,8 @@
 
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { type Broker, installPlugins, runAsPlugin } from '../src/index.js';
+import type { Broker } from '../src/index.js';
+import { installPlugins, runAsPlugin } from '../src/internal.js';
 import { TestBroker, type TestBrokerOptions } from '../src/testing/index.js';
 
 export type Aedes = Broker['aedes'];

@@ -1,7 +1,7 @@
 // A plug-in can neither freeze the event loop with its calls, nor delay a shutdown for long.
 
 import { expect, it } from '@jest/globals';
-import { currentPlugin } from '../src/index.js';
+import { currentPlugin } from '../src/internal.js';
 import { type Aedes, type Plugin, start } from './plugin-fixture.js';
 
 const PACKET = { topic: 't', payload: 'x' };

@@ -60,7 +60,7 @@ describe.each([
     publish(publisher, 3 * PLACES);
     await broker.idle();
     expect(publisher.pending).toHaveLength(1 + PLACES * 0.75 + 1); // one in flight, and the one that exceeded the limit
-    expect(stats().publishersHeld).toEqual({ storage: 0, queues: 0, subscriber: 1, elsewhere: 0, brokers: 0 });
+    expect(stats().publishersPaused).toEqual({ storage: 0, queues: 0, subscriber: 1, elsewhere: 0, brokers: 0 });
 
     const got = await catchUp(broker, subscriber);
     expect(got).toEqual(Array.from({ length: 3 * PLACES }, (_, n) => String(n)));
@@ -88,7 +88,7 @@ describe.each([
     publish(publisher, PLACES);
     await broker.idle();
     expect(publisher.pending).toHaveLength(4 * PLACES);
-    expect(stats().publishersHeld.subscriber).toBe(1);
+    expect(stats().publishersPaused.subscriber).toBe(1);
   });
 });
 
@@ -113,7 +113,7 @@ describe('A publisher of large messages at QoS 0', () => {
     subscriber.link.freeze();
     for (let i = 0; i < PICTURES; i++) publisher.send(picture);
     await broker.idle();
-    expect(stats().publishersHeld.subscriber).toBe(1);
+    expect(stats().publishersPaused.subscriber).toBe(1);
     expect(stats().messagesDropped.congested).toBe(0);
     subscriber.link.thaw();
     for (let i = 0; i < PICTURES; i++) expect((await subscriber.receive('publish')).payload).toHaveLength(1_000_000);
@@ -138,10 +138,10 @@ describe('A publisher', () => {
     const topics = ['a', 'b', 'c', 'd'];
     for (const topicName of topics) await (await broker.connect()).subscribe(topicName, { qos: 1 });
     const heldFor = async (topicName: string) => {
-      const before = stats().publishersHeld.subscriber;
+      const before = stats().publishersPaused.subscriber;
       publish(publisher, 2 * PLACES, topicName);
       await broker.idle();
-      return stats().publishersHeld.subscriber > before;
+      return stats().publishersPaused.subscriber > before;
     };
     expect(await heldFor('a')).toBe(true);
     await broker.advance('1s');
@@ -163,7 +163,7 @@ describe('A publisher', () => {
     publish(publisher, 2 * PLACES);
     await broker.idle();
     expect(publisher.pending).toHaveLength(2 + 2 * PLACES);
-    expect(stats().publishersHeld.subscriber).toBe(0);
+    expect(stats().publishersPaused.subscriber).toBe(0);
   });
 
   it('keeps its order across QoS levels when storage has capacity again', async () => {
@@ -174,7 +174,7 @@ describe('A publisher', () => {
     const publisher = await broker.connect();
     publisher.send(Buffer.concat([...packets(publisher, 2), ...packets(publisher, 1, { qos: 0 })]));
     await broker.idle();
-    expect(broker.broker.stats.publishersHeld.storage).toBe(1);
+    expect(broker.broker.stats.publishersPaused.storage).toBe(1);
     const { pending } = durable;
     expect(pending.map((packet) => packet.type === 'publish' && packet.qos)).toEqual([1, 1, 0]);
   });
@@ -188,7 +188,7 @@ describe('A publisher', () => {
       publish(publisher, 1);
       await broker.idle();
     }
-    expect(stats().publishersHeld.subscriber).toBe(1);
+    expect(stats().publishersPaused.subscriber).toBe(1);
     expect(stats().messagesDropped.queueFull).toBe(0);
   });
 });
@@ -214,7 +214,7 @@ describe('While storage hangs', () => {
     }
     await broker.idle();
     const { stats } = broker.broker;
-    expect(stats.publishersHeld.storage).toBe(1);
+    expect(stats.publishersPaused.storage).toBe(1);
     expect(stats.messagesReceived + stats.delayedMessages).toBeLessThan(150);
     release();
     await broker.idle();

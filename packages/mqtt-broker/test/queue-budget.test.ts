@@ -29,7 +29,7 @@ describe('The queues of a node', () => {
     }
     const acked = publisher.pending.length;
     expect(acked).toBeLessThan(20);
-    expect(broker.broker.stats.publishersHeld.queues).toBe(1);
+    expect(broker.broker.stats.publishersPaused.queues).toBe(1);
     expect(broker.broker.stats.queuedBytes).toBeGreaterThan(48 * KB);
     for (const client of stuck)
       while (client.pending.length > 0) {

@@ -32,7 +32,7 @@ it('Message counts exclude the offsets that a restore skipped [alone: counts rec
   addGaps(broker.storage);
   await broker.restart();
   await broker.advance('1s');
-  expect(await broker.broker.insight.bridges.queuedFor('offline')).toBe(5);
+  expect(await broker.broker.admin.bridges.queuedFor('offline')).toBe(5);
   const counts: string[] = [];
   broker.broker.subscribe('$SYS/broker/store/messages/count', ({ payload }) => void counts.push(payload.toString()));
   await broker.advance('10s');

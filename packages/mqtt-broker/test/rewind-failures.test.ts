@@ -104,7 +104,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     storage.append = counted(storage.append.bind(storage));
     storage.commitOffsets = counted(storage.commitOffsets.bind(storage));
     meta.transact = counted(meta.transact);
-    const rewound = engine.insight.rewindClient('billing', { from: 'earliest' }).then(() => false);
+    const rewound = engine.admin.rewindClient('billing', { from: 'earliest' }).then(() => false);
     const isInterrupted = await run.cluster.during(Promise.race([reached, rewound]), 1);
     await run.kill();
     return isInterrupted;
@@ -135,7 +135,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
     await leaveHandshakesOpen();
     const { storage } = run.home;
     const commitOffsets = storage.commitOffsets.bind(storage);
-    const confirmed = run.home.engine.insight.rewindClient('billing', { from: 'earliest' });
+    const confirmed = run.home.engine.admin.rewindClient('billing', { from: 'earliest' });
     jest.spyOn(storage, 'commitOffsets').mockImplementation(async (...given) => {
       await confirmed;
       await pause(run.cluster.clock, 500);
@@ -165,7 +165,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       onLeft = resolve;
     });
     jest.spyOn(storage, 'describeShard').mockImplementationOnce((id) => left.then(() => describeShard(id)));
-    const rewinding = engine.insight.rewindClient('billing', { from: 'earliest' });
+    const rewinding = engine.admin.rewindClient('billing', { from: 'earliest' });
     run.move();
     await run.connect({ cleanStart: brokers === 1 });
     onLeft();

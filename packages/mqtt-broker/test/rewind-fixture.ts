@@ -77,7 +77,7 @@ export class RewindFixture {
   }
 
   rewind(options: Partial<RewindOptions> = {}, clientId = 'billing'): Promise<RewindResult> {
-    return this.cluster.during(this.home.engine.insight.rewindClient(clientId, { from: 'earliest', ...options }), 1);
+    return this.cluster.during(this.home.engine.admin.rewindClient(clientId, { from: 'earliest', ...options }), 1);
   }
 }
 

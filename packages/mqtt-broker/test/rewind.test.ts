@@ -31,7 +31,7 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
       expect(again.payloads).toEqual(numbered(5, 26));
       expect(again.received.filter(({ dup }) => dup)).toEqual([]);
       expect((await run.connect()).payloads).toEqual([]);
-      expect(run.home.engine.insight.events({ kind: 'rewound', limit: 9 })).toMatchObject([
+      expect(run.home.engine.admin.events({ kind: 'rewound', limit: 9 })).toMatchObject([
         { client: 'billing', reason: `rewound to ${from}` },
       ]);
     },
@@ -63,8 +63,8 @@ describe.each([1, 3])('A rewind on %i broker(s)', (brokers) => {
   it('is not undone by a rewind to a later start, even at the same moment', async () => {
     await run.subscribe(['orders/#'], 2, { version: 4 });
     await run.publish(numbered(0, 9));
-    const { insight } = run.home.engine;
-    const rewinds = [4, 2, 7].map((offset) => insight.rewindClient('billing', { from: `offset-${offset}` }));
+    const { admin } = run.home.engine;
+    const rewinds = [4, 2, 7].map((offset) => admin.rewindClient('billing', { from: `offset-${offset}` }));
     const outcomes = (await run.cluster.during(Promise.all(rewinds), 1)).map(({ outcome }) => outcome);
     expect(outcomes).toEqual(['rewound', 'rewound', 'rewound']);
     await run.kill();

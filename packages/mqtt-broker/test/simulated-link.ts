@@ -3,7 +3,7 @@
 import type { ManualClock, Timer } from '@robustmq/stdx/clock';
 import { PacketType } from '../src/protocol/packets.js';
 import { type MemoryLink, memoryLink } from '../src/testing/memory-transport.js';
-import { heldElsewhere } from '../src/testing/simulated-listener-process.js';
+import { simulateListenerProcess } from '../src/testing/simulated-listener-process.js';
 import type { TestBroker } from '../src/testing/test-broker.js';
 import { type ConnectFields, type Received, TestClient } from '../src/testing/test-client.js';
 
@@ -99,7 +99,9 @@ export class Device {
     this.#options = options;
     const later = (deliver: () => void) => clock.setImmediate(deliver);
     const near = memoryLink({ later });
-    broker.broker.accept(shape.hasListenerProcess ? heldElsewhere(near.transport, { later }) : near.transport);
+    broker.broker.accept(
+      shape.hasListenerProcess ? simulateListenerProcess(near.transport, { later }) : near.transport,
+    );
     const { bufferBytes = 4 * 1024 * 1024 } = shape;
     let listener = (_bytes: Buffer) => {};
     const up = new Wire(clock, shape, (bytes) => near.send(bytes));

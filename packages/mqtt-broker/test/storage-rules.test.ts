@@ -115,9 +115,9 @@ describe('storage rules', () => {
     const waits = await broker.connect();
     for (let i = 0; i < 10; i++) waits.publish({ topicName: 'far/1', payload: 'x', qos: 1 });
     await broker.idle();
-    expect(broker.broker.stats.publishersHeld.storage).toBe(1);
+    expect(broker.broker.stats.publishersPaused.storage).toBe(1);
     await publish(broker, 'near/1', 'near/2', 'near/3', 'near/4', 'near/5', 'near/6');
-    expect(broker.broker.stats.publishersHeld.storage).toBe(1);
+    expect(broker.broker.stats.publishersPaused.storage).toBe(1);
     await broker.kill(); // nothing else ends a request that never completes
     await broker.close();
   });

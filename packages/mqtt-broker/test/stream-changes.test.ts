@@ -191,7 +191,7 @@ describe.each([1, 3])('on %i brokers', (nodes) => {
       });
       await cluster.during(reader?.disconnect() ?? Promise.resolve());
       await cluster.pass(2_000);
-      const result = await cluster.during(a.engine.insight.rewindClient('reader', { from: String(sinceMs) }));
+      const result = await cluster.during(a.engine.admin.rewindClient('reader', { from: String(sinceMs) }));
       expect(result).toMatchObject({ outcome: 'rewound', messages: sent.length - 1 });
       const back = await cluster.connect(a, durable('reader'));
       await cluster.pass(1_000);

@@ -11,20 +11,20 @@ const LEVEL = { open: [undefined], sort: 'name', limit: 100 } as const;
 describe('live topics', () => {
   it('are counted from the first query until a minute after the last, each message once', async () => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     const sensor = await server.connect({ clientId: 'sensor' });
     sensor.publish({ topicName: 'garden/before', payload: 'nobody looks' });
     await server.idle();
-    expect((await insight.topics(LEVEL)).rows).toEqual([]);
+    expect((await admin.topics(LEVEL)).rows).toEqual([]);
 
     sensor.publish({ topicName: 'garden/north/temperature', payload: '21.4' });
     sensor.publish({ topicName: 'garden/north/temperature', payload: '21.5' });
     sensor.publish({ topicName: 'garden/valve', payload: 'open' });
     await server.idle();
-    expect((await insight.topics(LEVEL)).rows).toMatchObject([
+    expect((await admin.topics(LEVEL)).rows).toMatchObject([
       { path: 'garden', topics: 2, isBranch: true, last: undefined },
     ]);
-    const { rows } = await insight.topics({ ...LEVEL, open: ['garden', 'garden/north'] });
+    const { rows } = await admin.topics({ ...LEVEL, open: ['garden', 'garden/north'] });
     expect(rows.map(({ path, last }) => [path, last?.payload.toString(), last?.publisherId])).toEqual([
       ['garden/north', undefined, undefined],
       ['garden/valve', 'open', 'sensor'],
@@ -34,52 +34,51 @@ describe('live topics', () => {
     await server.advance('61s');
     sensor.publish({ topicName: 'garden/after', payload: 'nobody looks any more' });
     await server.idle();
-    expect((await insight.topics(LEVEL)).rows).toEqual([]);
+    expect((await admin.topics(LEVEL)).rows).toEqual([]);
   });
 
   it('include retained messages immediately, and can be queried individually', async () => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     const valve = await server.connect({ clientId: 'valve' });
     valve.publish({ topicName: 'garden/valve', payload: 'open', retain: true });
     await server.idle();
-    await insight.topics(LEVEL);
+    await admin.topics(LEVEL);
     await server.idle();
-    const [row] = (await insight.topics({ ...LEVEL, open: ['garden'] })).rows;
+    const [row] = (await admin.topics({ ...LEVEL, open: ['garden'] })).rows;
     expect(row).toMatchObject({ path: 'garden/valve', isRetained: true, rate: 0, last: { payloadBytes: 4 } });
-    expect(insight.topic('garden/valve').retained?.payload.toString()).toBe('open');
+    expect(admin.topic('garden/valve').retained?.payload.toString()).toBe('open');
   });
 
   it('can be searched by words and by a filter, and report changes since a given round', async () => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
-    await insight.topics(LEVEL);
+    const { admin } = server.broker;
+    await admin.topics(LEVEL);
     const sensor = await server.connect();
     for (const topicName of ['a/Temp/1', 'a/temp/2', 'b/level']) sensor.publish({ topicName, payload: 'x' });
     await server.idle();
-    const found = async (matching: string) =>
-      (await insight.topics({ ...LEVEL, matching })).rows.map(({ path }) => path);
+    const found = async (matching: string) => (await admin.topics({ ...LEVEL, matching })).rows.map(({ path }) => path);
     expect(await found('temp')).toEqual(['a/Temp/1', 'a/temp/2']);
     expect(await found('1 temp')).toEqual(['a/Temp/1']);
     expect(await found('+/level')).toEqual(['b/level']);
     expect(await found('nothing')).toEqual([]);
-    const { round } = await insight.topics(LEVEL);
+    const { round } = await admin.topics(LEVEL);
     sensor.publish({ topicName: 'b/level', payload: 'y' });
     await server.idle();
-    expect((await insight.topics({ ...LEVEL, since: round })).rows.map(({ path }) => path)).toEqual(['b']);
+    expect((await admin.topics({ ...LEVEL, since: round })).rows.map(({ path }) => path)).toEqual(['b']);
   });
 
   it('report a rate, also for infrequent messages', async () => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     const sensor = await server.connect();
     for (let second = 0; second < 40; second++) {
-      await insight.topics(LEVEL);
+      await admin.topics(LEVEL);
       for (let i = 0; i < 5; i++) sensor.publish({ topicName: 'busy', payload: 'x' });
       if (second % 20 === 0) sensor.publish({ topicName: 'seldom', payload: 'x' });
       await server.advance('1s');
     }
-    const [busy, seldom] = (await insight.topics(LEVEL)).rows;
+    const [busy, seldom] = (await admin.topics(LEVEL)).rows;
     expect(busy?.rate).toBeCloseTo(5, 0);
     expect(seldom?.rate).toBeCloseTo(1 / 20, 2);
   });
@@ -110,7 +109,7 @@ it('topics beyond the limit are counted in their branches, with their publishers
 describe('the receivers of a message', () => {
   it('are reported as in a real delivery, with the reason', async () => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     const connect = (clientId: string, sessionExpiryInterval = 0) =>
       server.connect({ clientId, properties: { sessionExpiryInterval } });
     const hub = await connect('hub');
@@ -121,7 +120,7 @@ describe('the receivers of a message', () => {
     const narrow = await server.connect({ clientId: 'narrow', properties: { maximumPacketSize: 50 } });
     await narrow.subscribe('garden/valve', { qos: 0 });
     const outcomes = (payloadBytes: number, qos: 0 | 1) => {
-      const { receivers } = insight.receivers({ topicName: 'garden/valve', qos, payloadBytes, publisherId: '' });
+      const { receivers } = admin.receivers({ topicName: 'garden/valve', qos, payloadBytes, publisherId: '' });
       return Object.fromEntries(receivers.map(({ clientId, fate }) => [clientId, fate]));
     };
     expect(outcomes(4, 1)).toEqual({ hub: 'got', logger: 'away', narrow: 'got' });
@@ -130,7 +129,7 @@ describe('the receivers of a message', () => {
     const publisher = await connect('publisher');
     for (let i = 0; i < 3; i++) publisher.publish({ topicName: 'garden/valve', payload: `${i}`, qos: 1 });
     await server.idle();
-    const { receivers } = insight.receivers({ topicName: 'garden/valve', qos: 1, payloadBytes: 1, publisherId: '' });
+    const { receivers } = admin.receivers({ topicName: 'garden/valve', qos: 1, payloadBytes: 1, publisherId: '' });
     expect(receivers.find(({ clientId }) => clientId === 'logger')?.waiting).toBe(3);
   });
 });
@@ -138,7 +137,7 @@ describe('the receivers of a message', () => {
 describe('clients', () => {
   it('are listed with their state, in pages and in order', async () => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     for (let i = 0; i < 30; i++) await server.connect({ clientId: `device-${String(i).padStart(2, '0')}` });
     const logger = await server.connect({ clientId: 'logger', properties: { sessionExpiryInterval: 3600 } });
     await logger.subscribe('garden/#', { qos: 1 });
@@ -147,24 +146,24 @@ describe('clients', () => {
     const publisher = await server.connect({ clientId: 'publisher', username: 'ann' });
     const hub = await server.connect({ clientId: 'hub' });
     await hub.subscribe('garden/#');
-    await insight.clients({ matching: '', limit: 100 }); // a query starts the counting
+    await admin.clients({ matching: '', limit: 100 }); // a query starts the counting
     const begunMs = server.clock.wallTime();
     for (let i = 0; i < 4; i++) publisher.publish({ topicName: 'garden/valve', payload: 'x', qos: 1 });
     await server.advance('2s');
 
     const ids = async (query: object) =>
-      (await insight.clients({ matching: '', limit: 3, ...query })).clients.map(({ clientId }) => clientId);
+      (await admin.clients({ matching: '', limit: 3, ...query })).clients.map(({ clientId }) => clientId);
     expect(await ids({})).toEqual(['device-00', 'device-01', 'device-02']);
     expect(await ids({ after: 'device-28' })).toEqual(['device-29', 'hub', 'logger']);
     expect(await ids({ state: 'away' })).toEqual(['logger']);
     expect((await ids({ top: 'waiting' }))[0]).toBe('logger');
-    const publishers = await insight.clients({ matching: '', limit: 1, top: 'publishes' });
+    const publishers = await admin.clients({ matching: '', limit: 1, top: 'publishes' });
     expect(publishers.clients).toMatchObject([{ clientId: 'publisher', publishes: 2, gets: 0 }]);
-    const receivers = await insight.clients({ matching: '', limit: 1, top: 'gets' });
+    const receivers = await admin.clients({ matching: '', limit: 1, top: 'gets' });
     expect(receivers.clients).toMatchObject([{ clientId: 'hub', publishes: 0, gets: 2 }]);
     expect(await ids({ matching: 'blish' })).toEqual(['publisher']);
-    expect((await insight.clients({ matching: 'device', limit: 1 })).total).toBe(30);
-    expect(await insight.client('logger')).toMatchObject({
+    expect((await admin.clients({ matching: 'device', limit: 1 })).total).toBe(30);
+    expect(await admin.client('logger')).toMatchObject({
       state: 'away',
       waiting: 4,
       oldestMs: begunMs,
@@ -176,21 +175,21 @@ describe('clients', () => {
 
   it.each(['connected', 'away'] as const)('lose their session when an operator ends it: %s', async (state) => {
     await using server = await TestBroker.start();
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     const options = { clientId: 'c', cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
     const client = await server.connect(options);
     await client.subscribe('a', { qos: 1 });
     if (state === 'away') client.disconnect();
     await server.idle();
-    expect(await insight.endClient('c', 'connection')).toBe(state);
+    expect(await admin.disconnectClient('c', 'connection')).toBe(state);
     await server.idle();
-    expect((await insight.client('c'))?.state).toBe('away');
+    expect((await admin.client('c'))?.state).toBe('away');
     const again = state === 'connected' ? await server.connect(options) : undefined;
     expect(again?.connack.sessionPresent ?? true).toBe(true);
-    expect(await insight.endClient('c', 'session')).toBe(state);
+    expect(await admin.disconnectClient('c', 'session')).toBe(state);
     await server.idle();
-    expect(await insight.client('c')).toBeUndefined();
-    expect(await insight.endClient('c', 'session')).toBe('unknown');
+    expect(await admin.client('c')).toBeUndefined();
+    expect(await admin.disconnectClient('c', 'session')).toBe('unknown');
     expect((await server.connect(options)).connack.sessionPresent).toBe(false);
   });
 });
@@ -211,7 +210,7 @@ it('publisher latency is timed for stored messages, and only counted for the res
 describe('events', () => {
   it('report why a message was dropped, a client refused or a connection closed', async () => {
     await using server = await TestBroker.start({ auth: { acl: { rules: ['deny all secret/#', 'allow all #'] } } });
-    const { insight } = server.broker;
+    const { admin } = server.broker;
     const narrow = await server.connect({ clientId: 'narrow', properties: { maximumPacketSize: 20 } });
     await narrow.subscribe('garden/#');
     const sensor = await server.connect({ clientId: 'sensor' });
@@ -220,21 +219,21 @@ describe('events', () => {
     sensor.publish({ topicName: 'secret/recipe', payload: 'x', qos: 1 });
     for (let i = 0; i < 2; i++) await server.connect({ clientId: 'twin' });
     await server.idle();
-    expect(insight.events({ topic: 'secret/recipe', limit: 9 }).map(({ topic }) => topic)).toEqual([
+    expect(admin.events({ topic: 'secret/recipe', limit: 9 }).map(({ topic }) => topic)).toEqual([
       'secret/recipe',
       'secret/#',
     ]);
-    const found = insight.events({ limit: 100 }).map(({ kind, client, topic, count }) => [kind, client, topic, count]);
+    const found = admin.events({ limit: 100 }).map(({ kind, client, topic, count }) => [kind, client, topic, count]);
     expect(found).toContainEqual(['dropped', 'narrow', 'garden/valve', 5]);
     expect(found).toContainEqual(['refused', 'sensor', 'secret/recipe', 1]);
     expect(found).toContainEqual(['taken over', 'twin', undefined, 1]);
     expect(found).toContainEqual(['connected', 'sensor', undefined, 1]);
-    const [refused] = insight.events({ kind: 'refused', topic: 'secret/recipe', limit: 1 });
+    const [refused] = admin.events({ kind: 'refused', topic: 'secret/recipe', limit: 1 });
     expect(refused?.reason).toMatch(/denies secret/);
     await server.advance('11s');
     sensor.publish({ topicName: 'garden/valve', payload: 'larger than that' });
     await server.idle();
-    expect(insight.events({ kind: 'dropped', limit: 9 }).map(({ count }) => count)).toEqual([1, 5]);
+    expect(admin.events({ kind: 'dropped', limit: 9 }).map(({ count }) => count)).toEqual([1, 5]);
   });
 
   it('name the client that does not read a wide fan-out [alone: a large load]', async () => {
@@ -247,7 +246,7 @@ describe('events', () => {
       for (let i = 0; i < 50; i++) sensor.publish({ topicName: 'news', payload: 'x'.repeat(3000) });
       await server.idle();
     }
-    const dropped = server.broker.insight.events({ kind: 'dropped', limit: 9 });
+    const dropped = server.broker.admin.events({ kind: 'dropped', limit: 9 });
     expect(dropped).toMatchObject([{ client: 'reader-7', topic: 'news', reason: 'congested' }]);
   });
 
@@ -297,7 +296,7 @@ describe('a rate', () => {
   it('of a client that publishes once a minute is known between its messages', async () => {
     await using server = await TestBroker.start();
     const sensor = await server.connect({ clientId: 'sensor', keepAlive: 0 });
-    const publishes = async () => (await server.broker.insight.client('sensor'))?.publishes;
+    const publishes = async () => (await server.broker.admin.client('sensor'))?.publishes;
     for (let minute = 0; minute < 3; minute++) {
       sensor.publish({ topicName: 'a', payload: 'x' });
       await server.advance('59s');

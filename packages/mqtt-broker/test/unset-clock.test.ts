@@ -169,7 +169,7 @@ describe('After a clock that was ahead', () => {
     await using started = await startAfter(700 * DAY_MS);
     const { broker, meta } = started;
     const kept = { storage: broker.storage, meta, tenant: 'default', logger: nullLogger };
-    const { stored } = await plausibleClocks(broker.clock, { ...kept, datedBy: 'several machines' });
+    const { stored } = await plausibleClocks(broker.clock, { ...kept, timestampSource: 'several machines' });
     expect(stored.wallTime()).toBe(broker.clock.wallTime());
   });
 });

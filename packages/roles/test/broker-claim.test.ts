@@ -121,8 +121,8 @@ describe('a broker that was paused while another one took over', () => {
           storage,
           meta: claim.fenced(meta),
           clock: ownClock,
-          soleUntilMs: () => claim.exclusiveUntil.nowMs,
-          soleUntilWallMs: () => claim.exclusiveUntil.wallMs,
+          leaseExpiresAtMs: () => claim.exclusiveUntil.nowMs,
+          leaseExpiresAtWallMs: () => claim.exclusiveUntil.wallMs,
         },
       );
       closeWhenLost(claim, broker, { level: 'info' });

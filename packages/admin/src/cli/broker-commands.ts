@@ -89,7 +89,7 @@ async function balance({ client, load, print, result, warn }: CommandContext): P
   warn(asUnreachable(report.missing));
   const exitCode = await balanceClients({
     clock,
-    overMs: load().config.mqtt.cluster.drain_seconds * 1000,
+    durationMs: load().config.mqtt.cluster.drain_seconds * 1000,
     print,
     ask: async () => {
       report = await client.report('brokers');

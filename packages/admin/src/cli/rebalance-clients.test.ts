@@ -28,7 +28,7 @@ async function balanced(clients: readonly number[], next: (from: number) => numb
   };
   const ask = async () => now.map((count, at) => broker(at + 1, count));
   let isOver = false;
-  const deps = { clock, overMs: 10_000, ask, send, print: (line: string) => lines.push(line) };
+  const deps = { clock, durationMs: 10_000, ask, send, print: (line: string) => lines.push(line) };
   const over = balanceClients(deps).then((code) => {
     lines.push(`exit ${code}`);
     isOver = true;

@@ -13,7 +13,7 @@ import { aboveAverage, type BrokerClients, clientsOf } from '../operations/clien
 export interface ClientBalanceDeps {
   readonly clock: Clock;
   /** The period over which a broker disconnects many clients. A few clients take less time (drain.ts). */
-  readonly overMs: number;
+  readonly durationMs: number;
   readonly ask: () => Promise<readonly BrokerClients[]>;
   /** Makes the nodes disconnect their excess clients. */
   readonly send: (counts: ReadonlyMap<number, number>) => Promise<void>;
@@ -54,11 +54,11 @@ export async function balanceClients(deps: ClientBalanceDeps): Promise<ExitCode>
 
 /** Resolves when as many clients are connected as before, or the count stops rising. */
 async function awaitReconnects(
-  { clock, overMs, ask }: ClientBalanceDeps,
+  { clock, durationMs, ask }: ClientBalanceDeps,
   { clients, sent }: { readonly clients: number; readonly sent: number },
 ): Promise<readonly BrokerClients[]> {
   assert(sent > 0, 'reconnects are awaited only after clients were disconnected');
-  await pause(clock, Math.min(overMs, sent * SENT_MS) + POLL_INTERVAL_MS);
+  await pause(clock, Math.min(durationMs, sent * SENT_MS) + POLL_INTERVAL_MS);
   let most = 0;
   for (let untilMs = clock.now() + RECONNECT_MS_MAX; ; ) {
     const brokers = await ask();

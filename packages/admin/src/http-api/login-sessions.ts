@@ -97,7 +97,7 @@ export class LoginSessions {
     readonly name: string;
     readonly password: string;
   }): Promise<Identity | undefined> {
-    if (!(await this.#users.isPassword(name, password))) return undefined;
+    if (!(await this.#users.verifyPassword(name, password))) return undefined;
     const role = await this.#users.roleOf(name);
     if (role !== undefined) return { name, role };
     throw new OperationError('ROLE_REQUIRED', `The password is correct, but ${name} has no dashboard role.`, {

@@ -62,7 +62,7 @@ async function statusOf(node: Node): Promise<object> {
     connections: serving && clientCount(node),
     brokers: serving?.broker.cluster,
     streams: serving?.broker.streams.status,
-    processes: serving?.processes?.numbers,
+    processes: serving?.processes?.stats,
     metadata: isSingleNode ? undefined : metadata,
     silentNodes,
     backup,

@@ -37,7 +37,7 @@ export const listBans = defineOperation({
     const meta = await context.meta();
     if (!('node' in context)) await loadClockSteps({ meta, clock, node: config().node_id }); // a server has them
     const store = new BanStore(meta, clock);
-    const bans = await (input.includeExpired ? store.listKept() : store.list());
+    const bans = await (input.includeExpired ? store.listIncludingExpired() : store.list());
     return pageOf(bans.map(toBan), input, ({ kind, value }) => `${kind}/${value}`);
   },
 });

@@ -80,7 +80,7 @@ const getStats = defineOperation({
   output: Stats,
   run: async (_, context) => {
     const { metrics, offlineSessions, nodes, unreachableNodes } = await currentOverview(context);
-    const retained = await runningBroker(context.node)?.insight.retained.list({ filter: '#', limit: 1 });
+    const retained = await runningBroker(context.node)?.admin.retained.list({ filter: '#', limit: 1 });
     return {
       connectedClients: metrics.connectedClients ?? 0,
       offlineSessions,

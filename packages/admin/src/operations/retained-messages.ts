@@ -12,7 +12,7 @@ import { toPayload } from './payloads.js';
 
 const LISTED_BYTES_MAX = 1024;
 
-type Stored = Awaited<ReturnType<RunningBroker['insight']['retained']['list']>>['messages'][number];
+type Stored = Awaited<ReturnType<RunningBroker['admin']['retained']['list']>>['messages'][number];
 
 const toRetainedMessage = (message: Stored, bytesMax?: number): RetainedMessage => ({
   topic: message.topicName,
@@ -32,7 +32,7 @@ export const listRetainedMessages = defineOperation({
   output: RetainedMessageList,
   run: async ({ topicFilter: filter, limit, cursor }, { broker }) => {
     const after = decodeCursor(cursor);
-    const { total, messages } = await broker().insight.retained.list({ filter, limit, after });
+    const { total, messages } = await broker().admin.retained.list({ filter, limit, after });
     const last = messages.length === limit ? messages.at(-1) : undefined;
     const items = messages.map((message) => toRetainedMessage(message, LISTED_BYTES_MAX));
     return { items, nextCursor: last && encodeCursor(last.topicName), total };
@@ -64,7 +64,7 @@ const deleteRetainedMessage = defineOperation({
   },
   run: async ({ topic }, context) => {
     await findRetained(topic, context);
-    const deletedCount = await context.broker().insight.retained.remove(topic, 1);
+    const deletedCount = await context.broker().admin.retained.remove(topic, 1);
     return { message: `The retained message of ${topic} was deleted.`, deletedCount };
   },
   audit: ({ topic }) => `removed the retained message of ${topic}`,
@@ -95,7 +95,7 @@ export const deleteRetainedMessages = defineOperation({
   },
   run: async (input, context) => {
     const count = await countMatches(input, context);
-    const deletedCount = await context.broker().insight.retained.remove(input.topicFilter, count);
+    const deletedCount = await context.broker().admin.retained.remove(input.topicFilter, count);
     return {
       message: `${plural(deletedCount, 'retained message is', 'retained messages are')} removed.`,
       deletedCount,
@@ -107,7 +107,7 @@ export const deleteRetainedMessages = defineOperation({
 
 /** Errors: NOT_FOUND. */
 async function findRetained(topic: string, { broker }: Context<'node'>): Promise<Stored> {
-  const [message] = (await broker().insight.retained.list({ filter: topic, limit: 1 })).messages;
+  const [message] = (await broker().admin.retained.list({ filter: topic, limit: 1 })).messages;
   if (message === undefined) throw notFound(`${topic} has no retained message.`);
   return message;
 }
@@ -117,7 +117,7 @@ async function countMatches(
   { topicFilter: filter, expectedCount }: z.output<typeof DeleteRequest>,
   { broker }: Context<'node'>,
 ): Promise<number> {
-  const { total } = await broker().insight.retained.list({ filter, limit: 1 });
+  const { total } = await broker().admin.retained.list({ filter, limit: 1 });
   if (expectedCount === undefined || total === expectedCount) return total;
   const message = `${plural(total, 'retained message matches', 'retained messages match')} ${filter}, not ${expectedCount}`;
   throw new OperationError('CONFLICT', `${message}.`, {

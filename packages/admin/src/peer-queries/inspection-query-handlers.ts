@@ -9,7 +9,7 @@ import { messageOf } from './message-to-json.js';
 import { brokerOf, type NodeWithHistory } from './node-status.js';
 import type { Input, QueryResult } from './peer-query-schemas.js';
 
-type Inspection = RunningBroker['insight'];
+type Inspection = RunningBroker['admin'];
 
 type Handlers = {
   readonly [Name in keyof typeof INSPECTION_QUERIES]: (input: Input<Name>) => Promise<QueryResult<Name>>;
@@ -18,7 +18,7 @@ type Handlers = {
 /** A standby has no sessions and watches no topics, which is no error. */
 export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
   'queued messages': async ({ clientId, ...query }) => {
-    const page = await runningBroker(node)?.insight.queue(clientId, query);
+    const page = await runningBroker(node)?.admin.queue(clientId, query);
     return { page: page && { ...page, messages: page.messages.map((one) => ({ ...toPeer(one), state: one.state })) } };
   },
   'stream status': async () => {
@@ -26,15 +26,15 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const pending = status?.pending && { changes: [...status.pending.changes], message: status.pending.reason };
     return { isServing: status !== undefined, pending };
   },
-  streams: async () => ({ streams: (await brokerOf(node).insight.streams.list()).map(toStream) }),
+  streams: async () => ({ streams: (await brokerOf(node).admin.streams.list()).map(toStream) }),
   'stream messages': async (query) => {
-    const page = await brokerOf(node).insight.streams.messages(query);
+    const page = await brokerOf(node).admin.streams.messages(query);
     return {
       page: page && { ...page, messages: page.messages.map((one) => ({ ...toPeer(one), offset: one.offset })) },
     };
   },
   'watched topics': async (query) => {
-    const found = runningBroker(node)?.insight.silence.watched(query);
+    const found = runningBroker(node)?.admin.silence.watched(query);
     const rules = (found?.rules ?? []).map(({ filter, limit }) => ({
       topicFilter: filter,
       excluded: limit < 0,

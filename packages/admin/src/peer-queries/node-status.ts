@@ -46,7 +46,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     isLeader: facts.members?.().leader === config.node_id,
     pendingStreams: pending && describePending(pending),
     losing: broker === undefined ? [] : clientsWithDrops(broker, clock.wallTime()),
-    silent: broker && describeSilence(broker.insight.silence.report(), 1),
+    silent: broker && describeSilence(broker.admin.silence.report(), 1),
   };
 }
 
@@ -71,8 +71,8 @@ const DROPPING_CLIENTS_MAX = 5;
 
 type ClientDrops = NonNullable<QueryResult<'node'>['losing']>;
 
-function clientsWithDrops({ insight }: RunningBroker, nowMs: number): ClientDrops {
-  const lost = insight.events({ kind: 'dropped', sinceMs: nowMs - DROP_WINDOW_MS, limit: Number.POSITIVE_INFINITY });
+function clientsWithDrops({ admin }: RunningBroker, nowMs: number): ClientDrops {
+  const lost = admin.events({ kind: 'dropped', sinceMs: nowMs - DROP_WINDOW_MS, limit: Number.POSITIVE_INFINITY });
   const byClient = new Map<string, ClientDrops[number]>();
   for (const { client, reason, count, atMs } of lost) {
     if (client === undefined || !DROP_EVENTS.has(reason)) continue;

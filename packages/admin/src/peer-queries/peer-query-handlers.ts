@@ -20,7 +20,7 @@ const FLOW_RECEIVERS_MAX = 1_000;
 /** The number of topics that are compared with a possibly misspelled name. */
 const TOPICS_COMPARED_MAX = 1_000;
 
-type ClientReport = Awaited<ReturnType<RunningBroker['insight']['clients']>>['clients'][number];
+type ClientReport = Awaited<ReturnType<RunningBroker['admin']['clients']>>['clients'][number];
 
 type QueryHandlers = {
   readonly [Name in Exclude<QueryName, 'broker' | 'connections'>]: (
@@ -53,9 +53,9 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
     orphaned: await bridgesOf(node)?.orphanedQueues(),
   }),
   'retry bridge': (input) => retryBridge(bridgesOf(node)?.all ?? [], input),
-  'silent topics': ({ limit }) => describeSilence(brokerOf(node).insight.silence.report(), limit),
-  'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).insight.silence.resume(filter) }),
-  'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).insight.silence.forget(filter) }),
+  'silent topics': ({ limit }) => describeSilence(brokerOf(node).admin.silence.report(), limit),
+  'resume topics': async ({ filter }) => ({ resumed: await brokerOf(node).admin.silence.resume(filter) }),
+  'forget topics': async ({ filter }) => ({ forgotten: await brokerOf(node).admin.silence.forget(filter) }),
   history: ({ span }) => node.history.of(span),
   numbers: (input) => node.history.topics.of(brokerOf(node), input),
   'kafka groups': async ({ method, argument }) => {
@@ -68,7 +68,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   // Queries about topics and their messages.
   topics: (input) => topics(brokerOf(node), input),
   topic: ({ name }) => {
-    const { rate, countedMs, last, retained } = brokerOf(node).insight.topic(name);
+    const { rate, countedMs, last, retained } = brokerOf(node).admin.topic(name);
     return {
       rate,
       countedMs,
@@ -77,7 +77,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
     };
   },
   messages: ({ name, behind }) => {
-    const found = brokerOf(node).insight.messages(name, behind);
+    const found = brokerOf(node).admin.messages(name, behind);
     const messages = found.messages.map((message) => ({
       ...messageOf(message, message.atMs),
       topic: message.topicName === name ? undefined : message.topicName,
@@ -86,18 +86,18 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   },
   receivers: ({ topic, qos, bytes, publisher }) => {
     const message = { topicName: topic, qos, payloadBytes: bytes, publisherId: publisher };
-    const { receivers, more } = brokerOf(node).insight.receivers(message);
+    const { receivers, more } = brokerOf(node).admin.receivers(message);
     return { receivers: receivers.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })), more };
   },
 
   // Queries that list, disconnect and rewind clients.
   clients: async ({ top, ...query }) => {
     const sorted = top === 'in' ? 'publishes' : top === 'out' ? 'gets' : top;
-    const { total, clients } = await brokerOf(node).insight.clients({ ...query, top: sorted });
+    const { total, clients } = await brokerOf(node).admin.clients({ ...query, top: sorted });
     return { total, clients: clients.map(clientRow) };
   },
   client: async ({ id }) => {
-    const found = await brokerOf(node).insight.client(id);
+    const found = await brokerOf(node).admin.client(id);
     if (found === undefined) return {};
     const { expirySeconds, keepAliveSeconds: keepAliveS, oldestMs, subscriptions, will } = found;
     const left = will && {
@@ -109,32 +109,32 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
     const more = { expirySeconds, keepAliveS, oldestMs, subscriptions: [...subscriptions], will: left };
     return { client: { ...clientRow(found), ...more } };
   },
-  subscriptions: async (query) => ({ subscriptions: await brokerOf(node).insight.subscriptions(query) }),
+  subscriptions: async (query) => ({ subscriptions: await brokerOf(node).admin.subscriptions(query) }),
   'end client': async ({ id, session }) => ({
-    was: await brokerOf(node).insight.endClient(id, session ? 'session' : 'connection'),
+    was: await brokerOf(node).admin.disconnectClient(id, session ? 'session' : 'connection'),
   }),
-  'rewind client': ({ id, ...options }) => brokerOf(node).insight.rewindClient(id, options),
+  'rewind client': ({ id, ...options }) => brokerOf(node).admin.rewindClient(id, options),
 
   // Queries about events and traces.
   events: ({ anyKind, ...given }) => {
     const query = anyKind === undefined || anyKind === 'all' ? given : { ...given, kind: anyKind };
-    const { insight } = brokerOf(node);
-    const completeSinceMs = insight.eventsCompleteSinceMs(query.kind);
+    const { admin } = brokerOf(node);
+    const completeSinceMs = admin.eventsCompleteSinceMs(query.kind);
     const isEarlierCaller = anyKind === undefined && query.kind === undefined;
-    const found = insight.events(isEarlierCaller ? { ...query, limit: Number.POSITIVE_INFINITY } : query);
+    const found = admin.events(isEarlierCaller ? { ...query, limit: Number.POSITIVE_INFINITY } : query);
     const events = found
       .filter(({ kind }) => !isEarlierCaller || EarlierEventKind.safeParse(kind).success)
       .slice(0, query.limit);
     return { events, sinceMs: node.facts.brokerInstance?.serving?.startedMs, completeSinceMs };
   },
-  'begin trace': (options) => ({ state: brokerOf(node).insight.traces.begin(options) }),
+  'begin trace': (options) => ({ state: brokerOf(node).admin.traces.begin(options) }),
   'end trace': ({ id, deletes }) => {
-    brokerOf(node).insight.traces[deletes ? 'delete' : 'end'](id);
+    brokerOf(node).admin.traces[deletes ? 'delete' : 'end'](id);
     return {};
   },
-  traces: () => ({ traces: [...brokerOf(node).insight.traces.running] }),
+  traces: () => ({ traces: [...brokerOf(node).admin.traces.running] }),
   trace: ({ id, ...query }) => {
-    const entries = brokerOf(node).insight.traces.entriesOf(id, query);
+    const entries = brokerOf(node).admin.traces.entriesOf(id, query);
     return {
       entries: entries.map(({ payload, trace: _, ...entry }) => ({
         ...entry,
@@ -146,10 +146,10 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   // Queries that explain why a request would be denied, or why a message would reach no subscriber.
   judge: async ({ client: clientId, user: username, action, topic }) => {
     const broker = brokerOf(node);
-    const ban = broker.banOf({ clientId, username });
+    const ban = broker.findBan({ clientId, username });
     const banned = ban === undefined ? {} : { ban: `${ban.kind} ${ban.value}${ban.reason ? `: ${ban.reason}` : ''}` };
     if (action === undefined) return { ...banned, decision: 'allow', topic };
-    return { ...banned, ...(await broker.judge({ clientId, username, action, topic })) };
+    return { ...banned, ...(await broker.checkAccess({ clientId, username, action, topic })) };
   },
   'try rules': async ({ limit, ...given }) => {
     const { lost, gained, more } = await brokerOf(node).compareRules(given, limit);
@@ -158,11 +158,11 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
     return { lost: named(lost), gained: named(gained), more };
   },
   nearest: async ({ topic }) => {
-    const { insight } = brokerOf(node);
-    const filters = await insight.filters();
+    const { admin } = brokerOf(node);
+    const filters = await admin.filters();
     const filter = closestMatch(topic, filters.keys());
     const query = { open: [], matching: '#', sort: 'rate', limit: TOPICS_COMPARED_MAX } as const;
-    const paths = (await insight.topics(query)).rows.map(({ path }) => path);
+    const paths = (await admin.topics(query)).rows.map(({ path }) => path);
     return {
       filter: filter && { ...filter, count: filters.get(filter.text) ?? 0 },
       topic: closestMatch(topic, paths),
@@ -172,7 +172,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
   // Queries for the flow diagram.
   publishers: async ({ filter, by, isGrouped }) => {
     const groupOf = (path: string) => (by === 'filter' ? filter : firstLevel(path));
-    const found = await brokerOf(node).insight.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
+    const found = await brokerOf(node).admin.publishers({ filter, groupOf, isGrouped, topicsMax: FLOW_TOPICS_MAX });
     return {
       topics: [...found.topics],
       more: found.more,
@@ -181,7 +181,7 @@ const handlersOf = (node: NodeWithHistory): QueryHandlers => ({
     };
   },
   flow: async ({ topics: requested }) => {
-    const { receivers, more } = await brokerOf(node).insight.flowTo(requested);
+    const { receivers, more } = await brokerOf(node).admin.flowTo(requested);
     const busiest = [...receivers].sort((a, b) => b.rate - a.rate).slice(0, FLOW_RECEIVERS_MAX);
     return {
       receivers: busiest.map(({ clientId, ...rest }) => ({ client: clientId, ...rest })),
@@ -199,10 +199,10 @@ function clientRow(client: ClientReport): QueryResult<'clients'>['clients'][numb
 
 const bridgesOf = ({ facts }: NodeWithHistory) => facts.brokerInstance?.bridges;
 
-async function topics({ insight }: RunningBroker, input: Input<'topics'>): Promise<QueryResult<'topics'>> {
-  const found = await insight.topics({ ...input, open: input.open.map((branch) => branch ?? undefined) });
+async function topics({ admin }: RunningBroker, input: Input<'topics'>): Promise<QueryResult<'topics'>> {
+  const found = await admin.topics({ ...input, open: input.open.map((branch) => branch ?? undefined) });
   const rows: QueryResult<'topics'>['rows'] = [];
-  await insight.portions.visit(found.rows, ({ last, sample, ...row }) => {
+  await admin.portions.visit(found.rows, ({ last, sample, ...row }) => {
     const value = last && payloadOf(last.payload, last.payloadBytes, ROW_VALUE_BYTES_MAX);
     rows.push({ ...row, value, atMs: last?.atMs, sample: sample && [...sample] });
   });

@@ -17,7 +17,7 @@ const BUDGET = { periodMs: 1000, bytes: 65_536, bytesMin: 256 } as const;
 /** Larger payloads are skipped, because parsing them would delay other work. */
 const PAYLOAD_BYTES_MAX = 16_384;
 
-type Message = Parameters<Parameters<RunningBroker['insight']['follow']>[1]>[0];
+type Message = Parameters<Parameters<RunningBroker['admin']['follow']>[1]>[0];
 
 interface RecordedSeries {
   readonly topic: string;
@@ -43,7 +43,7 @@ export class TopicValueRecorder {
 
   /** Returns up to one day of a series. Recording starts with the first request. */
   of(
-    { insight }: Pick<RunningBroker, 'insight'>,
+    { admin }: Pick<RunningBroker, 'admin'>,
     { topic, field }: Pick<RecordedSeries, 'topic' | 'field'>,
   ): QueryResult<'numbers'> {
     const key = JSON.stringify([topic, ...field]);
@@ -61,7 +61,7 @@ export class TopicValueRecorder {
     this.#series.set(key, known);
     for (const oldest of this.#series.keys()) if (this.#series.size > SERIES_MAX) this.#series.delete(oldest);
     const topics = new Set(Array.from(this.#series.values(), (one) => one.topic));
-    insight.follow(topics, (message) => this.#read(message));
+    admin.follow(topics, (message) => this.#read(message));
     const steps = known.number.allSteps(nowMs).map((step) => ({ ...step, atMs: step.atMs - lagMs }));
     const skippedMs = known.skippedMs === undefined ? undefined : known.skippedMs - lagMs;
     return { sinceMs: known.sinceMs - lagMs, nowMs: nowMs - lagMs, skippedMs, steps };

@@ -101,7 +101,7 @@ export class MqttSession {
       },
     );
     this.#add(local);
-    const existing = (await this.#deps.broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+    const existing = (await this.#deps.broker.admin.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
     const filters = existing.map(({ filter }) => filter);
     const subscriptions = new RemoteSubscriptions({ local, remote: remote.connection }, wanted.filters, filters);
     this.#subscriptions = subscriptions;
@@ -136,7 +136,7 @@ export class MqttSession {
         records,
         remote,
         signal,
-        sessions: broker.insight.bridges,
+        sessions: broker.admin.bridges,
         history: history.retained,
       };
       this.#sync = new RetainedSync(

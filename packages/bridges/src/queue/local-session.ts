@@ -27,9 +27,9 @@ export interface LocalBroker {
     filter: string,
     options: { readonly from: Parameters<ReadStream>[1]; readonly until: 'now'; readonly include: 'active' },
   ): AsyncIterable<StreamEntry>;
-  readonly insight: {
+  readonly admin: {
     readonly bridges: BridgeSessions;
-    endClient(clientId: string, what: 'session'): Promise<unknown>;
+    disconnectClient(clientId: string, what: 'session'): Promise<unknown>;
   };
 }
 

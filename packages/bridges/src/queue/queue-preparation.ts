@@ -57,8 +57,8 @@ export async function isPrepared(
   );
 }
 
-function hasCurrentStreams({ filters, pending = [] }: QueueRecord, { insight }: QueueDeps['broker']): boolean {
-  return [...filters, ...pending].every(({ filter, shard }) => insight.bridges.shardOf(filter) === shard);
+function hasCurrentStreams({ filters, pending = [] }: QueueRecord, { admin }: QueueDeps['broker']): boolean {
+  return [...filters, ...pending].every(({ filter, shard }) => admin.bridges.shardOf(filter) === shard);
 }
 
 /** Whether a filter has gained or lost its stream since the queue was prepared. Errors: MetaError. */
@@ -74,7 +74,7 @@ export async function prepareQueue(options: QueueOptions, deps: QueueDeps): Prom
   let before = await records.get(name);
   const wanted = TopicRoutes.of(out).filters.map((filter) => ({
     filter,
-    shard: broker.insight.bridges.shardOf(filter),
+    shard: broker.admin.bridges.shardOf(filter),
   }));
   const beforeChanges = async (found: readonly BridgeSubscription[]) => {
     const pending = wanted.filter((one) => one.shard !== undefined && activeFor(found, one) === undefined);
@@ -122,7 +122,7 @@ async function subscribeTo(
   { name, isIdentified }: QueueOptions,
   { beforeChanges, ...deps }: QueueDeps & { beforeChanges(found: readonly BridgeSubscription[]): Promise<void> },
 ): Promise<readonly BridgeSubscription[]> {
-  const find = () => deps.broker.insight.bridges.subscriptionsOf(clientIdOf(name));
+  const find = () => deps.broker.admin.bridges.subscriptionsOf(clientIdOf(name));
   const known = await find();
   if (known !== undefined && changesOf(known, wanted) === undefined) {
     await beforeChanges(known);
@@ -159,7 +159,7 @@ export async function closeQueue(name: string, deps: QueueDeps): Promise<Queue |
   if (record) await deps.records.put(name, { ...record, deadLetters });
   if (queue.retired.length > 0) return queue;
   if (deadLetters > 0) return undefined;
-  await deps.broker.insight.endClient(clientIdOf(name), 'session');
+  await deps.broker.admin.disconnectClient(clientIdOf(name), 'session');
   await deps.records.delete(name);
   return undefined;
 }
@@ -193,7 +193,7 @@ export async function isOutdated(bridge: string, queue: Queue, { broker, records
   const assigned = await records.assignedTo(bridge);
   if (queue.name === bridge ? assigned.length > 0 : !assigned.includes(queue.name)) return true;
   if (queue.retired.length === 0) return false;
-  const all = (await broker.insight.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
+  const all = (await broker.admin.bridges.subscriptionsOf(clientIdOf(queue.name))) ?? [];
   return all.every(({ state }) => state !== 'draining');
 }
 

@@ -78,7 +78,7 @@ export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<
   let first: StreamEntry | undefined;
   let last: StreamEntry | undefined;
   for await (last of pending(name, deps)) first ??= last;
-  const [record, shard] = [await records.get(name), broker.insight.bridges.shardOf(filterOf(name))];
+  const [record, shard] = [await records.get(name), broker.admin.bridges.shardOf(filterOf(name))];
   if (first === undefined || last === undefined || record === undefined || shard === undefined) return;
   const next = last.position + 1;
   const topicFilter = replayFrom(`range-${shard}-${first.position}-${next}`, filterOf(name));
@@ -96,7 +96,7 @@ const filterOf = (name: string): string => `${deadLetterPrefix(name)}#`;
 
 async function* pending(name: string, { broker, records }: ResendDeps): AsyncGenerator<StreamEntry> {
   const [filter, read] = [filterOf(name), streamsOf(broker)];
-  if (broker.insight.bridges.shardOf(filter) === undefined) return;
+  if (broker.admin.bridges.shardOf(filter) === undefined) return;
   const { resent = { next: 0 } } = (await records.get(name)) ?? {};
   const position = await resumeOffset(resent, { filter, read });
   if (position !== undefined) yield* read(filter, { position });

@@ -90,12 +90,12 @@ it('A user keeps the role when the password changes, until another role is given
 it("Only the user's own password is accepted", async () => {
   const store = new AccessStore(createMemoryMeta());
   await store.setUser('ann', 'right');
-  expect(await Promise.all([store.isPassword('ann', 'right'), store.isPassword('ann', 'wrong')])).toEqual([
+  expect(await Promise.all([store.verifyPassword('ann', 'right'), store.verifyPassword('ann', 'wrong')])).toEqual([
     true,
     false,
   ]);
-  expect(await store.isPassword('ann', 'wrong')).toBe(false); // a failed attempt is not cached
-  expect(await store.isPassword('eve', '')).toBe(false);
+  expect(await store.verifyPassword('ann', 'wrong')).toBe(false); // a failed attempt is not cached
+  expect(await store.verifyPassword('eve', '')).toBe(false);
 });
 
 it('A role change does not recreate a user who is removed concurrently', async () => {

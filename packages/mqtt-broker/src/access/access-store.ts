@@ -99,7 +99,7 @@ export class AccessStore {
    * names. Previously verified passwords are accepted immediately, because API clients send their password with every
    * request. Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
    */
-  async isPassword(name: string, password: string): Promise<boolean> {
+  async verifyPassword(name: string, password: string): Promise<boolean> {
     const hash = (await this.#user(name))?.hash;
     const given = Buffer.from(password);
     if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
@@ -107,6 +107,11 @@ export class AccessStore {
     if (outcome !== 'equal' || hash === undefined) return false;
     this.#passwordCache.add(name, given, hash);
     return true;
+  }
+
+  /** @deprecated Use `verifyPassword()`. */
+  isPassword(name: string, password: string): Promise<boolean> {
+    return this.verifyPassword(name, password);
   }
 
   /** Removes a user. Every broker closes the user's connections, unless `connections` is 'keep'. Errors: MetaError. */

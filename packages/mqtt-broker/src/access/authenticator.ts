@@ -45,12 +45,19 @@ export type Authentication =
 export interface Authenticator {
   authenticate(credentials: Credentials): Authentication | Promise<Authentication>;
   /** True while the authenticator has no users, so that it can neither accept a client nor check a user name. */
+  readonly hasNoUsers?: boolean;
+  /** @deprecated Use `hasNoUsers`. */
   readonly knowsNobody?: boolean;
   /**
    * True once the authenticator has had a user. Without this flag, the last user could connect as an anonymous client
    * after being removed.
    */
   readonly hasHadUsers?: boolean;
+}
+
+/** Reads the flag under either of its names. */
+export function hasNoUsers(authenticator: Pick<Authenticator, 'hasNoUsers' | 'knowsNobody'>): boolean {
+  return (authenticator.hasNoUsers ?? authenticator.knowsNobody) === true;
 }
 
 /** Where anonymous clients may connect from. */
@@ -96,8 +103,8 @@ export function authenticateInOrder(
     // The user name is ignored if no authenticator can check it. Otherwise an unknown name is refused. An empty name,
     // which firmware sends for a blank field, counts as none.
     const anonymous = acceptAnonymous(credentials, rule);
-    const checksNames = ({ knowsNobody, hasHadUsers }: Authenticator) =>
-      knowsNobody !== true || (hasHadUsers === true && anonymous.kind !== 'refused');
+    const checksNames = (authenticator: Authenticator) =>
+      !hasNoUsers(authenticator) || (authenticator.hasHadUsers === true && anonymous.kind !== 'refused');
     if (credentials.username && (hint !== '' || authenticators.some(checksNames))) {
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: `unknown user name${hint}` };
     }

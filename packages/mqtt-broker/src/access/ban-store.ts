@@ -44,19 +44,24 @@ export class BanStore {
   /** Returns the bans that are active by this process's clock, sorted by kind and value. */
   async list(): Promise<readonly Ban[]> {
     const nowMs = this.#clock.wallTime();
-    return (await this.listKept()).filter(({ untilMs = Number.POSITIVE_INFINITY }) => untilMs > nowMs);
+    return (await this.listIncludingExpired()).filter(({ untilMs = Number.POSITIVE_INFINITY }) => untilMs > nowMs);
   }
 
   /**
    * Like `list()`, but includes bans that have expired by this process's clock. Other nodes may still enforce such
    * bans, because this clock may be ahead.
    */
-  async listKept(): Promise<readonly Ban[]> {
+  async listIncludingExpired(): Promise<readonly Ban[]> {
     const { entries } = await readPrefix(this.#meta, this.#prefix);
     return [...entries].flatMap(([key, value]) => {
       const ban = decodeBan(key, value);
       if (ban?.untilMs === undefined || ban.forMs === undefined) return ban ?? [];
       return { ...ban, untilMs: rebased(this.#clock, ban.untilMs - ban.forMs) + ban.forMs };
     });
+  }
+
+  /** @deprecated Use `listIncludingExpired()`. */
+  listKept(): Promise<readonly Ban[]> {
+    return this.listIncludingExpired();
   }
 }

@@ -11,7 +11,7 @@ export type CertificateName = 'common_name' | 'alternative_name';
  */
 export class CertificateAuthenticator implements Authenticator {
   /** Only the name of a client with a certificate or key can be checked, and the result then has a `why`. */
-  readonly knowsNobody = true;
+  readonly hasNoUsers = true;
   readonly #name: CertificateName | undefined;
   readonly #psk: 'identity' | undefined;
 

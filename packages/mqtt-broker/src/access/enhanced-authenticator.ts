@@ -42,6 +42,8 @@ export interface EnhancedAuthenticator {
   /** The Authentication Method in CONNECT, such as `SCRAM-SHA-256`. */
   readonly method: string;
   /** True while the method has no users. The broker then treats it as an unsupported method. */
+  readonly hasNoUsers?: boolean;
+  /** @deprecated Use `hasNoUsers`. */
   readonly knowsNobody?: boolean;
   begin(client: EnhancedClient): EnhancedExchange;
 }

@@ -11,7 +11,7 @@
 //     client must resend its message (fail-closed-authorizer.ts). Before that, a request to an unavailable service is
 //     retried with the delays in RETRY_PAUSES_MS.
 //   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
-//   - At most `atOnceMax` requests are in flight and WAITING_MAX are queued. Identical requests of a client are merged.
+//   - At most `concurrencyMax` requests are in flight and WAITING_MAX are queued. Identical requests of a client are merged.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
@@ -42,6 +42,8 @@ export interface HttpAuthorizerOptions {
    * Maximum concurrent requests, 1 to 4,096. Default 64, which allows thousands of requests a second without
    * overloading the service.
    */
+  readonly concurrencyMax?: number | undefined;
+  /** @deprecated Use `concurrencyMax`. */
   readonly atOnceMax?: number | undefined;
 }
 
@@ -83,9 +85,9 @@ export class HttpAuthorizer implements Authorizer {
 
   /** Errors: INVALID_OPTION. */
   constructor(options: HttpAuthorizerOptions, deps: HttpAuthorizerDeps) {
-    const { url, timeoutMs = TIMEOUT_MS, cacheMs = 10_000, atOnceMax = 64 } = options;
+    const { url, timeoutMs = TIMEOUT_MS, cacheMs = 10_000, concurrencyMax = options.atOnceMax ?? 64 } = options;
     this.#http = new AuthHttpClient({ setting: 'acl.http', url, timeoutMs }, deps.clock);
-    if (!(cacheMs >= 0 && cacheMs <= 3_600_000) || !(atOnceMax >= 1 && atOnceMax <= 4096)) {
+    if (!(cacheMs >= 0 && cacheMs <= 3_600_000) || !(concurrencyMax >= 1 && concurrencyMax <= 4096)) {
       throw new MqttError(
         'INVALID_OPTION',
         'acl.http: the cache duration must be at most one hour, and the concurrency 1 to 4,096',
@@ -93,7 +95,7 @@ export class HttpAuthorizer implements Authorizer {
     }
     this.#timeoutMs = timeoutMs;
     this.#cacheMs = cacheMs;
-    this.#concurrencyMax = atOnceMax;
+    this.#concurrencyMax = concurrencyMax;
     this.#deps = deps;
     registerHttpAuthorizerMetrics(deps.metrics, this.#outcomes);
   }

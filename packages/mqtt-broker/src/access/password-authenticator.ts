@@ -58,7 +58,7 @@ export class PasswordAuthenticator implements Authenticator {
     this.#sources = sources;
   }
 
-  get knowsNobody(): boolean {
+  get hasNoUsers(): boolean {
     return this.#sources.every(({ size }) => size === 0);
   }
 
@@ -67,7 +67,7 @@ export class PasswordAuthenticator implements Authenticator {
   }
 
   authenticate({ username, password }: Credentials): Authentication | Promise<Authentication> {
-    return !username || this.knowsNobody ? { kind: 'unknown' } : this.#check(username, password);
+    return !username || this.hasNoUsers ? { kind: 'unknown' } : this.#check(username, password);
   }
 
   async #check(username: string, password: Buffer | undefined): Promise<Authentication> {

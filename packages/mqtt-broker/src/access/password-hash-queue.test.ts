@@ -41,7 +41,7 @@ it.each<[string, () => unknown]>([
     'an MQTT login',
     () => users.authenticate({ clientId: 'c', username: 'ann', password: undefined, peer, version: 5 }),
   ],
-  ['an HTTP login', () => store.isPassword('ann', 'guess')],
+  ['an HTTP login', () => store.verifyPassword('ann', 'guess')],
   ['setting a password', () => store.setUser('bob', 'secret')],
   ['hashPassword()', () => hashPassword('secret', Buffer.alloc(16))],
 ])('%s goes through the queue', async (_, enter) => {

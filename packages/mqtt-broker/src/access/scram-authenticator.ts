@@ -43,7 +43,7 @@ export class ScramAuthenticator implements EnhancedAuthenticator {
     this.#newNonce = newNonce;
   }
 
-  get knowsNobody(): boolean {
+  get hasNoUsers(): boolean {
     return this.#source.scramSize === 0;
   }
 

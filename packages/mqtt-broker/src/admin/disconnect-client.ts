@@ -6,7 +6,7 @@ import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
  * Disconnects a client on an operator's request, and optionally deletes its session. Returns the client's previous
  * state.
  */
-export async function endClient(
+export async function disconnectClient(
   clientId: string,
   what: 'connection' | 'session',
   { registry, lifecycle }: { readonly registry: SessionRegistry; readonly lifecycle: SessionLifecycle },

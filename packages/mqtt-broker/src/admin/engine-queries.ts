@@ -53,7 +53,10 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly log: QueueQueriesDeps & StreamQueriesDeps;
   readonly events: EventLog;
   readonly traces: PacketTraces;
-  readonly endClient: (clientId: string, what: 'connection' | 'session') => Promise<'connected' | 'away' | 'unknown'>;
+  readonly disconnectClient: (
+    clientId: string,
+    what: 'connection' | 'session',
+  ) => Promise<'connected' | 'away' | 'unknown'>;
   readonly rewindClient: (clientId: string, options: RewindOptions) => Promise<RewindResult>;
 }
 
@@ -177,8 +180,13 @@ export class EngineQueries {
    * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
    * to the client's previous state when done. Errors: MetaError.
    */
+  disconnectClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
+    return this.#deps.disconnectClient(clientId, what);
+  }
+
+  /** @deprecated Use `disconnectClient()`. */
   endClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
-    return this.#deps.endClient(clientId, what);
+    return this.disconnectClient(clientId, what);
   }
 
   /**
@@ -192,9 +200,14 @@ export class EngineQueries {
   }
 
   /** Reports which clients of this broker would gain or lose a permission. */
-  compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
+  comparePermissions(compared: PermissionComparison): Promise<PermissionChanges> {
     const { clock, events, sessions } = this.#deps;
     return comparePermissions({ clock, events, sessions: () => sessions.values() }, compared);
+  }
+
+  /** @deprecated Use `comparePermissions()`. */
+  compareRights(compared: PermissionComparison): Promise<PermissionChanges> {
+    return this.comparePermissions(compared);
   }
 
   /** Returns client and message events, newest first. */

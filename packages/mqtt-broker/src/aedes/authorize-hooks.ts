@@ -8,7 +8,7 @@ import { isBridge } from '../access/bridge-client-id.js';
 import type { DeniedRequest } from '../access/denial-cause.js';
 import { withoutPrefix } from '../access/fail-closed-authorizer.js';
 import { isThenable, notify } from '../access/safe-callbacks.js';
-import type { DeliveryAnswer, PublishAnswer, SubscribeAnswer } from '../connection/broker-hooks.js';
+import type { DeliverHookResult, PublishHookResult, SubscribeHookResult } from '../connection/broker-hooks.js';
 import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import type { PublishPacket, SubscriptionRequest } from '../protocol/packets.js';
 import type { Client, ClientOwner } from './client.js';
@@ -62,9 +62,9 @@ export function checkPublish(
   client: Client,
   packet: PublishPacket,
   handlers: Handlers,
-): PublishAnswer | Promise<PublishAnswer> {
+): PublishHookResult | Promise<PublishHookResult> {
   const given = asPublish(packet);
-  return callHandler<[(Error | null)?], PublishAnswer>(
+  return callHandler<[(Error | null)?], PublishHookResult>(
     (done) => handlers.authorizePublish.call(client.broker, client, given, done),
     (error) => {
       if (error) return refuse(client, { action: 'publish', topic: packet.topicName }, error);
@@ -84,12 +84,12 @@ export function checkPublish(
 export function checkSubscribe(
   client: Client,
   request: SubscriptionRequest,
-): SubscribeAnswer | Promise<SubscribeAnswer> {
+): SubscribeHookResult | Promise<SubscribeHookResult> {
   const filter = client.broker.isStandalone ? request.topicFilter : withoutPrefix(request.topicFilter);
   const prefix = request.topicFilter.slice(0, request.topicFilter.length - filter.length);
   const asked = asSubscription({ ...request, topicFilter: filter }, client.version);
   const denied = { action: 'subscribe', topic: request.topicFilter } as const;
-  return callSubscribe<SubscribeAnswer>(client, asked, (error, granted) => {
+  return callSubscribe<SubscribeHookResult>(client, asked, (error, granted) => {
     if (error || !isSubscription(granted) || Number(granted.qos) === REFUSED) return refuse(client, denied, error);
     if (isDeepStrictEqual(granted, asSubscription({ ...request, topicFilter: filter }, client.version))) return 'allow';
     try {
@@ -118,7 +118,7 @@ export function checkForward(
   client: Client | undefined,
   message: DeliveredMessage,
   retain: boolean,
-): DeliveryAnswer {
+): DeliverHookResult {
   if (client === undefined) return 'drop';
   const { publishedAtMs = 0 } = message;
   if (publishedAtMs > 0 && publishedAtMs < client.emptiedAtMs && !retain) return 'drop';

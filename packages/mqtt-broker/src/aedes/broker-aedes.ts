@@ -18,9 +18,9 @@ import type { Extension } from '../connection/aedes-extension-point.js';
 import type { HookRunnerDeps } from '../connection/hook-runner.js';
 import type {
   DeliveredMessage,
-  ListenedTo,
   LocalMessage,
   MessageListener,
+  SubscriptionScope,
 } from '../delivery/in-process-message-types.js';
 import { MqttError } from '../protocol/errors.js';
 import type { PublishPacket } from '../protocol/packets.js';
@@ -64,7 +64,7 @@ export interface AedesHost {
   readonly cluster: unknown;
   accept(transport: ClientTransport): void;
   publish(message: LocalMessage): Promise<void>;
-  subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void;
+  subscribe(topicFilter: string, listener: MessageListener, from?: SubscriptionScope): () => void;
 }
 
 export interface BrokerAedesDeps {

@@ -2,7 +2,7 @@
 
 import { MiB } from '@robustmq/stdx/byte-size';
 import { BrokerPort } from '../cluster/broker-port.js';
-import type { ClusterPlace } from '../cluster/cluster-facade.js';
+import type { BrokerClusterOptions } from '../cluster/cluster-facade.js';
 import { MqttError } from '../protocol/errors.js';
 
 export interface AedesCluster {
@@ -22,8 +22,8 @@ const UNCONFIRMED_BYTES_MAX = 64 * MiB;
 /** Opens the port for peers. Errors: INVALID_OPTION, and those of the system, such as EADDRINUSE. */
 export async function openClusterPort(
   { node, address, bind, secret = '' }: AedesCluster,
-  onLost: ClusterPlace['onLost'],
-): Promise<ClusterPlace & { readonly network: BrokerPort }> {
+  onLost: BrokerClusterOptions['onLost'],
+): Promise<BrokerClusterOptions & { readonly network: BrokerPort }> {
   const [, host = '', port = ''] = /^\[?([^[\]]+?)\]?:(\d+)$/.exec(String(address)) ?? [];
   if (!Number.isSafeInteger(node) || node < 1 || host === '')
     throw new MqttError(

@@ -85,7 +85,7 @@ export function boundBroker<Host extends object>(broker: Host, calls: BrokerCall
 }
 
 /** The members that have methods. Other members are data. */
-const SERVICES: readonly unknown[] = ['streams', 'insight'];
+const SERVICES: readonly unknown[] = ['streams', 'admin', 'insight'];
 
 function boundMethods<Target extends object>(target: Target, replaced: Partial<Record<PropertyKey, Callable>>): Target {
   return new Proxy(target, {

@@ -25,7 +25,7 @@ import { RetainedWriteBarrier } from './retained-write-barrier.js';
 import { type HandOverSession, SessionTakeover, type SessionTakeoverDeps } from './session-takeover.js';
 
 /** The identity and cluster settings of this broker. */
-export interface ClusterPlace {
+export interface BrokerClusterOptions {
   /** Brokers with a different cluster name are refused. */
   readonly clusterName: string;
   readonly node: number;
@@ -118,7 +118,7 @@ assert(LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS, 'a partitioned broker must stop
 assert(LISTENS_MS < ISOLATED_MS, 'the listening period must fit in the isolation timeout');
 
 export class ClusterFacade {
-  readonly #identity: ClusterPlace;
+  readonly #identity: BrokerClusterOptions;
   readonly #deps: ClusterFacadeDeps;
   readonly #table = new PeerRoutingTable();
   /** Peers whose initial filter snapshot is complete. */
@@ -157,7 +157,7 @@ export class ClusterFacade {
    */
   #isolatedSinceMs = Number.POSITIVE_INFINITY;
 
-  constructor(place: ClusterPlace, deps: ClusterFacadeDeps) {
+  constructor(place: BrokerClusterOptions, deps: ClusterFacadeDeps) {
     this.#identity = place;
     this.#deps = deps;
     this.backlogs = backlogKinds(deps.clock);

@@ -5,4 +5,8 @@ export { StoredMessage } from '../log/stored-message.js';
 export { sessionsPrefix } from '../session/session-keys.js';
 export { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
 export { pauseSessions } from './pause-sessions.js';
-export { isUnknownName } from './peer-connection.js';
+export {
+  isDnsError,
+  /** @deprecated Use `isDnsError`. */
+  isDnsError as isUnknownName,
+} from './peer-connection.js';

@@ -67,7 +67,7 @@ export interface BrokerDialer {
 }
 
 /** Returns whether dial() failed to resolve the host name. Such a failure does not indicate the state of the peer. */
-export function isUnknownName(error: unknown): boolean {
+export function isDnsError(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOTFOUND' || error.code === 'EAI_AGAIN');
 }
 
@@ -526,7 +526,7 @@ export class PeerConnection {
           { node, address, error: error.message },
           'a peer broker does not accept this broker as a cluster member',
         );
-      else if (isUnknownName(error) && this.#nameMayBeWrong) {
+      else if (isDnsError(error) && this.#nameMayBeWrong) {
         this.#nameMayBeWrong = false;
         failures.log(
           { node, address, error: errorMessage(error) },

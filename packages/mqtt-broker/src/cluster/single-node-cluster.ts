@@ -10,12 +10,12 @@
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { STANDALONE_EPOCH } from '../session/session-record.js';
 import type { ListedBroker } from './broker-list.js';
-import { ClusterFacade, type ClusterFacadeDeps, type ClusterPlace, type Membership } from './cluster-facade.js';
+import { type BrokerClusterOptions, ClusterFacade, type ClusterFacadeDeps, type Membership } from './cluster-facade.js';
 
 export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' | 'logger' | 'limitReporter'> {
   /** See StartBrokerDeps. */
-  readonly soleUntilMs?: (() => number) | undefined;
-  readonly soleUntilWallMs?: (() => number) | undefined;
+  readonly leaseExpiresAtMs?: (() => number) | undefined;
+  readonly leaseExpiresAtWallMs?: (() => number) | undefined;
 }
 
 const SELF: ListedBroker = { node: 1, epoch: STANDALONE_EPOCH, address: '', state: 'serving', unheard: new Map() };
@@ -24,7 +24,7 @@ const nothing = () => {};
 const done = () => Promise.resolve();
 const never = () => Number.POSITIVE_INFINITY;
 
-const IDENTITY: ClusterPlace = {
+const IDENTITY: BrokerClusterOptions = {
   clusterName: '',
   node: SELF.node,
   address: SELF.address,
@@ -35,7 +35,7 @@ const IDENTITY: ClusterPlace = {
 };
 
 export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
-  const { clock, logger, limitReporter, soleUntilMs = never, soleUntilWallMs = never } = deps;
+  const { clock, logger, limitReporter, leaseExpiresAtMs = never, leaseExpiresAtWallMs = never } = deps;
   const meta = createMemoryMeta({ clock });
   const fixedList: Membership = {
     epoch: STANDALONE_EPOCH,
@@ -55,7 +55,7 @@ export function singleNodeCluster(deps: SingleNodeClusterDeps): ClusterFacade {
     leave: done,
     reportStreams: nothing,
     get leaseValidUntil() {
-      return { nowMs: soleUntilMs(), wallMs: soleUntilWallMs() };
+      return { nowMs: leaseExpiresAtMs(), wallMs: leaseExpiresAtWallMs() };
     },
     isListed: (epoch) => epoch === STANDALONE_EPOCH,
     fencedMeta: (client) => client,

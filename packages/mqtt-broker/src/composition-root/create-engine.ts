@@ -8,7 +8,7 @@ import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
-import { endClient } from '../admin/disconnect-client.js';
+import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
 import { rewindClient } from '../admin/rewind-client.js';
 import { ChangedSubscriptions } from '../cluster/changed-subscriptions.js';
@@ -102,12 +102,12 @@ export interface CreateEngineDeps {
   readonly seed?: string | undefined;
   // See StartBrokerDeps.
   readonly onProgress?: ((text: string) => void) | undefined;
-  readonly gathersWrites?: boolean | undefined;
+  readonly batchSessionWrites?: boolean | undefined;
 }
 
 /** Resolves when the broker may accept clients. Errors: StorageError, MetaError, MqttError INVALID_OPTION. */
 export async function createEngine(options: ResolvedEngineOptions, deps: CreateEngineDeps): Promise<Engine> {
-  const { storages = {}, meta, sessionMeta, clock, logger, onProgress, gathersWrites } = deps;
+  const { storages = {}, meta, sessionMeta, clock, logger, onProgress, batchSessionWrites } = deps;
   const { permissions, traces, events, limitReporter, ownership, outboundMemory, cluster } = deps;
   const { tenant, appendingBytesMax: bytesMax, appendingMessagesMax: messagesMax } = options;
   const { retainedPageMessages, indexCheckpointBytes, inflightMax, queuedBytesMax } = options;
@@ -142,7 +142,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     logger,
     limitReporter,
     newBacklog,
-    gathersWrites,
+    batchSessionWrites,
     onProgress,
   });
   const { ids, streams, retired } = shards;
@@ -667,7 +667,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     rewinder,
     writeTimeout,
   };
-  // The operator's queries and actions, as broker.insight.
+  // The operator's queries and actions, as broker.admin.
   const queries = new EngineQueries({
     clock,
     events,
@@ -682,7 +682,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     silence,
     dispatcher,
     log: { clock, storage, ids, shards, replays, permissions, streamReader, endOf, counter: reader.counter },
-    endClient: (clientId, what) => endClient(clientId, what, { registry, lifecycle }),
+    disconnectClient: (clientId, what) => disconnectClient(clientId, what, { registry, lifecycle }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });
   const readStats = () =>

@@ -32,7 +32,7 @@ interface StoredStateDeps {
   readonly logger: Logger;
   readonly limitReporter: LimitViolationReporter;
   readonly newBacklog: () => Backlog;
-  readonly gathersWrites: boolean | undefined;
+  readonly batchSessionWrites: boolean | undefined;
   readonly onProgress: ((text: string) => void) | undefined;
 }
 
@@ -54,7 +54,7 @@ interface StoredState extends JoinedShards {
 /** On failure, nothing is left open or loading, except `cluster`. Errors: StorageError, MetaError, INVALID_OPTION. */
 export async function loadStoredState(options: ResolvedEngineOptions, deps: StoredStateDeps): Promise<StoredState> {
   const { storage, otherStorages, meta, sessionMeta, cluster, clock, logger } = deps;
-  const { limitReporter, newBacklog, gathersWrites = false, onProgress } = deps;
+  const { limitReporter, newBacklog, batchSessionWrites = false, onProgress } = deps;
   const { tenant, retainedMessagesMax, retainedBytesMax, retainedAgeSecondsMax } = options;
   const { delayedMessagesMax, delayedBytesMax, cursorCommitIntervalMs, trimIntervalMs } = options;
   const failure = new AbortController();
@@ -112,7 +112,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
   const sessionStore = new SessionStore(cluster.fencedMeta(sessionMeta), tenant, {
     clock,
     logger,
-    lingers: gathersWrites,
+    lingers: batchSessionWrites,
   });
   // Opens and recovers the session logs, of this broker and of stopped brokers.
   const sessionLogManager = new SessionLogManager({

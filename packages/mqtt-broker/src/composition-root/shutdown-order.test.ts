@@ -11,8 +11,8 @@ const isRetainedLoad = (shard: string, { maxRecords }: ReadOptions) => shard.end
 
 it('A closed broker leaves no repeating or long timer [alone: it counts the timers of the clock]', async () => {
   const broker = await TestBroker.start({ sysIntervalMs: 1000, engine: { watch: ['sensors/#'] } });
-  const { insight } = broker.broker;
-  insight.traces.begin({ id: 't', of: 'topic', value: '#', payloads: false, forMs: DAY_SECONDS * 1000 });
+  const { admin } = broker.broker;
+  admin.traces.begin({ id: 't', of: 'topic', value: '#', payloads: false, forMs: DAY_SECONDS * 1000 });
   const payload = Buffer.from('1');
   const will = {
     topicName: 'w',

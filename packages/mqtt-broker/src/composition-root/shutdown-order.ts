@@ -171,5 +171,5 @@ export async function closeEngine(
   await engine.cluster.close(); // closes the connections to the peers, and leaves the broker list
   engine.losses.close();
   engine.liveTopics.close(); // again, because a peer's poll or an admin query may have restarted it
-  engine.traces.close(); // broker.insight.close() may have closed it and liveTopics already
+  engine.traces.close(); // broker.admin.close() may have closed it and liveTopics already
 }

@@ -30,7 +30,7 @@ import { PolicyPermissions } from '../access/policy-permissions.js';
 import type { BrokerAedes } from '../aedes/broker-aedes.js';
 import { authenticationChains } from '../authentication-chains.js';
 import { Broker } from '../broker.js';
-import { ClusterFacade, type ClusterPlace } from '../cluster/cluster-facade.js';
+import { type BrokerClusterOptions, ClusterFacade } from '../cluster/cluster-facade.js';
 import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import type { BrokerHooks } from '../connection/broker-hooks.js';
 import { ConnectDisconnectLog } from '../connection/connect-disconnect-log.js';
@@ -79,29 +79,29 @@ export interface StartBrokerDeps {
    * other broker can have taken over. After that time, the broker also stores messages that need no storage, because
    * only an append can detect a takeover. Default: there is no other broker.
    */
-  readonly soleUntilMs?: () => number;
+  readonly leaseExpiresAtMs?: () => number;
   /**
-   * Like `soleUntilMs`, but measured by `clock.wallTime()`. Unlike `clock.now()`, that clock advances while the machine
+   * Like `leaseExpiresAtMs`, but measured by `clock.wallTime()`. Unlike `clock.now()`, that clock advances while the machine
    * is suspended. Default: a suspend is not detected.
    */
-  readonly soleUntilWallMs?: () => number;
+  readonly leaseExpiresAtWallMs?: () => number;
   /**
    * This broker's membership in a cluster of brokers that share storage and metadata. startBroker() claims the
    * storages, which must have `capabilities.manyWriters`. Default: there is no other broker.
    */
-  readonly cluster?: ClusterPlace;
+  readonly cluster?: BrokerClusterOptions;
   /**
    * The machines whose clocks produced the stored timestamps. With `this machine`, a clock that is days behind those
    * timestamps is treated as not set. Default: `several machines` with `cluster`, otherwise `this machine`.
    */
-  readonly datedBy?: 'this machine' | 'several machines';
+  readonly timestampSource?: 'this machine' | 'several machines';
   /**
    * Whether a session write may wait up to 10 ms to share a transaction with others. That saves CPU time if the
    * metadata is replicated. Default: false.
    */
-  readonly gathersWrites?: boolean;
+  readonly batchSessionWrites?: boolean;
   /** Whether the caller logs and stores the steps of `clock`, with keepClockSteps(). Default: the broker does. */
-  readonly keepsClockSteps?: boolean;
+  readonly callerTracksClockSteps?: boolean;
   /** Called with a startup progress message after each page of stored data is read. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /**
@@ -120,7 +120,7 @@ export interface StartBrokerDeps {
   /** Generates an id for a client that sends none. Default: 16 random bytes. */
   readonly newClientId?: () => string;
   /** The log level for refused connections and denied requests. Default `info`. */
-  readonly refusalsAt?: 'info' | 'warn';
+  readonly refusalLogLevel?: 'info' | 'warn';
   /** The instance of `robustmq/aedes` that starts this broker. Default: one is created on first use. */
   readonly aedesInstance?: Pick<BrokerAedes, 'attach'> | undefined;
   /** Opens the listeners of the options. Default: in this process. */
@@ -129,6 +129,18 @@ export interface StartBrokerDeps {
   readonly beforeListening?: ((broker: Broker) => Promise<void>) | undefined;
   /** Releases resources that were opened for this broker. close() awaits it last. A failed start does not call it. */
   readonly onClosed?: () => Promise<void>;
+  /** @deprecated Use `leaseExpiresAtMs`. */
+  readonly soleUntilMs?: () => number;
+  /** @deprecated Use `leaseExpiresAtWallMs`. */
+  readonly soleUntilWallMs?: () => number;
+  /** @deprecated Use `timestampSource`. */
+  readonly datedBy?: 'this machine' | 'several machines';
+  /** @deprecated Use `batchSessionWrites`. */
+  readonly gathersWrites?: boolean;
+  /** @deprecated Use `callerTracksClockSteps`. */
+  readonly keepsClockSteps?: boolean;
+  /** @deprecated Use `refusalLogLevel`. */
+  readonly refusalsAt?: 'info' | 'warn';
   /** @deprecated Internal. Records which limits were reached. */
   readonly reached?: LimitViolationReporter;
   /** @deprecated Has no effect. */
@@ -161,7 +173,7 @@ export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps)
   // Keeps a second broker of this process off the same storages.
   const storageLock = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant: resolved.engine.tenant,
-    succeeds: deps.soleUntilMs !== undefined || deps.cluster !== undefined,
+    succeeds: (deps.leaseExpiresAtMs ?? deps.soleUntilMs) !== undefined || deps.cluster !== undefined,
   });
   const opened: BrokerComponents = { storageLock };
   try {
@@ -186,17 +198,17 @@ async function openBroker(
   const { hooks = {} } = deps;
   const { metrics = nullMetrics } = deps;
   const { logger = nullLogger, prng, onProgress } = deps;
-  const { cluster: place, datedBy = place === undefined ? 'this machine' : 'several machines' } = deps;
-  const { soleUntilMs, soleUntilWallMs } = deps;
+  const { cluster: place, timestampSource = deps.datedBy ?? (place ? 'several machines' : 'this machine') } = deps;
+  const { leaseExpiresAtMs = deps.soleUntilMs, leaseExpiresAtWallMs = deps.soleUntilWallMs } = deps;
   const { auth, permissionTimeoutMs, limits, listeners, topics } = options;
   const { tenant } = options.engine;
   const sessionMeta = sessions ?? meta;
 
   // Logs and stores the steps of the system time.
-  if (!deps.keepsClockSteps)
+  if (!(deps.callerTracksClockSteps ?? deps.keepsClockSteps))
     opened.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
   // These clocks are corrected if the system time is implausible. The engine gets `stored`; this file uses `access`.
-  const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, datedBy });
+  const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, timestampSource });
   const clock = clocks.access;
 
   // Diagnostics.
@@ -213,10 +225,10 @@ async function openBroker(
   const claimed = [storage, ...Object.values(storages ?? {})];
   // This broker's membership with its lease, which join() creates, and its connections to the peers, which start()
   // opens. On a single node, `cluster.meta` is a private in-memory store, not `meta`, and the clock is the caller's
-  // uncorrected one, on which `soleUntilWallMs` is measured.
+  // uncorrected one, on which `leaseExpiresAtWallMs` is measured.
   const cluster = place
     ? new ClusterFacade(place, { meta, sessionMeta, storages: claimed, clock, logger, limitReporter })
-    : singleNodeCluster({ clock: deps.clock, logger, limitReporter, soleUntilMs, soleUntilWallMs });
+    : singleNodeCluster({ clock: deps.clock, logger, limitReporter, leaseExpiresAtMs, leaseExpiresAtWallMs });
   opened.cluster = cluster;
   // Whether another broker may have replaced this one. While that is uncertain, publishPath stores more messages.
   const ownership: ReplacedBrokerCheck = cluster.ownershipCheck();
@@ -260,7 +272,7 @@ async function openBroker(
     outboundMemory,
     permissions,
     cluster,
-    gathersWrites: deps.gathersWrites,
+    batchSessionWrites: deps.batchSessionWrites ?? deps.gathersWrites,
     seed: prng && String(prng.between(0, Number.MAX_SAFE_INTEGER)),
     onProgress,
   });
@@ -311,7 +323,7 @@ async function openBroker(
   const connectionLog = new ConnectDisconnectLog(clock, logger, events);
   // The protocol rules whose violation may be only a warning.
   const checks = new ProtocolChecks(options.checks, { clock, logger });
-  const level = deps.refusalsAt ?? 'info';
+  const level = deps.refusalLogLevel ?? deps.refusalsAt ?? 'info';
   // The rate-limited log of refused connections.
   const refusals = new RateLimitedLog(clock, logger, { level });
   // The rate-limited log of denied requests.

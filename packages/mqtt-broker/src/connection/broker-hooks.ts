@@ -32,12 +32,12 @@ export type ConnectionEnd = 'disconnect' | 'lost';
 export type MessageChange = Partial<Pick<PublishPacket, 'topicName' | 'payload' | 'retain' | 'properties'>>;
 
 /** 'allow' or undefined accepts the request, 'deny' rejects it, and an object accepts it with changes. */
-export type PublishAnswer = Verdict | MessageChange | undefined;
-export type SubscribeAnswer = Verdict | Partial<SubscriptionRequest> | undefined;
+export type PublishHookResult = Verdict | MessageChange | undefined;
+export type SubscribeHookResult = Verdict | Partial<SubscriptionRequest> | undefined;
 /** 'send' or undefined delivers the message, 'drop' skips this client, and an object delivers it with changes. */
-export type DeliveryAnswer = 'send' | 'drop' | DeliveryChange | undefined;
+export type DeliverHookResult = 'send' | 'drop' | DeliveryChange | undefined;
 
-type Maybe<Answer> = Answer | Promise<Answer>;
+type HookResult<Answer> = Answer | Promise<Answer>;
 
 /**
  * Handlers with the signatures of aedes 1.x. They can only allow or deny. Handlers assigned to `broker.aedes` can also
@@ -67,7 +67,7 @@ export interface BrokerHooks {
   /** Redirects connecting clients to another server (0x9C or 0x9D). Default: no redirects. */
   readonly redirect?: RedirectHook;
   /** Called after authentication and before the session is accessed. 'deny' results in CONNACK 0x87. */
-  readonly onConnect?: (client: ClientIdentity, connect: ConnectRequest) => Maybe<Verdict | undefined>;
+  readonly onConnect?: (client: ClientIdentity, connect: ConnectRequest) => HookResult<Verdict | undefined>;
   /** Called after CONNACK is sent. */
   readonly onConnected?: (client: ClientIdentity) => void;
   /** Called when the connection of an accepted client closes. */
@@ -76,12 +76,12 @@ export interface BrokerHooks {
    * Called for each client PUBLISH, after the rewrite rules. Authorization then applies to the hook's result. The
    * payload is a view of the read buffer, so copy it if you keep it. Not called for wills or in-process publishes.
    */
-  readonly onPublish?: (message: PublishPacket, client: ClientIdentity) => Maybe<PublishAnswer>;
+  readonly onPublish?: (message: PublishPacket, client: ClientIdentity) => HookResult<PublishHookResult>;
   /**
    * Called for each filter of a SUBSCRIBE, before authorization. May change the filter, lower the QoS and set the
    * options.
    */
-  readonly onSubscribe?: (request: SubscriptionRequest, client: ClientIdentity) => Maybe<SubscribeAnswer>;
+  readonly onSubscribe?: (request: SubscriptionRequest, client: ClientIdentity) => HookResult<SubscribeHookResult>;
   /**
    * Called before each delivery or redelivery to a client, and must return synchronously. A 'drop' is counted in the
    * metrics. A drop, or a change of topic, payload, retain flag or properties, affects only this client. With this
@@ -92,5 +92,5 @@ export interface BrokerHooks {
     message: DeliveredMessage,
     client: ClientIdentity,
     delivery?: { readonly retain: boolean },
-  ) => DeliveryAnswer;
+  ) => DeliverHookResult;
 }

@@ -30,7 +30,7 @@ export interface DeliveredMessage {
 export type DeliveryChange = Partial<Pick<DeliveredMessage, 'topicName' | 'payload' | 'retain' | 'properties'>>;
 
 /** With `this broker`, messages published on peer brokers may be omitted. */
-export type ListenedTo = 'all brokers' | 'this broker';
+export type SubscriptionScope = 'all brokers' | 'this broker';
 
 /** Called synchronously during the publish. Errors are logged and do not affect clients. */
 export type MessageListener = (message: DeliveredMessage) => void;

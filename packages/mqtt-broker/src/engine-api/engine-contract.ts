@@ -16,7 +16,7 @@
 import type { PeerSysStats } from '../cluster/peer-sys-stats.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { StreamsStatus } from '../cluster/stream-status.js';
-import type { ListenedTo, LocalMessage, MessageListener } from '../delivery/in-process-message-types.js';
+import type { LocalMessage, MessageListener, SubscriptionScope } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { BacklogKinds } from '../limits/backlog.js';
 import type { StreamPolicy } from '../log/stream-config-parser.js';
@@ -28,7 +28,7 @@ import type {
   UnsubscribePacket,
 } from '../protocol/packets.js';
 import type { ReasonCode } from '../protocol/reason-codes.js';
-import type { AckNumbers } from '../publish/ack-latency.js';
+import type { AckStats } from '../publish/ack-latency.js';
 import type { SilenceCounts } from '../silence/silence-report.js';
 import type { ConsumeOptions, StreamMessage } from '../streams/in-process-consumers.js';
 
@@ -123,6 +123,8 @@ export interface EngineStats {
   readonly sessions: number;
   readonly sessionsOnline: number;
   /** The peak of `sessionsOnline`. */
+  readonly sessionsOnlinePeak: number;
+  /** @deprecated Use `sessionsOnlinePeak`. */
   readonly sessionsOnlineMost: number;
   /** Sessions that expired while offline. */
   readonly sessionsExpired: number;
@@ -141,6 +143,8 @@ export interface EngineStats {
   /** Bytes queued in memory for clients without a persistent session. */
   readonly queuedBytes: number;
   /** How often backpressure paused a publisher, by cause. */
+  readonly publishersPaused: Readonly<Record<keyof BacklogKinds, number>>;
+  /** @deprecated Use `publishersPaused`. */
   readonly publishersHeld: Readonly<Record<keyof BacklogKinds, number>>;
   readonly messagesReceived: number;
   /** `messagesReceived` without the broker's own $SYS messages. */
@@ -154,11 +158,15 @@ export interface EngineStats {
   /** Damaged message ranges and unreadable sessions that no operator has confirmed. */
   readonly lossesUnconfirmed: number;
   /** Messages in the log that are queued for sessions or retained by streams. */
+  readonly logMessages: number;
+  /** @deprecated Use `logMessages`. */
   readonly messagesKept: number;
-  /** Payload bytes of `messagesKept`, estimated from the mean size of the messages stored since startup. */
+  /** Payload bytes of `logMessages`, estimated from the mean size of the messages stored since startup. */
+  readonly logBytes: number;
+  /** @deprecated Use `logBytes`. */
   readonly messageBytesKept: number;
   /** Outcomes and latency of QoS 1 and 2 acknowledgements. */
-  readonly acks: AckNumbers;
+  readonly acks: AckStats;
   /** Messages that did not reach a session with a matching subscription, by reason. */
   readonly messagesDropped: Readonly<
     Record<'congested' | 'queueFull' | 'tooLarge' | 'expired' | 'hook' | 'revoked', number>
@@ -166,7 +174,7 @@ export interface EngineStats {
 }
 
 /** The brokers of a cluster, by node. */
-export interface ServingTogether {
+export interface BrokerClusterStatus {
   /** The node of this broker. */
   readonly here: number;
   /** The nodes of all brokers, this one included. */
@@ -228,7 +236,7 @@ export interface SessionEngine {
    * Calls the listener with every matching message, as published. Stored retained messages are not sent. Returns a
    * function that unsubscribes.
    */
-  subscribe(topicFilter: string, listener: MessageListener, from?: ListenedTo): () => void;
+  subscribe(topicFilter: string, listener: MessageListener, from?: SubscriptionScope): () => void;
   /** Yields a stream's stored messages and then new ones. See streams/in-process-consumers.ts. */
   consume(topicFilter: string, options?: ConsumeOptions): AsyncGenerator<StreamMessage, void, void>;
   /**
@@ -239,7 +247,7 @@ export interface SessionEngine {
   readonly stats: EngineStats;
   readonly streams: StreamControl;
   /** The brokers of the cluster; undefined for a standalone broker. */
-  readonly cluster: ServingTogether | undefined;
+  readonly cluster: BrokerClusterStatus | undefined;
   readonly clusterNumbers: ClusterNumbers | undefined;
   /** The `$SYS` statistics that the brokers of a cluster exchange; undefined for a standalone broker. */
   readonly peerStats: Pick<PeerSysStats, 'node' | 'broadcast' | 'byNode'> | undefined;

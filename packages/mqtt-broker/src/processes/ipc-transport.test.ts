@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { memoryLink } from '../testing/memory-transport.js';
-import { heldElsewhere } from '../testing/simulated-listener-process.js';
+import { simulateListenerProcess } from '../testing/simulated-listener-process.js';
 import type { ClientTransport } from '../transport/transport.js';
 import { CLIENT_BYTES_MAX, UNREAD_BYTES_MAX } from './flow-control-limits.js';
 
@@ -10,7 +10,7 @@ const later = setImmediate;
 
 function connected(pieceBytes = () => Number.POSITIVE_INFINITY) {
   const client = memoryLink({ later });
-  const transport = heldElsewhere(client.transport, { later, pieceBytes });
+  const transport = simulateListenerProcess(client.transport, { later, pieceBytes });
   const heard = { bytes: [] as Buffer[], events: [] as string[] };
   transport.open({
     onBytes: (chunk) => void heard.bytes.push(chunk),
@@ -123,7 +123,7 @@ it('sends the last packet of the server before it closes the connection', async 
 
 it('delivers each chunk once, and then the end, to a receiver that pauses after every chunk', async () => {
   const client = memoryLink({ later });
-  const transport = heldElsewhere(client.transport, { later });
+  const transport = simulateListenerProcess(client.transport, { later });
   const heard: string[] = [];
   transport.open({
     onBytes: (chunk) => {

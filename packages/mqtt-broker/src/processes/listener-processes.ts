@@ -40,7 +40,7 @@ export interface ListenerProcessesOptions {
 }
 
 /** The status of a listener process, for display and metrics. */
-export interface ProcessNumbers {
+export interface ProcessStats {
   readonly name: string;
   /** `starts`: the process is being restarted and is not listening yet. */
   readonly state: 'listens' | 'starts';
@@ -112,8 +112,13 @@ export class ListenerProcesses {
     }
   };
 
-  get numbers(): readonly ProcessNumbers[] {
-    return this.#slots.map((place) => place.numbers);
+  get stats(): readonly ProcessStats[] {
+    return this.#slots.map((place) => place.stats);
+  }
+
+  /** @deprecated Use `stats`. */
+  get numbers(): readonly ProcessStats[] {
+    return this.stats;
   }
 
   /** Stops the processes. Remaining clients lose their connections. */
@@ -148,9 +153,9 @@ class ProcessSlot {
   readonly #closing = new AbortController();
   readonly #supervisor: Promise<void>;
   #running: ProcessHandle;
-  #state: ProcessNumbers['state'] = 'listens';
+  #state: ProcessStats['state'] = 'listens';
   #restarts = 0;
-  #lastEnd: ProcessNumbers['lastEnd'];
+  #lastEnd: ProcessStats['lastEnd'];
   #cpuSecondsBefore = 0;
 
   constructor(number: number, deps: SlotDeps) {
@@ -160,7 +165,7 @@ class ProcessSlot {
     this.#supervisor = this.#keepRunning();
   }
 
-  get numbers(): ProcessNumbers {
+  get stats(): ProcessStats {
     const { clients, cpuSeconds } = this.#running;
     return {
       name: this.#name,

@@ -1,9 +1,9 @@
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import type { ProcessNumbers } from './listener-processes.js';
+import type { ProcessStats } from './listener-processes.js';
 
 /** Registers the metrics of the listener processes. A single-process server does not have them. */
-export function registerProcessMetrics(metrics: MetricsRegistry, numbers: () => readonly ProcessNumbers[]): void {
-  const ofEach = (read: (process: ProcessNumbers) => number) => () =>
+export function registerProcessMetrics(metrics: MetricsRegistry, numbers: () => readonly ProcessStats[]): void {
+  const ofEach = (read: (process: ProcessStats) => number) => () =>
     numbers().map((process, at) => ({ labels: { process: String(at + 1) }, value: read(process) }));
   metrics.gauge(
     {

@@ -3,7 +3,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 
-export interface AckNumbers {
+export interface AckStats {
   /** Messages acknowledged in the event-loop iteration in which they arrived. */
   readonly atOnce: number;
   /** Messages acknowledged after they were stored or confirmed by peers. */
@@ -27,7 +27,7 @@ export class AckLatency {
     this.#clock = clock;
   }
 
-  get numbers(): AckNumbers {
+  get numbers(): AckStats {
     return { atOnce: this.atOnce, later: this.#later, timed: this.#timed, timedMs: this.#timedMs };
   }
 

@@ -31,7 +31,7 @@ export interface PlausibleClockDeps {
   readonly meta: MetaClient;
   readonly tenant: string;
   readonly logger: Logger;
-  readonly datedBy: 'this machine' | 'several machines';
+  readonly timestampSource: 'this machine' | 'several machines';
 }
 
 export interface PlausibleClocks {
@@ -43,14 +43,14 @@ export interface PlausibleClocks {
 
 /** Returns clocks that substitute a plausible time while the system clock is unset. Errors: StorageError, MetaError. */
 export async function plausibleClocks(clock: Clock, deps: PlausibleClockDeps): Promise<PlausibleClocks> {
-  const { storage, meta, tenant, logger, datedBy } = deps;
+  const { storage, meta, tenant, logger, timestampSource } = deps;
   const startMs = clock.wallTime();
-  if (datedBy === 'several machines' && startMs >= SET_FROM_MS) return { stored: clock, access: clock };
+  if (timestampSource === 'several machines' && startMs >= SET_FROM_MS) return { stored: clock, access: clock };
   const sessions = new SessionStore(meta, tenant, { clock, logger });
   const stored = [timeOfNewest(storage, `mqtt/${tenant}/`), sessions.lastTime()];
   const fromMs = Math.max(SET_FROM_MS, ...(await Promise.all(stored)).map((ms) => rebased(clock, ms)));
   const isSet = (ms: number, fallbackMs: number) =>
-    ms >= SET_FROM_MS && (datedBy === 'several machines' || !isFirmwareDefault(fallbackMs - ms));
+    ms >= SET_FROM_MS && (timestampSource === 'several machines' || !isFirmwareDefault(fallbackMs - ms));
   if (isSet(startMs, fromMs)) return { stored: clock, access: clock };
   logger.warn(
     { clock: new Date(startMs).toISOString(), goesOnFrom: new Date(fromMs).toISOString() },

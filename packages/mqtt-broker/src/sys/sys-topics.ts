@@ -75,7 +75,7 @@ export class SysTopics {
     const offline = engine.sessions - connected;
     const dropped = Object.values(engine.messagesDropped).reduce((sum, count) => sum + count, 0);
     const packetsSent = engine.messagesDelivered + flushScheduler.packetsWritten;
-    const stored = engine.retainedMessages + engine.delayedMessages + engine.messagesKept;
+    const stored = engine.retainedMessages + engine.delayedMessages + engine.logMessages;
     const nowMs = clock.now();
     const { heapUsed, external } = process.memoryUsage();
     const heap = heapUsed + external;
@@ -100,7 +100,7 @@ export class SysTopics {
       'clients/inactive': offline,
       'clients/expired': engine.sessionsExpired,
       'clients/total': engine.sessions,
-      'clients/maximum': engine.sessionsOnlineMost,
+      'clients/maximum': engine.sessionsOnlinePeak,
       'messages/received': counters.packetsReceived,
       'messages/sent': packetsSent,
       'messages/stored': stored,
@@ -112,7 +112,7 @@ export class SysTopics {
       'bytes/received': counters.bytesReceived,
       'bytes/sent': flushScheduler.bytesWritten,
       'store/messages/count': stored,
-      'store/messages/bytes': engine.retainedBytes + engine.delayedBytes + engine.messageBytesKept,
+      'store/messages/bytes': engine.retainedBytes + engine.delayedBytes + engine.logBytes,
       'subscriptions/count': engine.subscriptions,
       'shared_subscriptions/count': engine.sharedSubscriptions,
       'retained messages/count': engine.retainedMessages,

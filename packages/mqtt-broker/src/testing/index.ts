@@ -1,7 +1,14 @@
 export type { Duration } from '@robustmq/stdx/duration';
 export { MEMORY_PEER, type MemoryLink, memoryLink } from './memory-transport.js';
 export type { Direction, PacketFault, PacketFaults, PacketName } from './packet-faults.js';
-export { type HeldElsewhereOptions, heldElsewhere } from './simulated-listener-process.js';
+export {
+  type SimulatedListenerOptions,
+  /** @deprecated Use `SimulatedListenerOptions`. */
+  type SimulatedListenerOptions as HeldElsewhereOptions,
+  simulateListenerProcess,
+  /** @deprecated Use `simulateListenerProcess`. */
+  simulateListenerProcess as heldElsewhere,
+} from './simulated-listener-process.js';
 export { TestBroker, type TestBrokerOptions } from './test-broker.js';
 export {
   type ConnectFields,

@@ -8,7 +8,7 @@ import { FrameKind } from '../processes/ipc-frames.js';
 import { IpcTransport } from '../processes/ipc-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
 
-export interface HeldElsewhereOptions {
+export interface SimulatedListenerOptions {
   /** Runs a delivery in a later event-loop iteration. */
   readonly later: (deliver: () => void) => void;
   /** Returns the length of the next chunk. Default: one chunk per write. */
@@ -18,9 +18,9 @@ export interface HeldElsewhereOptions {
 const NUMBER = 1;
 
 /** Returns the broker-side transport for a client of the simulated listener process. */
-export function heldElsewhere(
+export function simulateListenerProcess(
   client: ClientTransport,
-  { later, pieceBytes = () => Number.POSITIVE_INFINITY }: HeldElsewhereOptions,
+  { later, pieceBytes = () => Number.POSITIVE_INFINITY }: SimulatedListenerOptions,
 ): ClientTransport {
   const [near, far] = streams(later, pieceBytes);
   const receiver: IpcChannelOptions['receiver'] = {
@@ -50,7 +50,7 @@ export function heldElsewhere(
 }
 
 /** Creates two connected streams. Data written to one is read from the other in a later event-loop iteration. */
-function streams(later: HeldElsewhereOptions['later'], pieceBytes: () => number): readonly [Duplex, Duplex] {
+function streams(later: SimulatedListenerOptions['later'], pieceBytes: () => number): readonly [Duplex, Duplex] {
   const end = (other: () => Duplex): Duplex =>
     new Duplex({
       read: () => {},

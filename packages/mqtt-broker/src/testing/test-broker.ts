@@ -129,7 +129,7 @@ export class TestBroker implements AsyncDisposable {
     for (let quiet = 0, turns = 0; quiet < QUIET_TURNS; turns++) {
       if (turns > TURNS_MAX) throw new RangeError(`the broker was still busy after ${TURNS_MAX} turns`);
       await new Promise<void>((resolve) => this.clock.setImmediate(resolve));
-      quiet = this.#inFlight === 0 && this.broker.connectionsInLine === 0 ? quiet + 1 : 0;
+      quiet = this.#inFlight === 0 && this.broker.deferredConnectionCount === 0 ? quiet + 1 : 0;
     }
   }
 

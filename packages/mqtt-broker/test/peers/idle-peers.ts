@@ -5,7 +5,7 @@ import type { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { Broker } from '../../src/broker.js';
 import { BROKER_KEYS } from '../../src/cluster/broker-list.js';
-import { ClusterFacade, type ClusterPlace } from '../../src/cluster/cluster-facade.js';
+import { type BrokerClusterOptions, ClusterFacade } from '../../src/cluster/cluster-facade.js';
 import { type StartBrokerDeps, startBroker } from '../../src/composition-root/start-broker.js';
 import type { SessionEngine } from '../../src/engine-api/engine-contract.js';
 import { type EngineOptions, resolveEngineOptions } from '../../src/engine-api/engine-options.js';
@@ -39,7 +39,7 @@ export const peersAreBusy = (): boolean => framesInFlight > 0;
 export async function startBesidePeers<T extends Closable>(
   options: BrokerOptions,
   shared: Shared,
-  start: (cluster: ClusterPlace) => Promise<T>,
+  start: (cluster: BrokerClusterOptions) => Promise<T>,
 ): Promise<T> {
   const { storage, storages = {}, meta, clock } = shared;
   // Tests supply single-writer storages. No claim is needed, because crash-simulating-stores.ts stops the writes of a
@@ -86,7 +86,7 @@ export function engineBesidePeers(options: EngineOptions, shared: Shared): Promi
   });
 }
 
-function network(clock: ManualClock): (node: number) => ClusterPlace {
+function network(clock: ManualClock): (node: number) => BrokerClusterOptions {
   const ports = new Map<string, (transport: ClientTransport) => void>();
   const later = (deliver: () => void) => {
     framesInFlight++;

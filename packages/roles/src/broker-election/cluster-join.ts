@@ -10,8 +10,8 @@
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { type KeyValue, LeaseRenewer, type MetaClient, type RangeResult } from '@robustmq/meta-raft/client';
-import { BrokerPort, type ClusterPlace } from '@robustmq/mqtt-broker';
-import { BROKER_KEYS, decodeBroker, isUnknownName } from '@robustmq/mqtt-broker/cluster';
+import { type BrokerClusterOptions, BrokerPort } from '@robustmq/mqtt-broker';
+import { BROKER_KEYS, decodeBroker, isDnsError } from '@robustmq/mqtt-broker/cluster';
 import { brokersBind, type Config, formatAddress, limitedSignal, listenError, listNodes } from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import type { RpcTls } from '@robustmq/node-runtime/tls';
@@ -95,7 +95,7 @@ export class ClusterJoin implements AsyncDisposable {
   }
 
   /** How the broker connects to its peers. */
-  get cluster(): Omit<ClusterPlace, 'onLost'> {
+  get cluster(): Omit<BrokerClusterOptions, 'onLost'> {
     const { cluster_name: clusterName, node_id: node, grpc, mqtt } = this.#node.config;
     const { address, port: network } = this.#deps;
     const unconfirmedBytesMax = mqtt.cluster.max_unconfirmed_bytes;
@@ -240,7 +240,7 @@ export class ClusterJoin implements AsyncDisposable {
     }
     if (alive.length === 0) return undefined;
     const each = alive.map(({ node, address, error }) => `node ${node} at ${address} (${errorMessage(error)})`);
-    const needs = alive.some(({ error }) => isUnknownName(error))
+    const needs = alive.some(({ error }) => isDnsError(error))
       ? 'if it is running, set its advertise_host to a name or address that all nodes can reach'
       : 'nodes must be able to reach each other at mqtt.cluster.bind, by default port 1229';
     const why = `this node cannot reach the broker port of ${each.join(', ')}: ${needs}`;

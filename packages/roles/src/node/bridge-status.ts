@@ -46,7 +46,7 @@ export async function lagMsOf(
   name: string,
   { broker, clock }: { readonly broker: RunningBroker; readonly clock: Clock },
 ): Promise<number> {
-  const { oldestMs } = (await broker.insight.client(`$bridge/${name}`)) ?? {};
+  const { oldestMs } = (await broker.admin.client(`$bridge/${name}`)) ?? {};
   return oldestMs === undefined ? 0 : Math.max(0, ageOf(clock, oldestMs));
 }
 

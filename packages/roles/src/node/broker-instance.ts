@@ -4,7 +4,7 @@
 import type { Bridge } from '@robustmq/bridges';
 import type { KafkaNode } from '@robustmq/kafka-server';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
-import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import type { Health, NodeMetrics, StartupShutdownSequence } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
@@ -22,7 +22,7 @@ export interface ServingBroker {
   /** Example commands for the startup banner. */
   readonly exampleCommands: readonly string[];
   /** Undefined if the server runs as a single process. */
-  readonly processes: { readonly numbers: readonly ProcessNumbers[] } | undefined;
+  readonly processes: { readonly stats: readonly ProcessStats[] } | undefined;
   /** The replica count of messages; undefined for a single-node journal or another storage type. */
   readonly replicas: () => Promise<ReplicaStatus | undefined>;
 }

@@ -36,8 +36,8 @@ interface OrphanDeps {
 }
 
 /** Returns the names of the bridges that have a session on this broker. */
-export const sessionNamesAt = async ({ insight }: RunningBroker): Promise<string[]> =>
-  (await insight.bridges.clientIds()).map((clientId) => clientId.slice(PREFIX.length));
+export const sessionNamesAt = async ({ admin }: RunningBroker): Promise<string[]> =>
+  (await admin.bridges.clientIds()).map((clientId) => clientId.slice(PREFIX.length));
 
 /**
  * Reports which of the named sessions are orphaned: no serving node has their bridge in its configuration. Errors:
@@ -50,14 +50,14 @@ export async function orphansAmong(names: readonly string[], deps: OrphanDeps): 
   const used = broker.cluster?.nodes.flatMap((node) => configured.get(node) ?? []) ?? [];
   const reports: OrphanReport[] = [];
   for (const name of names.filter((one) => !used.includes(one))) {
-    const all = await broker.insight.bridges.subscriptionsOf(`${PREFIX}${name}`);
+    const all = await broker.admin.bridges.subscriptionsOf(`${PREFIX}${name}`);
     if (all === undefined) continue;
     const out = all.filter(({ filter }) => !filter.startsWith(PREFIX));
     const { deadLetters } = (await records.get(name)) ?? {};
     reports.push({
       name,
       filters: [...new Set(out.map(({ filter }) => filter))],
-      queued: await broker.insight.bridges.queuedFor(`${PREFIX}${name}`),
+      queued: await broker.admin.bridges.queuedFor(`${PREFIX}${name}`),
       behindMs: await lagMsOf(name, deps),
       ...(deadLetters !== undefined && { deadLetters }),
       isGrowing: out.some(({ state }) => state === 'active'),

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
-import { currentPlugin, passedErrors, runAsPlugin } from '@robustmq/mqtt-broker';
+import { currentPlugin, passedErrors, runAsPlugin } from '@robustmq/mqtt-broker/internal';
 import { type LoadedConfig, type RunContext, RuntimeError } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';

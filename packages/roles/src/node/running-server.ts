@@ -4,7 +4,7 @@
 import { get, type RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
-import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import {
   type Address,
   type Config,
@@ -57,7 +57,7 @@ export interface ServerStatus {
   /** The brokers of a multi-broker cluster, and those that this node cannot reach. */
   readonly brokers?: ServingBrokers;
   /** The listener processes, if the server has any. */
-  readonly processes?: readonly ProcessNumbers[];
+  readonly processes?: readonly ProcessStats[];
   /** The members of the metadata. Absent with etcd, and on a single node that also serves clients. */
   readonly metadata?: MetadataStatus;
   /** Nodes that became unreachable without a graceful shutdown. */

@@ -2,7 +2,7 @@
 
 import { plannedCopies } from '@robustmq/journal-engine/client';
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
-import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
@@ -112,7 +112,7 @@ export const describeUnderReplicated = (segments: number): string =>
   `${segments} ${segments === 1 ? 'segment is' : 'segments are'} under-replicated`;
 
 /** The count includes the main process. */
-export function describeProcesses(listeners: readonly ProcessNumbers[], nowMs: number): string {
+export function describeProcesses(listeners: readonly ProcessStats[], nowMs: number): string {
   const count = `${listeners.length + 1} processes`;
   const replaced = listeners.filter(({ lastEnd }) => lastEnd !== undefined);
   const [last] = replaced.sort((a, b) => (b.lastEnd?.atMs ?? 0) - (a.lastEnd?.atMs ?? 0));

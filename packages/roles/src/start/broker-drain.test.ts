@@ -12,7 +12,7 @@ it('a drained node accepts clients again when no other node does', async () => {
   const cluster = { drain_delay_seconds: 5, drain_seconds: 10 };
   // it reads nothing else
   const node = { config: { node_id: 1, mqtt: { cluster } }, clock, log: nullLogger, health } as unknown as Node;
-  const fake = { othersTakeClients: true, served: 0, drain: async () => {}, close: async () => {} };
+  const fake = { hasAvailablePeer: true, served: 0, drain: async () => {}, close: async () => {} };
   const serve = async () => {
     fake.served++;
   };
@@ -30,7 +30,7 @@ it('a drained node accepts clients again when no other node does', async () => {
 
   await shared.follow({ kind: 'drain' });
   await pass(10);
-  broker.othersTakeClients = false;
+  broker.hasAvailablePeer = false;
   await pass(1);
   expect([broker.served, health.standsBy]).toEqual([0, expect.stringContaining('drained')]);
   await pass(1);
@@ -49,7 +49,7 @@ describe('The clients of a node move to its peers', () => {
     const node = { config, clock, log: nullLogger, health, context } as unknown as Node; // it reads nothing else
     const done: unknown[] = [];
     const broker = {
-      othersTakeClients: true,
+      hasAvailablePeer: true,
       connectionCount: 1,
       drain: async (times: object) => done.push(['drain', health.standsBy !== undefined, times]),
       close: async () => done.push('close'),
@@ -60,13 +60,13 @@ describe('The clients of a node move to its peers', () => {
   it('when it is drained, and load balancers are notified before its ports close', async () => {
     const { done, shared } = setUp(new AbortController().signal);
     await shared.follow({ kind: 'drain' });
-    expect(done).toEqual([['drain', true, { delayMs: 5_000, overMs: 10_000 }]]);
+    expect(done).toEqual([['drain', true, { delayMs: 5_000, durationMs: 10_000 }]]);
     await shared[Symbol.asyncDispose]();
   });
 
   it.each([
-    [[], { delayMs: 5_000, overMs: 10_000 }],
-    [['shutdown.deadline_ms=10000'], { delayMs: 2_500, overMs: 5_000 }],
+    [[], { delayMs: 5_000, durationMs: 10_000 }],
+    [['shutdown.deadline_ms=10000'], { delayMs: 2_500, durationMs: 5_000 }],
   ])('before it stops, within the shutdown timeout: %j', async (set, times) => {
     const { done, shared } = setUp(AbortSignal.abort(), set);
     await shared[Symbol.asyncDispose]();

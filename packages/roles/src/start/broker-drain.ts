@@ -46,8 +46,8 @@ export class BrokerDrain implements AsyncDisposable {
       await this.#serve();
       return;
     }
-    if (!this.#broker.othersTakeClients) throw new RuntimeError('USAGE', 'no other node can accept its clients');
-    const times = { delayMs: delay * 1000, overMs: drainSeconds * 1000, serverReference };
+    if (!this.#broker.hasAvailablePeer) throw new RuntimeError('USAGE', 'no other node can accept its clients');
+    const times = { delayMs: delay * 1000, durationMs: drainSeconds * 1000, serverReference };
     if (order.kind === 'drain') {
       health.standBy(`drained: other nodes serve its clients until \`brokers serve ${config.node_id}\``);
       this.#isDrained = true;
@@ -55,7 +55,7 @@ export class BrokerDrain implements AsyncDisposable {
       this.#drained = new AbortController();
       void this.#serveWhenNeeded(this.#drained.signal);
     }
-    const done = order.kind === 'drain' ? this.#broker.drain(times) : this.#broker.sendAway(order.count, times);
+    const done = order.kind === 'drain' ? this.#broker.drain(times) : this.#broker.rebalance(order.count, times);
     done.catch((error: unknown) => log.error(`clients could not be moved to other nodes: ${errorMessage(error)}`));
   }
 
@@ -72,7 +72,7 @@ export class BrokerDrain implements AsyncDisposable {
     for (let alone = 0; ; ) {
       await pause(clock, CHECK_INTERVAL_MS, signal);
       if (signal.aborted) return;
-      alone = this.#broker.othersTakeClients ? 0 : alone + 1;
+      alone = this.#broker.hasAvailablePeer ? 0 : alone + 1;
       if (alone < CHECKS_WITHOUT_PEER) continue;
       alone = 0;
       try {
@@ -97,10 +97,9 @@ export class BrokerDrain implements AsyncDisposable {
     const { drain_delay_seconds: delay, drain_seconds: drainSeconds, redirect } = config.mqtt.cluster;
     const allowedMs = config.shutdown.deadline_ms * DRAIN_FRACTION;
     const part = Math.min(1, allowedMs / ((delay + drainSeconds) * 1000));
-    const { connectionCount: clients, othersTakeClients } = this.#broker;
-    if (clients > 0 && othersTakeClients)
-      log.info({ part: 'broker', clients }, 'the clients were moved to other nodes');
-    const times = { delayMs: delay * 1000 * part, overMs: drainSeconds * 1000 * part };
+    const { connectionCount: clients, hasAvailablePeer } = this.#broker;
+    if (clients > 0 && hasAvailablePeer) log.info({ part: 'broker', clients }, 'the clients were moved to other nodes');
+    const times = { delayMs: delay * 1000 * part, durationMs: drainSeconds * 1000 * part };
     const isEmpty = new AbortController();
     const drainResult = this.#broker.drain({ ...times, serverReference: redirect }).finally(() => isEmpty.abort());
     await Promise.race([drainResult, pause(clock, allowedMs, isEmpty.signal)]);

@@ -2,15 +2,9 @@
 
 import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import {
-  type BrokerOptions,
-  CHANGEABLE_SETTINGS,
-  checkBroker,
-  MqttError,
-  optionsFromSettings,
-  type RunningBroker,
-} from '@robustmq/mqtt-broker';
-import type { ProcessNumbers } from '@robustmq/mqtt-broker/processes';
+import { type BrokerOptions, checkBroker, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
+import { CHANGEABLE_SETTINGS, optionsFromSettings } from '@robustmq/mqtt-broker/internal';
+import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import {
   type CheckResult,
   type Config,
@@ -136,7 +130,7 @@ export async function startBrokerRole(
     steps: node.steps,
     onProgress: node.steps.progress,
     onWarnings: await reportWarnings(node, checks),
-    datedBy: hasPeers ? 'several machines' : 'this machine',
+    timestampSource: hasPeers ? 'several machines' : 'this machine',
     storage: storages.storage,
     storages: storages.others,
     meta: meta.client,
@@ -181,7 +175,7 @@ export async function startBrokerRole(
     processes: listening,
     replicas: config.storage.type === 'journal' ? cachedReplicaCounter(meta.client, clock) : async () => undefined,
   };
-  checks.bind('listeners', () => healthOf(broker, node, listening?.numbers));
+  checks.bind('listeners', () => healthOf(broker, node, listening?.stats));
   const apply = reconfigurer(node, broker, { claim, meta });
   instance.reloadable.push({ settings: RELOADABLE, apply, files: () => broker.files });
   await applyMissedReload(node, initialConfig, apply);
@@ -233,7 +227,7 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
     const reloaded = withReloaded(config, next);
     await broker.reconfigure({ rules: reloaded.mqtt.acl.rules, limits: optionsFromSettings(reloaded).limits });
     [topics, hadQueues] = [reloaded.mqtt.topics, undefined];
-    broker.insight.silence.configure(topics.watch);
+    broker.admin.silence.configure(topics.watch);
     await setStreams();
   };
 }
@@ -247,7 +241,7 @@ function addClusterControls(node: Node, instance: BrokerInstance, broker: Runnin
     const { nodes = [], silent = [] } = broker.cluster ?? {};
     return silent.length < nodes.length - 1;
   });
-  checks.spare(IMPAIRING_CHECKS, () => !broker.othersServeWell);
+  checks.spare(IMPAIRING_CHECKS, () => !broker.hasHealthyPeer);
   checks.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
   const drain = new BrokerDrain(node, broker);
   instance.drain = drain;
@@ -257,7 +251,7 @@ function addClusterControls(node: Node, instance: BrokerInstance, broker: Runnin
 function healthOf(
   broker: RunningBroker,
   { app, config }: Pick<Node, 'app' | 'config'>,
-  processes: readonly ProcessNumbers[] = [],
+  processes: readonly ProcessStats[] = [],
 ): CheckResult {
   const missing = processes.filter(({ state }) => state === 'starts').map(({ name }) => name);
   if (missing.length > 0 && missing.length === processes.length)
@@ -388,8 +382,8 @@ function aclOf({
   share_rules: shareRules,
   ...acl
 }: Config['mqtt']['acl']): NonNullable<NonNullable<BrokerOptions['auth']>['acl']> {
-  const { url, timeout_ms: timeoutMs, cache_ms: cacheMs, max_at_once: atOnceMax } = http;
-  return { ...acl, shareRules, http: url === undefined ? undefined : { url, timeoutMs, cacheMs, atOnceMax } };
+  const { url, timeout_ms: timeoutMs, cache_ms: cacheMs, max_at_once: concurrencyMax } = http;
+  return { ...acl, shareRules, http: url === undefined ? undefined : { url, timeoutMs, cacheMs, concurrencyMax } };
 }
 
 /**

@@ -11,7 +11,7 @@ export interface ClaimedBrokerDeps
   extends Pick<
     StartBrokerDeps,
     | 'clock'
-    | 'datedBy'
+    | 'timestampSource'
     | 'prng'
     | 'metrics'
     | 'storage'
@@ -48,13 +48,16 @@ export async function startClaimedBroker(
   const { join } = claim;
   const broker = await startBroker(options, {
     ...deps,
-    keepsClockSteps: true,
-    gathersWrites: join !== undefined,
+    callerTracksClockSteps: true,
+    batchSessionWrites: join !== undefined,
     meta: claim.fenced(meta),
     sessions: claim.fenced(sessions),
     ...(join
       ? { cluster: { ...join.cluster, isImpaired, onLost: (cause: unknown) => claim.lose(cause) } }
-      : { soleUntilMs: () => claim.exclusiveUntil.nowMs, soleUntilWallMs: () => claim.exclusiveUntil.wallMs }),
+      : {
+          leaseExpiresAtMs: () => claim.exclusiveUntil.nowMs,
+          leaseExpiresAtWallMs: () => claim.exclusiveUntil.wallMs,
+        }),
   });
   closeWhenLost(claim, broker, logger);
   if (join) await join.complete();

@@ -26,6 +26,6 @@ export async function startListenerProcesses(
     here,
     start,
   });
-  registerProcessMetrics(metrics, () => started.numbers);
+  registerProcessMetrics(metrics, () => started.stats);
   return started;
 }

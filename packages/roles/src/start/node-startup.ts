@@ -259,6 +259,6 @@ function shownNode(node: Node): ShownNode {
     addresses: addressesOf(node),
     exampleCommands: serving?.exampleCommands ?? [],
     brokers: serving?.broker.cluster,
-    processes: serving?.processes?.numbers,
+    processes: serving?.processes?.stats,
   };
 }

@@ -59,8 +59,8 @@ const LISTED_MAX = 1_000;
 const VERSIONS = { 3: '3.1', 4: '3.1.1', 5: '5.0' } as const;
 
 /** Returns the connected clients whose id, user name or address contains the text. */
-async function connectedClients({ insight }: RunningBroker, matching: string): Promise<ConnectedClients> {
-  const { total, clients } = await insight.clients({ matching, state: 'connected', limit: LISTED_MAX });
+async function connectedClients({ admin }: RunningBroker, matching: string): Promise<ConnectedClients> {
+  const { total, clients } = await admin.clients({ matching, state: 'connected', limit: LISTED_MAX });
   return {
     total,
     clients: clients.map(({ clientId, username, address = '', version }) => ({

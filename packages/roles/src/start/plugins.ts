@@ -1,6 +1,7 @@
 // Runs the plug-ins of `mqtt.plugins` on a broker.
 
-import { createBroker, installPlugins, type RunningBroker } from '@robustmq/mqtt-broker';
+import { createBroker, type RunningBroker } from '@robustmq/mqtt-broker';
+import { installPlugins } from '@robustmq/mqtt-broker/internal';
 import type { LoadedConfig, RunContext } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';

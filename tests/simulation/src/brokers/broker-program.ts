@@ -34,7 +34,7 @@ export interface BrokerLife {
   /** Whether the broker writes checkpoints of its offline index. Default: false. */
   readonly checkpoints?: boolean;
   /** See StartBrokerDeps. Applies to active-active brokers. Default: false. */
-  readonly gathersWrites?: boolean;
+  readonly batchSessionWrites?: boolean;
   /** The configured streams, if they change during the simulation. */
   readonly streams?: (BrokerObserver & { of(node: number): readonly string[] }) | undefined;
   /** Set if a client is rewound during the simulation. */

@@ -113,9 +113,9 @@ class BrokerSimulation {
   constructor(options: BrokerSimulationOptions) {
     const { seed, serving } = options;
     const checkpoints = seed % 1000 >= CHECKPOINTS_FROM_SEED;
-    const gathersWrites = isInRange(seed, GATHERING_SEEDS);
+    const batchSessionWrites = isInRange(seed, GATHERING_SEEDS);
     const program: BrokerProgram = (life) =>
-      PROGRAMS[serving]({ ...life, checkpoints, gathersWrites, streams: this.#streams, rewinder: this.#rewinder });
+      PROGRAMS[serving]({ ...life, checkpoints, batchSessionWrites, streams: this.#streams, rewinder: this.#rewinder });
     this.#options = options;
     this.#prng = createPrng(seed);
     const setup = this.#prng.fork('setup');

@@ -102,7 +102,7 @@ export class Rewinder {
       .filter(({ message }) => message.sentMs > rewind.fromMs + CLOCKS_MS)
       .map((received) => ({ received, times: received.times + 1 }));
     this.#rewinds.add(rewind);
-    const { outcome } = await broker.insight.rewindClient(CLIENT, { from }).catch((error: unknown) => {
+    const { outcome } = await broker.admin.rewindClient(CLIENT, { from }).catch((error: unknown) => {
       if (!(error instanceof CodedError)) violate(`a rewind failed with ${String(error)}`);
       return { outcome: 'unknown' } as const;
     });

@@ -1,6 +1,6 @@
 // Active-active brokers: mqtt.cluster.brokers = many.
 
-import { type ClientTransport, type ClusterPlace, startBroker } from '@robustmq/mqtt-broker';
+import { type BrokerClusterOptions, type ClientTransport, startBroker } from '@robustmq/mqtt-broker';
 import { closeWhenLost } from '@robustmq/roles/testing';
 import { pause } from '@robustmq/stdx/pause';
 import { aborted, type BrokerLife, MQTT_PORT } from './broker-program.js';
@@ -14,7 +14,7 @@ const EMPTIED_MS_MAX = 2_000;
 export async function sideBySide(life: BrokerLife): Promise<void> {
   const { node, clock, prng, logger, storage, meta } = life;
   const lost = new AbortController();
-  const place: ClusterPlace = {
+  const place: BrokerClusterOptions = {
     clusterName: 'simulated',
     node,
     address: String(node),
@@ -42,7 +42,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
       { ...options, engine },
       {
         cluster: place,
-        gathersWrites: life.gathersWrites === true,
+        batchSessionWrites: life.batchSessionWrites === true,
         storage,
         meta,
         sessions: meta,
@@ -62,7 +62,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   await Promise.race([ended, stopped]);
   if (lost.signal.aborted) return;
   const isEmpty = new AbortController();
-  const emptied = broker.drain({ delayMs: 200, overMs: 500 }).finally(() => isEmpty.abort());
+  const emptied = broker.drain({ delayMs: 200, durationMs: 500 }).finally(() => isEmpty.abort());
   await Promise.race([ended, emptied, pause(clock, EMPTIED_MS_MAX, isEmpty.signal)]);
   await Promise.race([ended, broker.close()]);
 }

@@ -2,7 +2,7 @@
 
 import type { SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import type { ClientTransport } from '@robustmq/mqtt-broker';
-import { heldElsewhere } from '@robustmq/mqtt-broker/testing';
+import { simulateListenerProcess } from '@robustmq/mqtt-broker/testing';
 import { AssertionFailure } from '@robustmq/stdx/assert';
 import type { Logger, LogMethod } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -69,7 +69,7 @@ export class SimNode {
     const cuts = prng.fork(`link ${process}`);
     const later = (deliver: () => void) => clock.setImmediate(deliver);
     const held = (client: ClientTransport) =>
-      heldElsewhere(client, { later, pieceBytes: () => cuts.between(1, FRAME_PIECE_BYTES_MAX) });
+      simulateListenerProcess(client, { later, pieceBytes: () => cuts.between(1, FRAME_PIECE_BYTES_MAX) });
     program({
       node: host.id,
       process,
