@@ -14,6 +14,8 @@ const nodeRecordSchema = z.object({
   incarnation: z.string(),
   /** The UUID of the data directory; absent on a stateless node. */
   dataDirectoryId: z.string().optional(),
+  /** The availability zone, if the node has one. */
+  zone: z.string().optional(),
   roles: z.array(z.enum(ROLES)),
   /** The host:port of each service, by name: `grpc`, `mqtt.tcp`, … */
   addresses: z.record(z.string(), z.string()),

@@ -20,6 +20,7 @@
 //   journal/given-up/<incarnation>             GivenUpDisk: a disk declared lost, never accepted again
 //   journal/lost/<uid>/<offset>                LostRange: offsets that only lost disks held
 //   journal/recovered                          RecoveryRecord: permits fewer replicas while there are few nodes
+//   journal/replication                        ReplicationPolicy: the operator's inputs to replica placement
 
 import { createHash } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
@@ -73,6 +74,9 @@ export const JOURNAL_KEYS = {
   lost: 'journal/lost/',
   lostRange: (uid: number, from: number) => `journal/lost/${tenDigits(uid)}/${from}`,
   recovered: 'journal/recovered',
+  policy: 'journal/replication',
+  /** The common prefix of the two previous keys. */
+  recoveredAndPolicy: 'journal/re',
   generationOf: (group: string) => GENERATIONS + nameOfGroup(group),
 } as const;
 
@@ -114,6 +118,19 @@ export interface JournalNodeRecord {
   readonly isAway?: true;
   /** See JournalOptions.leftAlone. Defaults to `waits`. */
   readonly leftAlone?: 'goes on';
+  readonly zone?: string;
+  /** The node's `replicationFactor` option. Absent if its version ignores zones and the ReplicationPolicy. */
+  readonly configuredFactor?: number;
+}
+
+/** The operator's inputs to replica placement. Writers and the re-replication controller converge on them. */
+export interface ReplicationPolicy {
+  /** The replication factor of existing and new shards. It overrides the nodes' options. */
+  readonly replicationFactor?: number | undefined;
+  /** Set until the replicas are evenly distributed. */
+  readonly rebalance?: true | undefined;
+  /** Overrides `repairBytesPerSecond` until all replicas are in place. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
 export interface KnownDisk {
@@ -133,6 +150,8 @@ export interface ShardWriter {
  */
 export interface LiveRecord extends LiveDisk {
   readonly disks?: readonly LiveDisk[];
+  /** Repeats JournalNodeRecord.zone, which an older version drops when it rewrites that record. */
+  readonly zone?: string;
 }
 
 export interface LiveDisk {
@@ -156,7 +175,7 @@ export interface ShardRecord {
   readonly config: ShardConfig;
   /** The highest epoch ever assigned to a writer of this shard. */
   readonly epoch: number;
-  /** The replication factor. Defaults to 1. */
+  /** The replication factor of the open segment. Absent for an unreplicated shard. */
   readonly replication?: number;
   /**
    * The node that assigned the epoch, and a token. The token is unique to the node instance and the attempt, so that no
@@ -170,6 +189,14 @@ export interface ShardRecord {
   readonly logStart: number;
   /** The periods that the shard spent in a backup, oldest first. */
   readonly pauses?: readonly RetentionPause[];
+}
+
+/**
+ * Returns whether the shard uses the replication protocol, so that any node can take it over. It still does after its
+ * factor was lowered to 1.
+ */
+export function isReplicated({ replication }: Pick<ShardRecord, 'replication'>): boolean {
+  return replication !== undefined;
 }
 
 /** A disk that an operator has declared permanently lost. */
@@ -250,7 +277,8 @@ type MetaRecord =
   | SegmentRecord
   | GivenUpDisk
   | LostRange
-  | RecoveryRecord;
+  | RecoveryRecord
+  | ReplicationPolicy;
 
 export function encodeRecord(record: MetaRecord): Buffer {
   return Buffer.from(JSON.stringify(record));
@@ -285,7 +313,7 @@ export function decodeSegment(key: string, value: Buffer): SegmentRecord {
 export function decodeNode(key: string, value: Buffer): JournalNodeRecord {
   const record = parse(key, value) as Partial<JournalNodeRecord>; // validated below
   if (typeof record.incarnation !== 'string') throw unreadable(key);
-  const { incarnation, disks, leftAlone } = record;
+  const { incarnation, disks, leftAlone, zone, configuredFactor } = record;
   if (disks && !(Array.isArray(disks) && disks.every((disk) => typeof disk?.incarnation === 'string')))
     throw unreadable(key);
   return {
@@ -294,7 +322,16 @@ export function decodeNode(key: string, value: Buffer): JournalNodeRecord {
     ...(disks ? { disks } : {}),
     ...(record.isAway === true ? { isAway: true } : {}),
     ...(leftAlone === 'goes on' ? { leftAlone } : {}),
+    ...(typeof zone === 'string' ? { zone } : {}),
+    ...(isCount(configuredFactor) ? { configuredFactor } : {}),
   };
+}
+
+export function decodePolicy(key: string, value: Buffer): ReplicationPolicy {
+  const record: ReplicationPolicy = parse(key, value);
+  const { replicationFactor = 1, bytesPerSecond = 1 } = record;
+  if (![replicationFactor, bytesPerSecond].every((number) => isCount(number) && number > 0)) throw unreadable(key);
+  return record;
 }
 
 export function disksOf({ incarnation, disks }: JournalNodeRecord): readonly KnownDisk[] {

@@ -4,10 +4,13 @@
 //   - A node never holds two replicas of a segment, even if it has several disks.
 //   - New replicas go to live nodes only. With too few live nodes the replica set is smaller, and it grows with the
 //     next segment.
-//   - Nearly full nodes are chosen last. Draining and full nodes are chosen only if a quorum needs them.
+//   - Replicas are spread across zones as evenly as the usable nodes allow. A node without a zone is a zone of its own.
+//   - Nearly full nodes are chosen last, unless their zone needs a replica. Draining and full nodes are chosen only if
+//     a quorum needs them.
 //   - A replica set is always large enough to form a quorum.
 
 import { assert } from '@robustmq/stdx/assert';
+import { createPrng } from '@robustmq/stdx/prng';
 import type { NodeMode, Replica } from './meta-records.js';
 import { ackQuorum } from './quorum.js';
 
@@ -23,6 +26,7 @@ export interface NodeView extends DiskCapacity {
   readonly replica: Replica;
   readonly standing: 'live' | 'gone';
   readonly mode: NodeMode;
+  readonly zone?: string | undefined;
   /** Set if the node continues alone when its only peer is down. */
   readonly leftAlone?: 'goes on' | undefined;
   /** The number of shards that the node writes. */
@@ -44,26 +48,65 @@ const SPACE_STEP_BYTES = 4 * 1024 ** 3;
  * A disk with less free space gets new segments only as a last resort. The disk needs its remaining space for its WAL
  * and open segments.
  */
-const NEARLY_FULL_BYTES = 2 * 1024 ** 3;
+export const NEARLY_FULL_BYTES = 2 * 1024 ** 3;
 
 /**
  * Returns up to `count` disks: the writer's disk first, then the best of the others. Returns undefined if they cannot
- * form a quorum.
+ * form a quorum. A `seed` selects nodes by rendezvous hashing instead of by load, which is even and repeatable.
  */
 export function placeSegment(
   writer: Replica,
   nodes: readonly NodeView[],
   count: number,
+  seed?: number,
 ): readonly Replica[] | undefined {
   assert(count > 0, 'a segment has at least one replica');
   const isOther = ({ replica, standing }: NodeView) => replica.node !== writer.node && standing === 'live';
-  const others = onePerNode(nodes.filter(isOther)).sort(byFitness); // never two replicas on one node
+  const ranked = onePerNode(nodes.filter(isOther)).sort(seed === undefined ? byFitness : byHash(seed));
+  const spread = spreadAcrossZones(ranked.filter(isUsable), viewsOf([writer], nodes), count - 1);
+  const others = [...spread, ...ranked.filter((view) => !isUsable(view))];
   const needed = ackQuorum(count) - 1;
-  const chosen = others.slice(0, count - 1).filter(({ mode, full }, at) => (mode === 'serves' && !full) || at < needed);
+  const chosen = others.slice(0, count - 1).filter((view, at) => isUsable(view) || at < needed);
   if (chosen.length < needed) return undefined; // too few for a quorum
   const set = [writer, ...chosen.map(({ replica }) => replica)];
   assert(countNodes(set) === set.length, 'the replicas are on distinct nodes');
   return set;
+}
+
+/** Picks up to `count` candidates to join `holders`. Each is the first one in a zone with the fewest replicas. */
+export function spreadAcrossZones(
+  candidates: readonly NodeView[],
+  holders: readonly NodeView[],
+  count: number,
+): NodeView[] {
+  const left = [...candidates];
+  const set = [...holders];
+  while (set.length < holders.length + count && left.length > 0) {
+    const counts = left.map((candidate) => countInZone(candidate, set));
+    set.push(...left.splice(counts.indexOf(Math.min(...counts)), 1));
+  }
+  return set.slice(holders.length);
+}
+
+/** Counts the other nodes of `set` that are in the zone of the given disk. */
+export function countInZone({ zone, replica }: NodeView, set: readonly NodeView[]): number {
+  return zone === undefined ? 0 : set.filter((one) => one.zone === zone && one.replica.node !== replica.node).length;
+}
+
+/** Returns 0 if all replicas are in distinct zones, and a higher number the less evenly they are spread. */
+export function zoneOverlap(replicas: readonly Replica[], nodes: readonly NodeView[]): number {
+  const set = viewsOf(replicas, nodes);
+  return set.reduce((sum, view) => sum + countInZone(view, set), 0);
+}
+
+/** Returns the state of those disks that are registered. */
+export function viewsOf(replicas: readonly Replica[], nodes: readonly NodeView[]): NodeView[] {
+  return replicas.flatMap((replica) => nodes.find((view) => isSameDisk(view.replica, replica)) ?? []);
+}
+
+/** Returns whether the disk accepts new replicas. */
+export function isUsable({ standing, mode, full }: NodeView): boolean {
+  return standing === 'live' && mode === 'serves' && !full;
 }
 
 /** Counts the replicas on live nodes that are not draining. */
@@ -119,13 +162,20 @@ export function placeAdded(
   return [...fit.filter(isNew), ...fit.filter((replica) => !isNew(replica))].slice(0, count - set.length);
 }
 
-/** Selects a disk for a missing replica, on a live, non-draining node that holds no replica yet. */
-export function placeReplacement(holders: readonly Replica[], nodes: readonly NodeView[]): Replica | undefined {
+/**
+ * Selects a disk for a missing replica, on a live, non-draining node that holds no replica yet. Avoids the zones of the
+ * holders that are `staying`.
+ */
+export function placeReplacement(
+  holders: readonly Replica[],
+  nodes: readonly NodeView[],
+  staying: readonly NodeView[] = [],
+): Replica | undefined {
   const taken = new Set(holders.map(({ node }) => node));
   const fit = nodes.filter(
     ({ replica, standing, mode }) => !taken.has(replica.node) && standing === 'live' && mode === 'serves',
   );
-  return onePerNode(fit).sort(byFitness)[0]?.replica;
+  return spreadAcrossZones(onePerNode(fit).sort(byFitness), staying, 1)[0]?.replica;
 }
 
 /**
@@ -177,7 +227,8 @@ export function withMostSpace<Disk extends DiskCapacity>(disks: readonly Disk[])
   );
 }
 
-function onePerNode(disks: readonly NodeView[]): NodeView[] {
+/** Returns the best disk of each node. */
+export function onePerNode(disks: readonly NodeView[]): NodeView[] {
   const nodes = [...new Set(disks.map(({ replica }) => replica.node))];
   return nodes.flatMap((node) => {
     const own = disks.filter(({ replica }) => replica.node === node);
@@ -194,6 +245,11 @@ function byFitness(a: NodeView, b: NodeView): number {
     a.leads - b.leads ||
     a.replica.node - b.replica.node
   );
+}
+
+function byHash(seed: number): (a: NodeView, b: NodeView) => number {
+  const weight = ({ replica }: NodeView): number => createPrng(`${seed}/${replica.node}`).next();
+  return (a, b) => rank(a) - rank(b) || weight(a) - weight(b);
 }
 
 function rank({ standing, mode, freeBytes, full }: NodeView): number {

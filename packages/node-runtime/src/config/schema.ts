@@ -225,6 +225,15 @@ const settings = z.strictObject({
         "the host of grpc.bind; if that is a wildcard, this node's host in meta.peers or the machine's host name",
     },
   ),
+  zone: setting(
+    z
+      .string()
+      .regex(/^([A-Za-z0-9][A-Za-z0-9._-]{0,63})?$/, {
+        message: 'must be up to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit',
+      })
+      .optional(),
+    'The availability zone or rack of this node. Replicas are spread across zones (docs/replication.md). A node with no zone, or an empty one, counts as a zone of its own.',
+  ),
   roles: setting(roles.prefault([...ROLES]), {
     description: 'The roles of this node: meta, broker and journal (alias: engine).',
     defaultText: 'all three, or all except meta if meta.backend is etcd',
