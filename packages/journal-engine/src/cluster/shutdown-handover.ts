@@ -14,7 +14,8 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { ackQuorum } from '../model/quorum.js';
-import { countNodes, countReliable, type NodeView } from '../model/replica-placement.js';
+import { isOneOfTwo } from '../model/replica-count.js';
+import { countReliable, type NodeView } from '../model/replica-placement.js';
 import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import type { OpenShardHandles } from '../shard/open-shard-handles.js';
@@ -110,12 +111,6 @@ export class ShutdownHandover {
       return countReliable(open.replicas, others) < Math.min(ackQuorum(replication), open.replicas.length);
     });
   }
-}
-
-/** Returns whether exactly one peer is expected and that peer is live. */
-function isOneOfTwo(known: readonly NodeView[], node: number): boolean {
-  const others = known.filter(({ replica, isAway }) => replica.node !== node && !isAway);
-  return countNodes(others.map(({ replica }) => replica)) === 1 && others.some(({ standing }) => standing === 'live');
 }
 
 /** Returns whether the peers form a quorum for `copies` replicas without this node. */

@@ -12,10 +12,9 @@ import {
   type LiveRecord,
   type Replica,
 } from '../model/meta-records.js';
-import { ackQuorum } from '../model/quorum.js';
+import { newSegmentReplicas } from '../model/replica-count.js';
 import {
   countGoingOnAlone,
-  countNodes,
   isSameDisk,
   type NodeView,
   placeSegment,
@@ -46,6 +45,10 @@ export class NodeListCache {
     return this.#known;
   }
 
+  get isRecovered(): boolean {
+    return this.#isRecovered;
+  }
+
   /** Reloads the view and selects the disks for a new segment with placeSegment(). Throws like load(). */
   async place(writer: Replica, count: number): Promise<readonly Replica[] | undefined> {
     const disks = (await this.load()).map((view) => ({ ...view, open: view.open + this.#begunOn(view) }));
@@ -57,25 +60,9 @@ export class NodeListCache {
     return placement;
   }
 
-  /**
-   * Returns the replica count of a new segment for replication factor `wanted`, as of the last load(). `without`
-   * excludes a node that is about to stop.
-   *   - In a two-node cluster with `leftAlone: 'goes on'`, the count is the number of live nodes.
-   *   - If nodes were declared lost, the count is capped at the number of remaining nodes. The same cap applies if
-   *     nodes have the `isAway` flag and the rest cannot form a quorum.
-   *   - Otherwise the count is the full target, and the writer waits for missing nodes.
-   */
+  /** Returns newSegmentReplicas() as of the last load(). */
   copiesFor(wanted: number, without?: number): number {
-    if (this.#goingOnAlone === 2) {
-      const isThere = ({ standing, mode, replica }: NodeView) =>
-        standing === 'live' && mode === 'serves' && replica.node !== without;
-      const live = countNodes(this.#known.filter(isThere).map(({ replica }) => replica));
-      return Math.min(Math.max(live, 1), wanted);
-    }
-    const expected = this.#known.filter(({ isAway }) => !isAway);
-    const nodes = countNodes(expected.map(({ replica }) => replica));
-    const isLeft = expected.length < this.#known.length && nodes < ackQuorum(wanted);
-    return (this.#isRecovered || isLeft) && nodes > 0 ? Math.min(nodes, wanted) : this.plannedFor(wanted);
+    return newSegmentReplicas(wanted, { disks: this.#known, isRecovered: this.#isRecovered }, without);
   }
 
   /** Returns the target replica count of a closed segment for replication factor `wanted`. */

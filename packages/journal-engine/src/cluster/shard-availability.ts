@@ -1,0 +1,108 @@
+// Predicts which shards stay available without some nodes, by the rules of placement and takeover. Pure.
+//
+// The prediction errs on the safe side: a shard counts as writable only if another node could take it over, although
+// its current writer may be able to continue with less.
+
+import type { Replica } from '../model/meta-records.js';
+import { ackQuorum, fenceQuorum } from '../model/quorum.js';
+import { isOneOfTwo, newSegmentReplicas } from '../model/replica-count.js';
+import { countLive, countNodes, countRegistered, type NodeView } from '../model/replica-placement.js';
+import { disksToClose } from '../recovery/segment-end-decision.js';
+import type { ReplicaLayout, ReplicaSet } from '../registry/replica-layout.js';
+
+export interface Departure {
+  readonly nodes: readonly number[];
+  /** A running node that is stopped, or removed from the metadata members, hands its shards over first. */
+  readonly kind: 'failure' | 'stop' | 'removal';
+}
+
+export interface UnavailableShards {
+  /** The shards with acknowledged records that may be on none of the remaining disks. */
+  readonly unreadable: readonly string[];
+  /** The shards that cannot accept appends. */
+  readonly unwritable: readonly string[];
+}
+
+export function unavailableShards(layout: ReplicaLayout, departure: Departure): UnavailableShards {
+  const disks = disksAfter(layout.disks, departure);
+  const responding = departure.kind === 'failure' ? disks : layout.disks;
+  const withSpace = disks.filter(({ standing, full }) => standing === 'live' && !full);
+  const writableNodes = countNodes(withSpace.map(({ replica }) => replica));
+  const isReadable = ({ replicas, state, votes }: ReplicaSet): boolean => {
+    const needed = votes === 'all' ? replicas.length : fenceQuorum(replicas.length);
+    return countLive(replicas, disks) >= (state === 'closed' ? 1 : needed);
+  };
+  const isWritable = (set: ReplicaSet): boolean => {
+    const { replicas, replicationFactor } = set;
+    const count = newSegmentReplicas(replicationFactor, { disks, isRecovered: layout.isRecovered });
+    const present = replicas.length < replicationFactor ? countRegistered(replicas, disks) : replicas.length;
+    const canClose = liveNodesOf(replicas, responding).length >= disksToClose(present, count);
+    return isReadable(set) && canClose && writableNodes >= ackQuorum(count);
+  };
+  const shardsOf = (sets: readonly ReplicaSet[]) => [...new Set(sets.flatMap(({ shards }) => [...shards]))];
+  return {
+    unreadable: shardsOf(layout.sets.filter((set) => !isReadable(set))),
+    unwritable: shardsOf(layout.sets.filter((set) => set.state === 'open' && !isWritable(set))),
+  };
+}
+
+export function disksAfter(disks: readonly NodeView[], { nodes, kind }: Departure): NodeView[] {
+  return disks.map((disk) => {
+    const { node } = disk.replica;
+    if (!nodes.includes(node)) return disk;
+    const isAway = kind === 'removal' || (kind === 'stop' && isOneOfTwo(disks, node));
+    return { ...disk, standing: 'gone', isAway: isAway || disk.isAway };
+  });
+}
+
+/** Returns the nodes that have one of the replicas on a live disk. */
+export function liveNodesOf(replicas: readonly Replica[], disks: readonly NodeView[]): number[] {
+  return [...new Set(replicas.filter((replica) => countLive([replica], disks) > 0).map(({ node }) => node))];
+}
+
+/** Returns one disk of each node that can receive replicas. */
+function targetsOf(disks: readonly NodeView[]): Replica[] {
+  const serving = disks.filter(({ standing, mode }) => standing === 'live' && mode === 'serves');
+  return [...new Map(serving.map(({ replica }) => [replica.node, replica])).values()];
+}
+
+/** Returns the layout once re-replication has done what the live nodes allow. */
+export function afterReReplication(layout: ReplicaLayout): ReplicaLayout {
+  const targets = targetsOf(layout.disks);
+  const sets = layout.sets.map((set): ReplicaSet => {
+    const kept = set.replicas.filter((replica) => countLive([replica], layout.disks) > 0);
+    const added = targets.filter(({ node }) => !kept.some((replica) => replica.node === node));
+    const replicas = [...kept, ...added].slice(0, Math.max(kept.length, set.replicationFactor));
+    return kept.length === 0 ? set : { ...set, replicas, votes: undefined };
+  });
+  return { ...layout, sets };
+}
+
+/** Counts the segments that lack a replica which is about to be created. A replica on a stopped node counts. */
+export function segmentsBeingReplicated({ disks, sets }: ReplicaLayout): number {
+  const targets = targetsOf(disks.filter(({ full }) => !full)).length;
+  return countSegments(
+    sets.filter(({ replicas, replicationFactor }) => {
+      const isLacking = countRegistered(replicas, disks) < Math.min(replicationFactor, targets);
+      return isLacking && countLive(replicas, disks) > 0;
+    }),
+  );
+}
+
+/**
+ * Counts the segments that still depend on a draining node. If too few nodes remain to replace its replica, a segment
+ * only has to be on all of them.
+ */
+export function segmentsToMove({ disks, sets }: ReplicaLayout, node: number): number {
+  const others = targetsOf(disks).filter((target) => target.node !== node);
+  return countSegments(
+    sets.filter(({ replicas, replicationFactor }) => {
+      if (!replicas.some((replica) => replica.node === node)) return false;
+      if (others.length === 0 || others.length >= replicationFactor) return true;
+      const holders = liveNodesOf(replicas, disks);
+      return others.some((other) => !holders.includes(other.node));
+    }),
+  );
+}
+
+const countSegments = (sets: readonly ReplicaSet[]): number => sets.reduce((sum, { segments }) => sum + segments, 0);

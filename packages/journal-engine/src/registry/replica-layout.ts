@@ -1,0 +1,49 @@
+// Reads which disks hold the segments of all shards.
+
+import type { MetaClient } from '@robustmq/meta-raft/client';
+import type { Replica } from '../model/meta-records.js';
+import type { JournalDisks } from '../model/replica-count.js';
+import { JournalMetadataStore } from './journal-metadata-store.js';
+import { NodeListCache } from './node-list-cache.js';
+
+/** The segments that are on the same disks, under the same rules. */
+export interface ReplicaSet {
+  readonly replicas: readonly Replica[];
+  readonly replicationFactor: number;
+  readonly state: 'open' | 'closed';
+  /** See SegmentRecord.votes. */
+  readonly votes?: 'all' | undefined;
+  /** Set for unreplicated shards with relaxed durability, which never get a second replica. */
+  readonly isRelaxed: boolean;
+  readonly shards: ReadonlySet<string>;
+  readonly segments: number;
+}
+
+export interface ReplicaLayout extends JournalDisks {
+  /** Omits the segments that need no disk, because they are in the object store or were declared lost. */
+  readonly sets: readonly ReplicaSet[];
+}
+
+/** A standalone journal has no liveness record, so its disks are `gone`. Throws JournalError UNAVAILABLE. */
+export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout> {
+  const { shards, segments } = await new JournalMetadataStore(meta, 0).load();
+  const nodes = new NodeListCache(meta);
+  const disks = await nodes.load();
+  const sets = new Map<string, ReplicaSet & { readonly shards: Set<string>; segments: number }>();
+  for (const { record } of shards) {
+    const { replication: replicationFactor = 1, config } = record;
+    const isRelaxed = replicationFactor === 1 && config.durability?.kind === 'relaxed';
+    for (const { replicas, votes, tier, state: stored } of segments.get(record.uid) ?? []) {
+      if (replicas.length === 0 || tier !== undefined) continue;
+      const state = stored === 'closed' ? 'closed' : 'open';
+      const names = replicas.map(({ node, incarnation }) => `${node}/${incarnation}`).sort();
+      const key = [replicationFactor, state, votes, isRelaxed, ...names].join();
+      const rules = { replicationFactor, state, votes, isRelaxed } as const;
+      const set = sets.get(key) ?? { ...rules, replicas, shards: new Set<string>(), segments: 0 };
+      set.shards.add(record.name);
+      set.segments++;
+      sets.set(key, set);
+    }
+  }
+  return { disks, isRecovered: nodes.isRecovered, sets: [...sets.values()] };
+}
