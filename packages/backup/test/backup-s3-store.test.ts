@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { loadConfig } from '@robustmq/node-runtime';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
-import { S3Objects, type S3ObjectsOptions } from '@robustmq/storage-adapter/external';
+import { S3ObjectStore, type S3ObjectStoreOptions } from '@robustmq/storage-adapter/external';
 import { SmallS3 } from '../../storage-adapter/test/fake-s3-server.js';
 import { findMinio, MinioServer } from '../../storage-adapter/test/minio-server.js';
 import { openSource } from '../src/backups/backup-location.js';
@@ -22,7 +22,7 @@ class ImpatientClock extends ManualClock {
   }
 }
 
-const storeOf = (options: S3ObjectsOptions, stop = never) =>
+const storeOf = (options: S3ObjectStoreOptions, stop = never) =>
   new S3Store(options, { clock: new ImpatientClock(), stop });
 
 describe('a backup location', () => {
@@ -71,7 +71,7 @@ describe('S3Store on a simulated store', () => {
   it('fails after six timeouts, and then sends no further requests', async () => {
     await using server = await SmallS3.start();
     server.fault = () => 'silent';
-    const store = storeOf({ ...server.options, silenceMs: 20 });
+    const store = storeOf({ ...server.options, socketTimeoutMs: 20 });
     const failure = await store.list().catch((error: unknown) => error);
     expect(failure).toMatchObject({ code: 'BACKUP_FAILED', message: expect.stringMatching(/does not respond/) });
     await expect(store.delete(FILE)).rejects.toBe(failure);
@@ -116,7 +116,7 @@ describe('S3Store on a simulated store', () => {
   /** Uploads one part, and runs `interrupt` while the upload is open. Returns the error and a probe for the upload. */
   async function interruptUpload(prefix: string, interrupt: () => Promise<void>) {
     const store = storeOf(optionsOf(prefix));
-    const objects = await S3Objects.load(optionsOf(prefix));
+    const objects = await S3ObjectStore.load(optionsOf(prefix));
     let id = '';
     async function* chunks(): AsyncGenerator<Buffer> {
       yield content.subarray(0, 9 * MiB);

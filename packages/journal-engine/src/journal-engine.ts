@@ -120,7 +120,7 @@ export class JournalEngine {
     this.reader = new ShardReader({ files, indexes, tier }, this.replication.remote);
     const { disks, reader } = this;
     this.labels = new KeyTagReader(
-      new KeyTagIndexCache(options.labelIndexBytes, { clock, logger, files, reader }),
+      new KeyTagIndexCache(options.keyTagIndexBytes, { clock, logger, files, reader }),
       reader,
     );
 

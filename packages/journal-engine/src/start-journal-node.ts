@@ -55,8 +55,8 @@ export async function startJournalNode(options: JournalNodeOptions, deps: Journa
       throw error;
     },
   );
-  const { storage, claims, onLeft, close: closeJournal } = journal;
-  const service = mountJournalService({ clusterName, nodeId }, { ...deps, storage, claims, onLeft, clock });
+  const { storage, claims, onShardReleased, close: closeJournal } = journal;
+  const service = mountJournalService({ clusterName, nodeId }, { ...deps, storage, claims, onShardReleased, clock });
   const close = async (): Promise<void> => {
     await journal.handOver();
     service.close();

@@ -67,6 +67,8 @@ export interface RunningJournal extends AsyncDisposable {
   /** The state of each disk. A failed disk affects only its own shards. */
   readonly disks: readonly DiskReport[];
   /** Runs age-based rolling, retention, compaction and tiering immediately. */
+  runMaintenance(): Promise<void>;
+  /** @deprecated Use `runMaintenance()`. */
   houseKeep(): Promise<void>;
   /** Verifies every local closed segment now, limited to scrubBytesPerSecond. */
   scrub(): Promise<void>;
@@ -82,6 +84,8 @@ export interface RunningJournal extends AsyncDisposable {
    */
   readonly underReplicatedSegments: number;
   /** Registers a listener for shards that this node stops writing. */
+  onShardReleased(listener: (shard: ShardId) => void): void;
+  /** @deprecated Use `onShardReleased()`. */
   onLeft(listener: (shard: ShardId) => void): void;
   /** Writes all durable batches to the segment files and releases the WAL. */
   checkpoint(): Promise<void>;
@@ -207,7 +211,7 @@ async function recoverEngine(
 
 function running(engine: JournalEngine): RunningJournal {
   const storage = new JournalShardStorage(engine);
-  return {
+  const journal: RunningJournal = {
     storage,
     claims: {
       storageOf: (claim) => new JournalShardStorage(engine, typeof claim === 'number' ? { epoch: claim } : claim),
@@ -220,7 +224,7 @@ function running(engine: JournalEngine): RunningJournal {
     get disks() {
       return engine.disks.reports;
     },
-    houseKeep: async () => {
+    runMaintenance: async () => {
       await engine.retentionRounds.rounds.runOnce();
       await engine.tierer?.rounds.runOnce();
     },
@@ -237,7 +241,7 @@ function running(engine: JournalEngine): RunningJournal {
     get underReplicatedSegments() {
       return engine.replication.isAuditor ? engine.replication.auditor.belowAttainable : 0;
     },
-    onLeft: (listener) => void engine.replication.left.add(listener),
+    onShardReleased: (listener) => void engine.replication.left.add(listener),
     checkpoint: async () => {
       for (const { flusher } of engine.disks.all) await flusher.checkpoint();
     },
@@ -245,5 +249,8 @@ function running(engine: JournalEngine): RunningJournal {
     handOver: (removed) => engine.handOver(removed),
     close: () => storage.close(),
     [Symbol.asyncDispose]: () => storage.close(),
+    houseKeep: () => journal.runMaintenance(),
+    onLeft: (listener) => journal.onShardReleased(listener),
   };
+  return journal;
 }

@@ -23,7 +23,7 @@ const checkpoint = ({ engine }: JournalInstance) =>
   Promise.all(engine.disks.all.map(({ flusher }) => flusher.checkpoint()));
 
 it('no node retains the producers or index of closed segments, and producers are still recognized', async () => {
-  const cluster = new SimulatedNodes({ segmentBytes: 700, tendIntervalMs: 100 });
+  const cluster = new SimulatedNodes({ segmentBytes: 700, followerCheckIntervalMs: 100 });
   await cluster.pass(1_000, () => {
     for (const node of cluster.nodes) node.start();
   });

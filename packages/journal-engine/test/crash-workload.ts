@@ -154,7 +154,7 @@ export class CrashWorkload {
     try {
       for (let i = 0; i < 4; i++) await this.#appendSome();
       await this.#running.checkpoint();
-      await this.#running.houseKeep();
+      await this.#running.runMaintenance();
     } catch (error) {
       if (!this.disk.halted || error instanceof AssertionFailure) throw error;
     }
@@ -198,7 +198,7 @@ export class CrashWorkload {
     if (this.#directories === 'two' && this.#prng.chance(0.1)) await this.#crowdOut();
     else if (dice < 70) await this.#appendSome();
     else if (dice < 78) await this.#checkpoint();
-    else if (dice < 84) await this.#houseKeep(journal);
+    else if (dice < 84) await this.#runMaintenance(journal);
     else if (dice < 88) await this.#trim();
     else if (dice < 97) await this.#checkShard(this.#prng.pick(Object.keys(SHARDS)));
     else await this.#reopen();
@@ -218,9 +218,9 @@ export class CrashWorkload {
   }
 
   /** The object store loses some responses, but the readers of these tests need theirs. */
-  async #houseKeep(journal: RunningJournal): Promise<void> {
+  async #runMaintenance(journal: RunningJournal): Promise<void> {
     this.objects.lostPercent = this.#prng.pick([0, 0, 15]);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     this.objects.lostPercent = 0;
   }
 

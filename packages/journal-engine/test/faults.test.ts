@@ -191,7 +191,7 @@ describe('a failed sync during compaction', () => {
     const put = (value: string) => journal.storage.append(shard, [{ key: 'k', payload: Buffer.from(value) }]);
     await put('old');
     await world.clock.advanceAndSettle(1000);
-    await journal.houseKeep(); // closes the segment
+    await journal.runMaintenance(); // closes the segment
     await journal.checkpoint();
     const kept = await journal.storage.createShard('kept', { cleanup: 'keep' });
     await journal.storage.append(kept, texts('a'));
@@ -203,9 +203,9 @@ describe('a failed sync during compaction', () => {
       if (kind !== 'datasync' || !path.includes('/segments/') || failed++ > 0) return;
       world.disk.failNext('datasync', { code: 'EIO', pages: 'dropped' });
     };
-    await journal.houseKeep();
+    await journal.runMaintenance();
     await world.clock.advanceAndSettle(1000);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect(failed).toBeGreaterThan(0);
     expect(journal.status.kind).toBe('failed');
     await journal.checkpoint();

@@ -90,12 +90,12 @@ describe('segments', () => {
     const shard = await journal.storage.createShard('s', { cleanup: 'delete', retentionMs: 10_000 });
     await journal.storage.append(shard, texts('old'));
     world.clock.advance(2_000);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     await journal.storage.append(shard, texts('new'));
     await journal.checkpoint();
     expect(await readAll(journal, shard)).toEqual(['0:old', '1:new']);
     world.clock.advance(9_000);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect(await readAll(journal, shard)).toEqual(['1:new']);
     expect(await world.files('log')).toHaveLength(1);
     journal = await world.killAndStart();
@@ -109,7 +109,7 @@ describe('segments', () => {
     const shard = await journal.storage.createShard('s', { cleanup: 'delete', retentionBytes: 6_000 });
     for (let i = 0; i < 100; i++) await journal.storage.append(shard, texts('x'.repeat(100)));
     await journal.checkpoint();
-    await journal.houseKeep();
+    await journal.runMaintenance();
     const { logStart } = await journal.storage.describeShard(shard);
     expect(logStart).toBeGreaterThan(30);
     expect(logStart).toBeLessThan(80);
@@ -142,11 +142,11 @@ describe('segments', () => {
     const { end } = await journal.storage.describeShard(shard);
     await journal.storage.createShard('s', { cleanup: 'delete', retentionBytes: 1_500 });
     await journal.checkpoint();
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect((await journal.storage.describeShard(shard)).logStart).toBe(0);
     for (let i = 0; i < 5; i++) await append();
     await journal.checkpoint();
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect((await journal.storage.describeShard(shard)).logStart).toBeGreaterThan(end - 4);
     await journal.close();
   });
@@ -159,7 +159,7 @@ describe('segments', () => {
     await journal.checkpoint();
     expect((await world.files('log')).length).toBeGreaterThan(150);
     await journal.storage.createShard('s', { cleanup: 'delete', retentionBytes: 1_000 });
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect((await world.files('log')).length).toBeLessThan(10);
     const { logStart } = await journal.storage.describeShard(shard);
     expect(logStart).toBeGreaterThan(390);
@@ -181,7 +181,7 @@ describe('segments', () => {
       newest.set(key, `${firstOffset}:${i}-${'x'.repeat(60)}`);
     }
     await journal.checkpoint();
-    await journal.houseKeep();
+    await journal.runMaintenance();
     const left = await readAll(journal, shard);
     expect(left).toEqual(expect.arrayContaining([...newest.values()]));
     expect(left.length).toBeLessThan(60);
@@ -305,7 +305,7 @@ describe('meta', () => {
     await journal.storage.append(shard, texts('a'));
     world.meta.setReachability('unreachable');
     world.clock.advance(2000);
-    const keeping = journal.houseKeep();
+    const keeping = journal.runMaintenance();
     await journal.storage.append(shard, texts('b'));
     await journal.close();
     await keeping;

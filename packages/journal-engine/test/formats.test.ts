@@ -136,7 +136,7 @@ describe('auxiliary formats', () => {
     copy.restore(table.encode());
     expect(copy.encode()).toEqual(table.encode());
     expect(copy.size).toBe(3);
-    copy.forgetFrom(0);
+    copy.truncate(0);
     expect(copy.admit({ id: 'p3', epoch: 1, sequence: 77 }, 1, 0)).toEqual({ kind: 'new' });
     expect(() => copy.admit({ id: 'p3', epoch: 0, sequence: 0 }, 1, 1)).toThrow(/replaced/);
   });

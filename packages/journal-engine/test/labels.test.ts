@@ -74,7 +74,7 @@ describe('reading by key and tag', () => {
     async (config) => {
       for (let seed = 0; seed < 6; seed++) {
         const prng = createPrng(`labels ${seed}`);
-        const world = new SimulatedJournal({ ...SMALL, labelIndexBytes: prng.pick([0, 1 << 20]) });
+        const world = new SimulatedJournal({ ...SMALL, keyTagIndexBytes: prng.pick([0, 1 << 20]) });
         let journal = await world.start();
         const shard = await journal.storage.createShard('s', config);
         for (let step = 0; step < 50; step++) {
@@ -86,7 +86,7 @@ describe('reading by key and tag', () => {
           } else if (dice === 1) {
             await journal.close();
             journal = await world.start();
-          } else if (dice === 2) await journal.houseKeep();
+          } else if (dice === 2) await journal.runMaintenance();
           else if (dice === 3) await journal.checkpoint();
           else if (dice === 4 && config.cleanup === 'keep') {
             const { logStart, end } = await journal.storage.describeShard(shard);

@@ -66,7 +66,7 @@ it.each(['keep', 'compact'] as const)('a shard with cleanup %s retains acknowled
         if (prng.chance(0.3)) await clock.advanceAndSettle(prng.between(1, 400));
         if (prng.chance(0.2)) await journal.checkpoint();
         // it may be waiting for the metadata, which needs the clock to advance
-        if (prng.chance(0.3)) void journal.houseKeep();
+        if (prng.chance(0.3)) void journal.runMaintenance();
       }
       await journal.checkpoint();
       meta.mode = 'gone';

@@ -78,8 +78,8 @@ export class RealNodes {
     const meta = this.meta.connect();
     const deps = { disk: nodeDisk(), clock: systemClock, meta, transport };
     const journal = await startJournal(options, deps);
-    const onLeft = journal.onLeft.bind(journal);
-    const served = await JournalServer.start(journal.storage, { clock: systemClock, node, server, onLeft });
+    const onShardReleased = journal.onShardReleased.bind(journal);
+    const served = await JournalServer.start(journal.storage, { clock: systemClock, node, server, onShardReleased });
     this.#servers.set(node, served);
     const close = async () => {
       await journal.close();

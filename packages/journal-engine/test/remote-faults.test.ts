@@ -161,7 +161,7 @@ describe('when the connection breaks', () => {
   it('a shard with nothing in flight also finds its node at a new address', async () => {
     const { storage, server, meta } = await tested();
     let { node } = server;
-    const remote = await remoteOf(() => [node], { clock, meta, options: { giveUpMs: 5_000 } });
+    const remote = await remoteOf(() => [node], { clock, meta, options: { appendTimeoutMs: 5_000 } });
     opened.push(() => remote.close());
     const shard = parseShardId('shard');
     await remote.append(shard, [record('before')]);
@@ -264,7 +264,7 @@ describe('when a node rejects a request', () => {
 
 describe('when a node is offline or unresponsive', () => {
   it('appends fail with UNAVAILABLE if they reached no node, and UNKNOWN_OUTCOME if they may have', async () => {
-    const { storage, server, remote, shard } = await tested({ giveUpMs: 400, attemptTimeoutMs: 100 });
+    const { storage, server, remote, shard } = await tested({ appendTimeoutMs: 400, attemptTimeoutMs: 100 });
     await remote.append(shard, [record('a')]);
     storage.before = () => new Promise(() => {}); // never responds
     expect(await codeOf(remote.append(shard, [record('silent')]))).toBe('UNKNOWN_OUTCOME');
@@ -288,7 +288,7 @@ describe('when a node is offline or unresponsive', () => {
   });
 
   it('a stopping node passes no further call to its storage, even if the client reconnects', async () => {
-    const { storage, server, remote, shard } = await tested({ giveUpMs: 1000, requestTimeoutMs: 300 });
+    const { storage, server, remote, shard } = await tested({ appendTimeoutMs: 1000, requestTimeoutMs: 300 });
     await remote.append(shard, [record('a')]);
     server.closeService();
     expect(await codeOf(remote.createShard('late', { cleanup: 'keep' }))).toBe('UNAVAILABLE');
@@ -325,7 +325,7 @@ describe('when a node is offline or unresponsive', () => {
     const meta = createMemoryMeta();
     const storage = new TestedStorage({ clock });
     const { node } = await serve(storage, { windowBytes: 10_000 });
-    const remote = await remoteOf(() => [node], { clock, meta, options: { giveUpMs: 400 } });
+    const remote = await remoteOf(() => [node], { clock, meta, options: { appendTimeoutMs: 400 } });
     opened.push(() => remote.close());
     const written = await register(meta, storage, { name: 'written' });
     const behind = await register(meta, storage, { name: 'behind', uid: 2 });

@@ -11,7 +11,7 @@ import { SharedNodes } from './shared-nodes.js';
 jest.setTimeout(60_000);
 
 /** Timeouts in milliseconds that allow for the largest record. */
-const PATIENCE = { giveUpMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
+const PATIENCE = { appendTimeoutMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
 
 async function startNode(directory: string, { clock, meta }: { clock: ManualClock; meta: MemoryMeta }) {
   const options = {

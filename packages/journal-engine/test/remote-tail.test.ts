@@ -66,7 +66,7 @@ describe('a tail', () => {
         records.push(...page.records.map(({ offset }) => offset));
         wake();
       },
-      onOver: () => {},
+      onError: () => {},
     });
     await until(() => records.length >= 3 && ends.length > 0);
     await storage.append(shard, [record('more')]);
@@ -109,7 +109,7 @@ describe('a tail', () => {
         pages++;
         wake();
       };
-      tail.subscribe({ shard, from: 0, creditBytes: 1e6, onEnd: () => {}, onRecords, onOver: () => {} });
+      tail.subscribe({ shard, from: 0, creditBytes: 1e6, onEnd: () => {}, onRecords, onError: () => {} });
     }
     await all(1);
     for (let i = 0; i < 100; i++) {
@@ -128,7 +128,7 @@ describe('a tail', () => {
     const { tail } = await linked(storage);
     const over = (from?: number) =>
       new Promise<string>((resolve) => {
-        tail.subscribe({ shard, from, creditBytes: 1, onEnd: () => {}, onOver: ({ code }) => resolve(code) });
+        tail.subscribe({ shard, from, creditBytes: 1, onEnd: () => {}, onError: ({ code }) => resolve(code) });
       });
     expect(await over(5)).toBe('NOT_YET');
     const listening = over();

@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import type { Offset, ShardConfig, StoredRecord } from '@robustmq/storage-adapter';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
 import { retentionCutoff, withPause } from '../src/model/retention-pauses.js';
-import { lookAtJournal } from '../src/repair/repair-disk.js';
+import { inspectJournal } from '../src/repair/repair-disk.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
 const DAY_MS = 86_400_000;
@@ -33,7 +33,7 @@ async function restored(config: ShardConfig, offsets: readonly number[]) {
   };
   const options = { directory: '/restored', clusterName: 'robustmq', nodeId: 1, replicationFactor: 1 };
   await restoreJournal(meta.connect(), { ...options, from: [], backup }, { disk, clock });
-  const damage = await lookAtJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
+  const damage = await inspectJournal({ ...options, directories: ['/restored'] }, { disk, meta: meta.connect() });
   expect(damage).toMatchObject([{ files: [], lost: [], isRefused: false }]);
   const journal = await world.start({ directory: '/restored' });
   return { clock, journal, shard, expected: records.map(({ offset, payload }) => `${offset}:${payload}`) };
@@ -63,17 +63,17 @@ it('starts a new shard at firstOffset, and keeps it after a restart', async () =
 
 it('compacts a restored shard', async () => {
   const { journal, shard, expected } = await restored({ cleanup: 'compact' }, run(0, 40, 7));
-  await journal.houseKeep();
+  await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual(expected.slice(-4));
 });
 
 it('does not count the time in the backup toward retention', async () => {
   const { clock, journal, shard, expected } = await restored({ cleanup: 'delete', retentionMs: 7 * DAY_MS }, run(0, 9));
   clock.suspend(6 * DAY_MS);
-  await journal.houseKeep();
+  await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual(expected);
   clock.suspend(DAY_MS);
-  await journal.houseKeep();
+  await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual([]);
 });
 
@@ -81,10 +81,10 @@ it('counts neither the time in the backup nor a later clock step toward retentio
   const { clock, journal, shard, expected } = await restored({ cleanup: 'delete', retentionMs: 7 * DAY_MS }, run(0, 9));
   clock.setWallTime(clock.wallTime() + 10 * DAY_MS);
   clock.suspend(6 * DAY_MS);
-  await journal.houseKeep();
+  await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual(expected);
   clock.suspend(DAY_MS);
-  await journal.houseKeep();
+  await journal.runMaintenance();
   expect(await readAll(journal, shard)).toEqual([]);
 });
 

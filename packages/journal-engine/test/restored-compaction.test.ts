@@ -24,7 +24,7 @@ it('has every key, however much of the compacted segment was written', async () 
       return new Promise(() => {}); // the process does nothing more
     };
   });
-  void old.houseKeep();
+  void old.runMaintenance();
   await died;
 
   const options = { directory: '/restored', clusterName: 'robustmq', nodeId: 2, replicationFactor: 1 };

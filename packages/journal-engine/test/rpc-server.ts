@@ -17,7 +17,7 @@ export interface JournalServerOptions {
   readonly port?: number;
   readonly windowBytes?: number;
   readonly claims?: ServedClaims;
-  readonly onLeft?: JournalServiceDeps['onLeft'];
+  readonly onShardReleased?: JournalServiceDeps['onShardReleased'];
   /** A server that already has services. */
   readonly server?: Server;
 }
@@ -36,7 +36,7 @@ export class JournalServer {
   }
 
   static async start(storage: ShardStorage, options: JournalServerOptions): Promise<JournalServer> {
-    const { clock, node = 1, port = 0, windowBytes, claims, onLeft, server = newServer() } = options;
+    const { clock, node = 1, port = 0, windowBytes, claims, onShardReleased, server = newServer() } = options;
     const rpc = {
       mount: (definition: ServiceDefinition, implementation: UntypedServiceImplementation) =>
         server.addService(definition, implementation),
@@ -44,7 +44,7 @@ export class JournalServer {
     const window = windowBytes === undefined ? {} : { windowBytes };
     const service = mountJournalService(
       { clusterName: CLUSTER, nodeId: node, ...window },
-      { storage, clock, rpc, ...(claims ? { claims } : {}), ...(onLeft ? { onLeft } : {}) },
+      { storage, clock, rpc, ...(claims ? { claims } : {}), ...(onShardReleased ? { onShardReleased } : {}) },
     );
     const bound = await new Promise<number>((resolve, reject) => {
       server.bindAsync(`127.0.0.1:${port}`, ServerCredentials.createInsecure(), (error, found) =>

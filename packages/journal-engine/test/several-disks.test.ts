@@ -210,8 +210,8 @@ describe('a node with two disks', () => {
     await machine.fill(journal);
     await put('k', 'new');
     await machine.clock.advanceAndSettle(1000);
-    await journal.houseKeep();
-    await journal.houseKeep();
+    await journal.runMaintenance();
+    await journal.runMaintenance();
     expect(await readAll(journal, 'keys' as ShardId)).toEqual(
       ['1:other', '2:new'].map((text) => text.replace('other', 'kept')),
     );
@@ -235,7 +235,7 @@ it('offloads records that a disk had not written to its files when it failed', a
   await machine.settle();
   await machine.fill(journal);
   await journal.checkpoint();
-  await journal.houseKeep();
+  await journal.runMaintenance();
   const { segments } = await new JournalMetadataStore(machine.meta.connect(), 1).load();
   const closed = [...segments.values()].flat().filter(({ state }) => state === 'closed');
   expect(closed.length).toBeGreaterThan(SHARDS.length);
@@ -295,7 +295,7 @@ describe('a missing disk', () => {
         await machine.append(journal, shard, 'after');
         expect((await readAll(journal, shard as ShardId)).at(-1)).toMatch(/:after$/);
       }
-      await journal.houseKeep();
+      await journal.runMaintenance();
       await journal.close();
     }
   });
@@ -320,7 +320,7 @@ describe('compaction', () => {
     for (let i = 0; i < 3; i++) {
       await journal.checkpoint();
       await machine.settle();
-      await journal.houseKeep();
+      await journal.runMaintenance();
     }
     for (const shard of shards) expect(await readAll(journal, shard)).toEqual([expect.stringMatching(/:newest$/)]);
     machine.kill();
@@ -348,7 +348,7 @@ describe('compaction', () => {
       await journal.close();
     }
     journal = await machine.start();
-    await journal.houseKeep();
+    await journal.runMaintenance();
     for (const shard of shards) expect(await readAll(journal, shard)).toEqual([expect.stringMatching(/:newest$/)]);
     await journal.close();
   });

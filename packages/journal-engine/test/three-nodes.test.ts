@@ -18,7 +18,7 @@ jest.setTimeout(120_000);
 
 const NODES = [1, 2, 3] as const;
 /** Timeouts in milliseconds that allow for the largest record. */
-const PATIENCE = { giveUpMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
+const PATIENCE = { appendTimeoutMs: 60_000, requestTimeoutMs: 60_000, attemptTimeoutMs: 30_000 };
 
 /** The metadata outlives the journals, so there is one instance per directory. */
 const metas = new Map<string, MemoryMeta>();

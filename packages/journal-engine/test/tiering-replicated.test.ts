@@ -68,7 +68,7 @@ it('removes the replicas on all nodes, and another writer continues from the obj
     expected.push(`${firstOffset}:${i}-${'x'.repeat(300)}`);
   }
   await first.journal.checkpoint();
-  await first.journal.houseKeep();
+  await first.journal.runMaintenance();
   expect(objects.keys.filter((key) => key.endsWith('/index')).length).toBeGreaterThan(3);
   await until(async () => (await Promise.all([1, 2, 3].map(logFiles))).every((count) => count <= 3));
   expect(await readAll(first.journal, shard)).toEqual(expected);

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Offset } from '@robustmq/storage-adapter';
-import { S3Objects } from '@robustmq/storage-adapter/external';
+import { S3ObjectStore } from '@robustmq/storage-adapter/external';
 import { nodeDisk } from '@robustmq/wal';
 import { findMinio, MinioServer } from '../../storage-adapter/test/minio-server.js';
 import { startJournal } from '../src/start-journal.js';
@@ -38,7 +38,7 @@ import { readAll, texts } from './simulated-journal.js';
 
   it('offloads segments, reads them after a restart, and reports their errors', async () => {
     const { endpoint, credentials } = server;
-    const objects = await S3Objects.load({ bucket: Bucket, endpoint, credentials, prefix: 'c/journal/' });
+    const objects = await S3ObjectStore.load({ bucket: Bucket, endpoint, credentials, prefix: 'c/journal/' });
     await objects.probe();
     const meta = createMemoryMeta({ clock: systemClock });
     const options = {
@@ -66,7 +66,7 @@ import { readAll, texts } from './simulated-journal.js';
     await journal.checkpoint();
     const before = (await logFiles()).length;
     expect(before).toBeGreaterThan(4);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect(await logFiles()).toHaveLength(2); // the newest closed one and the open one
     expect(await readAll(journal, shard)).toEqual(expected);
     await journal.close();

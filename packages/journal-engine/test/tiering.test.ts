@@ -44,7 +44,7 @@ async function filled(world: SimulatedJournal, config: ShardConfig = { cleanup: 
 
 async function tier(world: SimulatedJournal, journal: RunningJournal): Promise<void> {
   world.clock.advance(10_000);
-  await journal.houseKeep();
+  await journal.runMaintenance();
 }
 
 const codeOf = async (promise: Promise<unknown>) =>
@@ -59,7 +59,7 @@ describe('tiering', () => {
     const { journal, shard, expected } = await filled(world);
     const files = (await world.files('log')).length;
     expect(files).toBeGreaterThan(4);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect(world.objects.keys).toEqual([]); // too young
     await tier(world, journal);
     expect(await world.files('log')).toHaveLength(2); // the newest closed one and the open one
@@ -115,7 +115,7 @@ describe('tiering', () => {
     const { journal, shard, expected } = await filled(world);
     world.objects.state = 'silent';
     world.clock.advance(10_000);
-    void journal.houseKeep();
+    void journal.runMaintenance();
     expect(await readAll(journal, shard)).toEqual(expected); // from the disk
     let isClosed = false;
     const closing = journal.close().then(() => {
@@ -197,8 +197,8 @@ describe('tiering', () => {
     expect(await codeOf(journal.storage.read(shard, { ...all, from: offset(49) }))).toBe('OFFSET_OUT_OF_RANGE');
     expect((await readAll(journal, shard))[0]).toMatch(/^50:/);
     world.clock.advance(2 * DAY_MS);
-    await journal.houseKeep();
-    await journal.houseKeep();
+    await journal.runMaintenance();
+    await journal.runMaintenance();
     expect(world.objects.keys.filter((key) => before.includes(key))).toEqual([]);
     await journal.close();
   });
@@ -213,10 +213,10 @@ describe('tiering', () => {
       world.objects.objects.set(key, { bytes: Buffer.from('x'), modifiedMs: world.clock.wallTime() });
     world.objects.objects.set('segments/of-somebody', { bytes: Buffer.from('x'), modifiedMs: 0 });
     world.clock.advance(DAY_MS - 1);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect(world.objects.keys).toEqual([...named, ...cut, 'segments/of-somebody'].sort());
     world.clock.advance(DAY_MS / 4);
-    await journal.houseKeep();
+    await journal.runMaintenance();
     expect(world.objects.keys).toEqual([...named, 'segments/of-somebody'].sort());
     expect(await readAll(journal, shard)).toEqual(expected);
     await journal.storage.deleteShard(shard);

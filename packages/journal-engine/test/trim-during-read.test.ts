@@ -25,7 +25,7 @@ async function readWhile(config: ShardConfig, act: (journal: RunningJournal) => 
   await storage.createShard(SHARD, config);
   await append(journal, 'before');
   await journal.checkpoint();
-  await journal.houseKeep();
+  await journal.runMaintenance();
   let acted: Promise<void> | undefined;
   world.disk.before = async ({ kind, path }) => {
     if (kind !== 'read' || !path.endsWith('.log') || acted) return;
@@ -50,7 +50,7 @@ it('a read finds the remaining records in the compacted segment', async () => {
   const compacted = readWhile({ cleanup: 'compact' }, async (journal) => {
     await append(journal, 'meanwhile');
     await journal.checkpoint();
-    await journal.houseKeep();
+    await journal.runMaintenance();
   });
   expect(await compacted).toEqual(Array.from({ length: RECORDS }, (_, offset) => offset));
 });

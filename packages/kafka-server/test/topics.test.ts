@@ -188,7 +188,7 @@ describe('Fetch', () => {
   it('skips lost messages', async () => {
     await using server = await startMemoryServer();
     await server.publish(devices(3));
-    const lost = Object.assign(new StorageError('UNAVAILABLE', 'lost'), { goOnAt: 2 });
+    const lost = Object.assign(new StorageError('UNAVAILABLE', 'lost'), { resumeOffset: 2 });
     jest.spyOn(server.mqtt.storage, 'read').mockRejectedValueOnce(lost);
     expect((await server.connect().fetch(0)).offsets).toEqual([2]);
   });

@@ -282,7 +282,7 @@ it('A delayed message that is lost from all disks is no longer pending', async (
   await client.subscribe('a');
   for (const payload of ['1', '2']) client.publish({ topicName: '$delayed/60/a', payload });
   await broker.idle();
-  storage.failure = new StorageError('FAILED', 'failure injected by a test', { goOnAt: 1 });
+  storage.failure = new StorageError('FAILED', 'failure injected by a test', { resumeOffset: 1 });
   await broker.advance('60s');
   expect(topicsOf(client)).toEqual(['a 2']);
   expect(broker.broker.stats.delayedMessages).toBe(0);

@@ -23,7 +23,7 @@ class DamagedStorage extends MemoryShardStorage {
   protected override async _read(shard: ShardId, options: ReadOptions): Promise<ReadResult> {
     const isHeld = this.damage === 'some' && /\/(messages|streams?)\//.test(shard);
     if (isHeld && options.from >= 3 && options.from < 6)
-      throw new StorageError('FAILED', 'offsets 3 to 5 cannot be read', { goOnAt: 6 });
+      throw new StorageError('FAILED', 'offsets 3 to 5 cannot be read', { resumeOffset: 6 });
     const found = await super._read(shard, options);
     const records = isHeld && options.from < 3 ? found.records.filter(({ offset }) => offset < 3) : found.records;
     const last = records.at(-1);

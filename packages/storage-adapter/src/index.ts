@@ -1,17 +1,27 @@
 export { parseOffset, parseShardId, STORAGE_LIMITS } from './contract/argument-validation.js';
 export type { Capabilities, Durability } from './contract/capabilities.js';
 export { assertEnd } from './contract/conflict-errors.js';
-export { STORAGE_ERRORS, StorageError, type StorageErrorCode } from './contract/errors.js';
+export { STORAGE_ERRORS, StorageError, type StorageErrorCode, type StorageErrorOptions } from './contract/errors.js';
 export {
   type Admission,
-  type KeptBatch,
   type ProducerState,
   ProducerTable,
+  type TrackedBatch,
+  /** @deprecated Use `TrackedBatch`. */
+  type TrackedBatch as KeptBatch,
 } from './contract/idempotent-producer-table.js';
 export { EndListeners, type EndListenersOptions } from './contract/log-end-listeners.js';
 export type { AppendedPage, AppendListener, PageDemand } from './contract/read-types.js';
 export type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './contract/record.js';
-export { boundsOf, configChange, SHARD_BOUNDS } from './contract/shard-config.js';
+export {
+  configChange,
+  SHARD_LIMIT_FIELDS,
+  /** @deprecated Use `SHARD_LIMIT_FIELDS`. */
+  SHARD_LIMIT_FIELDS as SHARD_BOUNDS,
+  shardLimitsOf,
+  /** @deprecated Use `shardLimitsOf`. */
+  shardLimitsOf as boundsOf,
+} from './contract/shard-config.js';
 export {
   type AppendOptions,
   type AppendResult,
@@ -26,11 +36,13 @@ export {
   type TagQuery,
   TOMBSTONE_MS,
 } from './contract/shard-storage.js';
-export type { FollowListener } from './contract/shard-tailer.js';
+export type { FollowHandler, FollowListener } from './contract/shard-tailer.js';
 export {
   type Claim,
   type ClaimedEpochs,
-  claimRefusal,
+  fencingError,
+  /** @deprecated Use `fencingError`. */
+  fencingError as claimRefusal,
   type WriterClaim,
   withClaim,
 } from './contract/writer-fencing-rules.js';

@@ -51,7 +51,7 @@ export class SmallS3 implements AsyncDisposable {
     return store;
   }
 
-  /** For openS3Storage() and S3Objects.load(). */
+  /** For openS3Storage() and S3ObjectStore.load(). */
   get options() {
     const { port } = this.#server.address() as net.AddressInfo; // it listens on TCP
     const credentials = { accessKeyId: 'key', secretAccessKey: 'secret' };

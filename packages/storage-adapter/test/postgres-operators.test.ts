@@ -24,7 +24,7 @@ withPostgres('postgres under operator actions', () => {
   }, 120_000);
   afterAll(() => server.stop());
 
-  const open = (schema: string, more: { url?: string; giveUpMs?: number } = {}) =>
+  const open = (schema: string, more: { url?: string; appendTimeoutMs?: number } = {}) =>
     openPostgresStorage({ url: server.url, schema, ...more }, { clock: systemClock });
   const openShard = async (schema: string, url = server.url) => {
     const storage = await open(schema, { url });
@@ -40,7 +40,7 @@ withPostgres('postgres under operator actions', () => {
 
   it('delays appends while it is read-only, and reports that in its health', async () => {
     const { storage, shard } = await openShard('held');
-    await using hasty = await open('held', { giveUpMs: 1 });
+    await using hasty = await open('held', { appendTimeoutMs: 1 });
     await setReadOnly('on');
     const held = storage.append(shard, [record('held')]);
     expect(await codeOf(hasty.append(shard, [record('given up')]))).toBe('UNAVAILABLE');
@@ -86,7 +86,7 @@ withPostgres('postgres under operator actions', () => {
   });
 
   it('confirms no commit whose wait for a synchronous standby was cancelled, not even to a reader', async () => {
-    await using storage = await open('unconfirmed', { giveUpMs: 1 });
+    await using storage = await open('unconfirmed', { appendTimeoutMs: 1 });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await storage.append(shard, [record('confirmed')]);
     const setStandby = async (name: string) => {

@@ -92,7 +92,7 @@ withPostgres('postgres', () => {
   });
 
   describe('that stalls', () => {
-    const limits = { connectTimeoutMs: 400, giveUpMs: 800 };
+    const limits = { connectTimeoutMs: 400, appendTimeoutMs: 800 };
     const all = { from: parseOffset(0), maxRecords: 10, maxBytes: 1e9 };
 
     it('times out when it is unresponsive, without repeating applied appends', async () => {
@@ -131,7 +131,7 @@ withPostgres('postgres', () => {
     it('does not report an applied append as failed if another writer has claimed the storage meanwhile', async () => {
       const way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);
-      const patient = { ...limits, giveUpMs: 30_000 };
+      const patient = { ...limits, appendTimeoutMs: 30_000 };
       await using storage = await openPostgresStorage({ url, schema: 'denied', ...patient }, { clock: systemClock });
       await using successor = await open('denied');
       const shard = await storage.createShard('shard', { cleanup: 'keep' });
@@ -168,7 +168,7 @@ withPostgres('postgres', () => {
     it('does not block other writers when it stalls during an append', async () => {
       using way = await SilentWay.to(server.port);
       const url = server.url.replace(`${server.port}`, `${way.port}`);
-      const patient = { connectTimeoutMs: 120_000, giveUpMs: 1 };
+      const patient = { connectTimeoutMs: 120_000, appendTimeoutMs: 1 };
       const stands = await openPostgresStorage({ url, schema: 'still', ...patient }, { clock: systemClock });
       await using goesOn = await openPostgresStorage({ url: server.url, schema: 'still' }, { clock: systemClock });
       const shard = await stands.createShard('shard', { cleanup: 'keep' });

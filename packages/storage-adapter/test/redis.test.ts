@@ -238,7 +238,7 @@ withRedis('redis', () => {
   });
 
   it('times out on an unresponsive server, and duplicates nothing when it recovers', async () => {
-    const limits = { connectTimeoutMs: 300, giveUpMs: 600 };
+    const limits = { connectTimeoutMs: 300, appendTimeoutMs: 600 };
     await using storage = await openRedisStorage(
       { url: server.url, prefix: 'silent:', ...limits },
       { clock: systemClock },
@@ -275,7 +275,7 @@ withRedis('redis', () => {
   it('rejects an append that arrives after its successor', async () => {
     using way = await SilentWay.to(server.port);
     const url = `redis://127.0.0.1:${way.port}`;
-    await using storage = await openRedisStorage({ url, prefix: 'late:', giveUpMs: 1 }, { clock: systemClock });
+    await using storage = await openRedisStorage({ url, prefix: 'late:', appendTimeoutMs: 1 }, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     way.state = 'late';
     const late = codeOf(storage.append(shard, [record('late')]));

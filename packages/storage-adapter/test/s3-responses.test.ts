@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
-import { openS3Storage, S3Objects } from '../src/external/index.js';
+import { openS3Storage, S3ObjectStore } from '../src/external/index.js';
 import { parseOffset } from '../src/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
 import { type Question, SmallS3 } from './fake-s3-server.js';
@@ -43,14 +43,14 @@ describe('a store that deletes nothing', () => {
     const opening = openS3Storage(store.options, { clock: systemClock });
     await expect(opening).rejects.toMatchObject({ code: 'ENGINE_UNFIT' });
     await expect(opening).rejects.toThrow('delete objects');
-    const objects = await S3Objects.load(store.options);
+    const objects = await S3ObjectStore.load(store.options);
     expect(await codeOf(objects.probe())).toBe('ENGINE_UNFIT');
     objects.close();
   });
 
   it('is distinguished from one that does, and failed deletions are retried', async () => {
     await using store = await SmallS3.start();
-    const objects = await S3Objects.load(store.options);
+    const objects = await S3ObjectStore.load(store.options);
     const keys = Array.from({ length: 40 }, (_, i) => `${i}`);
     for (const key of keys) await objects.put(key, Buffer.from('x'));
     store.fault = ({ key }) => (key === 'p/7' ? denied : undefined);
@@ -106,7 +106,7 @@ describe('a store that stops responding', () => {
   it('is not retried after the timeout', async () => {
     await using store = await SmallS3.start();
     // The SDK uses real timers, and the limits also apply to the requests that must succeed.
-    const limits = { silenceMs: 2_000, giveUpMs: 2_000 };
+    const limits = { socketTimeoutMs: 2_000, appendTimeoutMs: 2_000 };
     await using storage = await openS3Storage({ ...store.options, ...limits }, { clock: systemClock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     await storage.append(shard, [record('a')]);
@@ -151,7 +151,7 @@ describe('a store whose clock differs', () => {
     await using store = await SmallS3.start();
     store.aheadMs = hours * 3_600_000;
     const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
-    await using storage = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock });
+    await using storage = await openS3Storage({ ...store.options, retentionIntervalMs: 1_000 }, { clock });
     const shard = await storage.createShard('shard', { cleanup: 'keep' });
     for (const text of ['a', 'b', 'c']) await storage.append(shard, [record(text)]);
     await storage.trim(shard, parseOffset(2));
@@ -176,7 +176,7 @@ it('a resumed machine appends after the records of other writers, even if most w
   const shard = await suspended.createShard('shard', { cleanup: 'keep' });
   await suspended.append(shard, [record('a')]);
 
-  await using other = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock: awake });
+  await using other = await openS3Storage({ ...store.options, retentionIntervalMs: 1_000 }, { clock: awake });
   for (const text of ['b', 'c', 'd']) await other.append(shard, [record(text)]);
   await other.trim(shard, parseOffset(3));
   awake.advance('2h');
@@ -192,7 +192,7 @@ it('a resumed machine appends after the records of other writers, even if most w
 it('does not confirm an append during which the machine was suspended, because its key may have been merged', async () => {
   await using store = await SmallS3.start();
   const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
-  await using storage = await openS3Storage({ ...store.options, giveUpMs: 1 }, { clock });
+  await using storage = await openS3Storage({ ...store.options, appendTimeoutMs: 1 }, { clock });
   const shard = await storage.createShard('shard', { cleanup: 'keep' });
   store.fault = ({ method, key }) => void (method === 'PUT' && key.startsWith('p/log/') && clock.advance('2h'));
   expect(await codeOf(storage.append(shard, [record('a')]))).toBe('UNKNOWN_OUTCOME');
@@ -201,7 +201,7 @@ it('does not confirm an append during which the machine was suspended, because i
 it('keeps an old object that is only partly trimmed', async () => {
   await using store = await SmallS3.start();
   const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
-  await using storage = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock });
+  await using storage = await openS3Storage({ ...store.options, retentionIntervalMs: 1_000 }, { clock });
   const shard = await storage.createShard('shard', { cleanup: 'keep' });
   for (const batch of [['a'], ['b', 'c'], ['d']])
     await storage.append(
@@ -220,7 +220,7 @@ it('keeps an old object that is only partly trimmed', async () => {
 it('continues offsets and timestamps of a fully trimmed shard after a restart with a clock that lags', async () => {
   await using store = await SmallS3.start();
   const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() });
-  await using storage = await openS3Storage({ ...store.options, retentionEveryMs: 1_000 }, { clock });
+  await using storage = await openS3Storage({ ...store.options, retentionIntervalMs: 1_000 }, { clock });
   const shard = await storage.createShard('shard', { cleanup: 'keep' });
   for (const text of ['a', 'b', 'c']) await storage.append(shard, [record(text)]);
   const lastTimestampMs = clock.wallTime();
@@ -252,7 +252,7 @@ describe('an Amazon S3 bucket', () => {
       question.region === 'eu-north-1'
         ? undefined
         : { status: 301, error: 'PermanentRedirect', headers: { 'x-amz-bucket-region': 'eu-north-1' } };
-    const objects = await S3Objects.load({ ...options, ...region });
+    const objects = await S3ObjectStore.load({ ...options, ...region });
     await Promise.all([objects.probe(), objects.probe()]); // neither fails because the other one has found the region
     objects.close();
     return [...new Set(store.questions.map((question) => question.region))];

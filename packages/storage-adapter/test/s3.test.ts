@@ -7,7 +7,7 @@ import { ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { openS3Storage, S3Objects } from '../src/external/index.js';
+import { openS3Storage, S3ObjectStore } from '../src/external/index.js';
 import { parseOffset, type ShardId } from '../src/index.js';
 import { describeShardStorage } from '../src/suite/index.js';
 import { codeOf, record, texts } from '../src/suite/suite-context.js';
@@ -47,11 +47,11 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
 
   describeShardStorage('s3', {
     open: (directory, clock) =>
-      openS3Storage({ ...options(`${path.basename(directory)}/`), retentionEveryMs: 2_000 }, { clock }),
+      openS3Storage({ ...options(`${path.basename(directory)}/`), retentionIntervalMs: 2_000 }, { clock }),
     persistent: true,
     clock: 'given',
     openers: 'many',
-    refusedNames: ['', '.', '..', `${'a/'.repeat(127)}a`], // MinIO keeps objects in files
+    unsupportedNames: ['', '.', '..', `${'a/'.repeat(127)}a`], // MinIO keeps objects in files
     raceRounds: 5,
     claimRounds: 2,
   });
@@ -94,7 +94,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
   it('merges the objects that compaction leaves, and removes the originals after an hour', async () => {
     // The server sets the object timestamps, so they are immediately old by a clock that is ahead.
     const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() + 7_200_000 });
-    const small = { ...options('merge/'), retentionEveryMs: 1_000 };
+    const small = { ...options('merge/'), retentionIntervalMs: 1_000 };
     const storage = await openS3Storage(small, { clock });
     const shard = await storage.createShard('retained', { cleanup: 'compact' });
     for (let i = 0; i < 12; i++) await storage.append(shard, [record(`${i}`, { key: `k${i % 3}` })]);
@@ -114,7 +114,7 @@ const S3rver = createRequire(import.meta.url)('s3rver') as new (
 
   it('deduplicates a retried append across a restart, after the earlier objects are deleted', async () => {
     const clock = new ManualClock({ wallTimeMs: systemClock.wallTime() + 7_200_000 });
-    const prompt = { ...options('retry/'), retentionEveryMs: 1_000 };
+    const prompt = { ...options('retry/'), retentionIntervalMs: 1_000 };
     const producer = { id: 'p', epoch: 1, sequence: 0 };
     const storage = await openS3Storage(prompt, { clock });
     const shard = await storage.createShard('shard', { cleanup: 'delete' });
@@ -174,7 +174,13 @@ describe('a store that accepts connections but never responds', () => {
     const { port } = silent.address() as net.AddressInfo; // it listens on TCP
     const credentials = { accessKeyId: 'key', secretAccessKey: 'secret' };
     const endpoint = `http://127.0.0.1:${port}`;
-    const objects = await S3Objects.load({ bucket: 'messages', endpoint, credentials, prefix: '', silenceMs: 100 });
+    const objects = await S3ObjectStore.load({
+      bucket: 'messages',
+      endpoint,
+      credentials,
+      prefix: '',
+      socketTimeoutMs: 100,
+    });
     expect(await codeOf(objects.read('key'))).toBe('UNAVAILABLE');
     expect(await codeOf(objects.put('key', Buffer.from('x')))).toBe('UNKNOWN_OUTCOME');
     objects.close();

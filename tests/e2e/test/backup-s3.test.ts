@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
-import { S3Objects } from '../../../packages/storage-adapter/src/s3/s3-tier-object-store.js';
+import { S3ObjectStore } from '../../../packages/storage-adapter/src/s3/s3-tier-object-store.js';
 import { findMinio, MinioServer } from '../../../packages/storage-adapter/test/minio-server.js';
 import { cleanUp, cleanups, resume } from '../src/clients.js';
 import { installWith } from '../src/installed-program.js';
@@ -39,7 +39,7 @@ async function setUp() {
     HOME: directory,
     AWS_EC2_METADATA_DISABLED: 'true',
   };
-  const objects = await S3Objects.load({ bucket: 'my-bucket', prefix: 'robustmq/', endpoint, credentials });
+  const objects = await S3ObjectStore.load({ bucket: 'my-bucket', prefix: 'robustmq/', endpoint, credentials });
   const start = async () => {
     const server = new ServerProcess({ cwd: directory, set: { 'journal.segment_bytes': String(2 ** 20) } });
     cleanups.push(() => server.end('SIGKILL'));

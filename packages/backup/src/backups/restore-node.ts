@@ -1,6 +1,6 @@
 // Turns an empty data directory into a single-node cluster, from a metadata snapshot and a source of messages.
 
-import { type JournalRestored, type JournalRestoreOptions, restoreJournal } from '@robustmq/journal-engine/client';
+import { type JournalRestoreOptions, type JournalRestoreResult, restoreJournal } from '@robustmq/journal-engine/client';
 import { type MetaService, type RestoredState, type RestoreOptions, restoreSnapshot } from '@robustmq/meta-raft';
 import type { LoadedConfig } from '@robustmq/node-runtime';
 import {
@@ -25,7 +25,7 @@ export interface RestoreSource {
 
 export interface RestoredNode {
   readonly state: RestoredState;
-  readonly journal: JournalRestored;
+  readonly journal: JournalRestoreResult;
   readonly replicationFactor: number;
   /** What the cluster does and does not share with the original. */
   readonly separation: readonly string[];

@@ -10,7 +10,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { StorageError } from '@robustmq/storage-adapter';
-import { S3Objects, type S3ObjectsOptions } from '@robustmq/storage-adapter/external';
+import { S3ObjectStore, type S3ObjectStoreOptions } from '@robustmq/storage-adapter/external';
 import { type BackupStore, type Chunks, SAFE_NAME, type StoreEntry } from './backup-store.js';
 
 export interface S3StoreDeps {
@@ -37,15 +37,15 @@ const RETRY_MS_MAX = 60_000;
 export class S3Store implements BackupStore {
   readonly location: string;
   readonly isRemote = true;
-  readonly #options: S3ObjectsOptions;
+  readonly #options: S3ObjectStoreOptions;
   readonly #deps: S3StoreDeps;
   /** Loaded on first use, so that a missing SDK is recorded as a failed backup like any other error. */
-  #objects: Promise<S3Objects> | undefined;
+  #objects: Promise<S3ObjectStore> | undefined;
   /** Set once a request has exhausted its retries. Later requests, such as those of the cleanup, fail at once. */
   #outage: RuntimeError | undefined;
 
   /** `options.prefix` is empty or ends with a slash. */
-  constructor(options: S3ObjectsOptions, deps: S3StoreDeps) {
+  constructor(options: S3ObjectStoreOptions, deps: S3StoreDeps) {
     this.location = `s3://${options.bucket}/${options.prefix}`.slice(0, -1);
     this.#options = options;
     this.#deps = deps;
@@ -53,10 +53,10 @@ export class S3Store implements BackupStore {
 
   async put(name: string, chunks: Chunks): Promise<void> {
     assert(SAFE_NAME.test(name), 'a name stays inside the prefix', name);
-    const write = <Result>(send: (objects: S3Objects) => Promise<Result>) => this.#request('write', name, send);
+    const write = <Result>(send: (objects: S3ObjectStore) => Promise<Result>) => this.#request('write', name, send);
     const marker = name + MARKER_SUFFIX;
     const etags: string[] = [];
-    let started: Awaited<ReturnType<S3Objects['startUpload']>> | undefined;
+    let started: Awaited<ReturnType<S3ObjectStore['startUpload']>> | undefined;
     try {
       for await (const { bytes, isLast } of partsOf(chunks)) {
         if (isLast && !started) return await write((objects) => objects.overwrite(name, bytes));
@@ -113,13 +113,17 @@ export class S3Store implements BackupStore {
   }
 
   /** Sends an idempotent request, and retries it after a transient error. */
-  async #request<Result>(action: string, name: string, send: (objects: S3Objects) => Promise<Result>): Promise<Result> {
+  async #request<Result>(
+    action: string,
+    name: string,
+    send: (objects: S3ObjectStore) => Promise<Result>,
+  ): Promise<Result> {
     if (this.#outage) throw this.#outage;
     const { clock, stop } = this.#deps;
     const deadlineMs = clock.now() + RETRY_MS_MAX;
     for (let attempt = 0; ; attempt++) {
       try {
-        this.#objects ??= S3Objects.load(this.#options);
+        this.#objects ??= S3ObjectStore.load(this.#options);
         return await send(await this.#objects);
       } catch (cause) {
         if (!(cause instanceof StorageError)) throw cause;

@@ -6,7 +6,7 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type GiveUpReport, giveUpNodes, listJournalNodes, lookAtGivingUp } from '@robustmq/journal-engine/client';
+import { giveUpNodes, listJournalNodes, type NodeLossReport, previewNodeLoss } from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { clusterIdAt } from '@robustmq/meta-raft/client';
@@ -112,7 +112,7 @@ interface NoLostNodes {
 interface RecoveryPlan {
   readonly survey: Survey;
   readonly lost: readonly number[];
-  readonly report: GiveUpReport;
+  readonly report: NodeLossReport;
 }
 
 /**
@@ -170,7 +170,7 @@ async function planRecovery(
   const lost = findLostNodes(survey, wanted);
   if (lost.length === 0) return { nobodyLost: survey };
   const nowMs = systemClock.wallTime();
-  return { survey, lost, report: await lookAtGivingUp(meta, { nodes: lost, survivor, nowMs }) };
+  return { survey, lost, report: await previewNodeLoss(meta, { nodes: lost, survivor, nowMs }) };
 }
 
 async function onCopy<Result>(config: Config, poll: (alone: StandaloneMetadata) => Promise<Result>): Promise<Result> {
@@ -296,7 +296,7 @@ async function isLocalRecoveryDone(config: Config, disk: Disk): Promise<boolean>
 function describe(
   { self, voters, answering, addresses, last }: Survey,
   lost: readonly number[],
-  { shards, lost: ranges, isDone }: GiveUpReport,
+  { shards, lost: ranges, isDone }: NodeLossReport,
 ): string[] {
   const where = (node: number) => `${node} (${addresses.get(node) ?? 'address unknown'})`;
   const lines = [

@@ -51,7 +51,7 @@ export class StoredProducers extends ProducerTable {
     assert(offset >= 0, 'the snapshot offset is not negative');
     const table = new StoredProducers(this.#producersMax);
     table.load(this.entries());
-    table.forgetFrom(offset);
+    table.truncate(offset);
     return table.encode();
   }
 

@@ -12,7 +12,7 @@ it('reports within seconds which shard is stalled and why, and when it recovers'
   const said: string[] = [];
   const say = (...given: unknown[]) => void said.push(String(given.at(-1)));
   const queues = new AppendQueueManager(
-    { giveUpMs: 300_000, pendingBytesMax: 1e6 },
+    { appendTimeoutMs: 300_000, pendingBytesMax: 1e6 },
     {
       clock,
       prng: createPrng('queues'),
@@ -28,13 +28,13 @@ it('reports within seconds which shard is stalled and why, and when it recovers'
   const refused = queues.append(parseShardId('a'), [{ payload: Buffer.from('x') }], {}).catch(({ code }) => code);
   await new Promise((resolve) => setImmediate(resolve)); // appends are sent at the end of the event-loop iteration
   for (let second = 0; second < 2; second++) await clock.advance(1_000);
-  expect(queues.trouble).toBeUndefined();
+  expect(queues.stallReason).toBeUndefined();
   for (let second = 0; second < 3; second++) await clock.advance(1_000);
-  expect(queues.trouble).toMatch(/shard a has been stalled for 5 s: journal node 3 is not registered/);
+  expect(queues.stallReason).toMatch(/shard a has been stalled for 5 s: journal node 3 is not registered/);
   expect(said).toEqual([expect.stringMatching(/^appends are stalled: shard a/)]);
   for (let minute = 0; minute < 5; minute++) await clock.advance(60_000);
   expect(await refused).toBe('UNAVAILABLE');
-  expect(queues.trouble).toBeUndefined();
+  expect(queues.stallReason).toBeUndefined();
   expect(said.at(-1)).toBe('appends are no longer stalled');
 });
 
@@ -48,7 +48,7 @@ it('abandons an unreachable node as soon as the shard has another writer', async
   ] as unknown as readonly AppendConnection[];
   let writer = 1;
   const queues = new AppendQueueManager(
-    { giveUpMs: 300_000, pendingBytesMax: 1e6 },
+    { appendTimeoutMs: 300_000, pendingBytesMax: 1e6 },
     {
       clock,
       prng: createPrng('queues'),

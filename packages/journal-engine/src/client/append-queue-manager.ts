@@ -21,7 +21,7 @@ import { AppendQueue, type AppendQueueDeps } from './append-queue.js';
 
 /** How long close() waits for pending appends. Shutdown must not hang on an unreachable node. */
 const CLOSE_TIMEOUT_MS = 5_000;
-/** Number of timeout checks per giveUpMs. A check runs at least once a second. */
+/** Number of timeout checks per appendTimeoutMs. A check runs at least once a second. */
 const CHECKS_PER_TIMEOUT = 20;
 const CHECK_INTERVAL_MS_MAX = 1_000;
 /** A shard is reported as stalled when its oldest append has waited this long. A normal handover is faster. */
@@ -39,7 +39,7 @@ assert(SILENT_MS < STALLED_MS, 'the writer is rechecked before a shard is report
 const MOVE_CHECKS_MAX = 64;
 
 export interface AppendQueuesOptions {
-  readonly giveUpMs: number;
+  readonly appendTimeoutMs: number;
   readonly pendingBytesMax: number;
 }
 
@@ -59,7 +59,7 @@ export class AppendQueueManager {
   readonly producerId = randomUUID();
   #dirty: AppendQueue[] = [];
   #pendingBytes = 0;
-  #giveUpMs: number;
+  #appendTimeoutMs: number;
   #expiry: Timer | undefined;
   /** The last logged stall state. */
   #logged: 'all are written' | 'some are not' = 'all are written';
@@ -67,7 +67,7 @@ export class AppendQueueManager {
   constructor(options: AppendQueuesOptions, deps: AppendQueuesDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#giveUpMs = options.giveUpMs;
+    this.#appendTimeoutMs = options.appendTimeoutMs;
   }
 
   /** Bytes accepted but not yet settled. */
@@ -76,7 +76,7 @@ export class AppendQueueManager {
   }
 
   /** Describes the stalled shards and the cause. Undefined if no shard is stalled. */
-  get trouble(): string | undefined {
+  get stallReason(): string | undefined {
     const { clock } = this.#deps;
     const stalled = [...this.#queues.values()].flatMap(({ shard, waiting }) => {
       const waitedMs = waiting ? clock.now() - waiting.sinceMs : 0;
@@ -115,7 +115,7 @@ export class AppendQueueManager {
   }
 
   async close(): Promise<void> {
-    this.#giveUpMs = Math.min(this.#giveUpMs, CLOSE_TIMEOUT_MS);
+    this.#appendTimeoutMs = Math.min(this.#appendTimeoutMs, CLOSE_TIMEOUT_MS);
     this.#expiry?.cancel();
     this.#expiry = this.#setExpiry();
     await Promise.all([...this.#queues.values()].map((queue) => queue.drain()));
@@ -171,10 +171,10 @@ export class AppendQueueManager {
   }
 
   #setExpiry(): Timer {
-    const intervalMs = Math.min(CHECK_INTERVAL_MS_MAX, Math.ceil(this.#giveUpMs / CHECKS_PER_TIMEOUT));
+    const intervalMs = Math.min(CHECK_INTERVAL_MS_MAX, Math.ceil(this.#appendTimeoutMs / CHECKS_PER_TIMEOUT));
     return this.#deps.clock.setTimer(intervalMs, () => {
       this.#expiry = undefined;
-      for (const queue of this.#queues.values()) queue.expire(this.#giveUpMs);
+      for (const queue of this.#queues.values()) queue.expire(this.#appendTimeoutMs);
       this.#checkForMoves();
       this.#report();
       if (this.#pendingBytes > 0 || [...this.#queues.values()].some(({ isIdle }) => !isIdle))
@@ -196,11 +196,11 @@ export class AppendQueueManager {
   }
 
   #report(): void {
-    const { trouble } = this;
-    const now = trouble === undefined ? 'all are written' : 'some are not';
+    const { stallReason } = this;
+    const now = stallReason === undefined ? 'all are written' : 'some are not';
     if (now === this.#logged) return;
     this.#logged = now;
-    if (trouble === undefined) this.#deps.logger.info('appends are no longer stalled');
-    else this.#deps.logger.warn(`appends are stalled: ${trouble}`);
+    if (stallReason === undefined) this.#deps.logger.info('appends are no longer stalled');
+    else this.#deps.logger.warn(`appends are stalled: ${stallReason}`);
   }
 }

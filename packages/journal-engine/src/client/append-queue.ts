@@ -268,9 +268,9 @@ export class AppendQueue {
     }
   }
 
-  /** Fails the appends that have been pending for longer than `giveUpMs`. */
-  expire(giveUpMs: number): void {
-    const cutoffMs = this.#deps.clock.now() - giveUpMs;
+  /** Fails the appends that have been pending for longer than `appendTimeoutMs`. */
+  expire(appendTimeoutMs: number): void {
+    const cutoffMs = this.#deps.clock.now() - appendTimeoutMs;
     const oldest = this.#sent[0] ?? this.#waiting[0];
     if (!oldest || oldest.createdMs > cutoffMs) return;
     const isOld = ({ attempt, createdMs }: ShardAppendBatch) => attempt > 0 || createdMs <= cutoffMs;
@@ -281,7 +281,7 @@ export class AppendQueue {
     const expired = [...this.#takeSent(), ...this.#waiting.filter(isExpired)];
     this.#waiting = this.#waiting.filter((group) => !isExpired(group));
     this.#startEpoch();
-    for (const group of expired) this.#timeOut(group, giveUpMs);
+    for (const group of expired) this.#timeOut(group, appendTimeoutMs);
     this.pump();
     this.#notifyIdle();
   }
@@ -297,9 +297,9 @@ export class AppendQueue {
     return sent;
   }
 
-  #timeOut(group: ShardAppendBatch, giveUpMs: number): void {
+  #timeOut(group: ShardAppendBatch, appendTimeoutMs: number): void {
     const why = this.#lastError ? `: ${this.#lastError.message}` : '';
-    const text = `an append to shard ${this.shard} timed out after ${giveUpMs} ms${why}`;
+    const text = `an append to shard ${this.shard} timed out after ${appendTimeoutMs} ms${why}`;
     this.#reject(group, new StorageError('UNAVAILABLE', text, { cause: this.#lastError }));
   }
 

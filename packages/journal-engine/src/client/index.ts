@@ -1,17 +1,29 @@
 export {
   forgetLostRanges,
-  type GiveUpOptions,
-  type GiveUpReport,
   giveUpNodes,
   isRecovered,
-  lookAtGivingUp,
   lostRanges,
+  type NodeLossOptions,
+  /** @deprecated Use `NodeLossOptions`. */
+  type NodeLossOptions as GiveUpOptions,
+  type NodeLossReport,
+  /** @deprecated Use `NodeLossReport`. */
+  type NodeLossReport as GiveUpReport,
+  previewNodeLoss,
+  /** @deprecated Use `previewNodeLoss`. */
+  previewNodeLoss as lookAtGivingUp,
 } from '../lost-nodes/declare-nodes-lost.js';
-export type { OldDirectories } from '../lost-nodes/offline-journal-reader.js';
+export type {
+  SourceDirectories,
+  /** @deprecated Use `SourceDirectories`. */
+  SourceDirectories as OldDirectories,
+} from '../lost-nodes/offline-journal-reader.js';
 export {
   type JournalBackup,
-  type JournalRestored,
   type JournalRestoreOptions,
+  type JournalRestoreResult,
+  /** @deprecated Use `JournalRestoreResult`. */
+  type JournalRestoreResult as JournalRestored,
   restoreJournal,
 } from '../lost-nodes/restore-journal.js';
 export { firstOffsetAt } from '../lost-nodes/restored-offset.js';
@@ -26,7 +38,13 @@ export {
   setJournalNodeMode,
 } from '../registry/node-admin.js';
 export type { DiskDamage, LostRecords } from '../repair/corruption-scan.js';
-export { type JournalRepairOptions, lookAtJournal, repairJournal } from '../repair/repair-disk.js';
+export {
+  inspectJournal,
+  /** @deprecated Use `inspectJournal`. */
+  inspectJournal as lookAtJournal,
+  type JournalRepairOptions,
+  repairJournal,
+} from '../repair/repair-disk.js';
 export type { JournalNode } from './node-connection.js';
 export type { RemoteStorageOptions } from './remote-options.js';
 export { RemoteShardStorage, type RemoteStorageDeps } from './remote-shard-storage.js';

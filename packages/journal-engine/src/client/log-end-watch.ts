@@ -41,8 +41,8 @@ export class LogEndWatch {
   readonly #deps: LogEndWatchDeps;
   readonly #watched = new Map<ShardId, Watched>();
   readonly #listeners = new EndListeners({
-    onFirst: (shard) => this.#start(shard),
-    onNone: (shard) => this.#stop(shard),
+    onFirstListener: (shard) => this.#start(shard),
+    onLastListenerRemoved: (shard) => this.#stop(shard),
   });
 
   constructor(deps: LogEndWatchDeps) {
@@ -69,8 +69,8 @@ export class LogEndWatch {
   }
 
   /** Records a log end. Listeners are called only if it has advanced. */
-  grew(shard: ShardId, end: number): void {
-    this.#listeners.grew(shard, end);
+  advance(shard: ShardId, end: number): void {
+    this.#listeners.advance(shard, end);
   }
 
   /** Resubscribes because the shard may have a new writer. The old writer may never send another update. */
@@ -105,11 +105,11 @@ export class LogEndWatch {
       const id = tail.subscribe({
         shard,
         onEnd: (end) => {
-          this.grew(shard, end);
+          this.advance(shard, end);
           this.#updateDemand(watched);
         },
         onRecords: (page) => this.#onPage(watched, page),
-        onOver: () => {
+        onError: () => {
           this.#deps.forgetWriter(shard);
           this.#retry(watched);
         },

@@ -11,6 +11,8 @@ export interface RemoteStorageOptions {
   /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
   /** How long an append is retried while its journal node is unreachable, in milliseconds. */
+  readonly appendTimeoutMs?: number;
+  /** @deprecated Use `appendTimeoutMs`. */
   readonly giveUpMs?: number;
   /** How long other calls are retried, in milliseconds. */
   readonly requestTimeoutMs?: number;
@@ -31,7 +33,8 @@ export interface RemoteStorageOptions {
   readonly receiveWindowBytes?: number;
 }
 
-export type ResolvedRemoteStorageOptions = Required<Omit<RemoteStorageOptions, 'secret' | 'credentials'>> & {
+export type ResolvedRemoteStorageOptions = Readonly<Record<keyof typeof RANGES, number>> & {
+  readonly clusterName: string;
   readonly secret: string | undefined;
   readonly credentials: ChannelCredentials | undefined;
 };
@@ -40,7 +43,7 @@ const MINUTES_10 = 600_000;
 
 const RANGES = {
   /** Longer than a journal node restart, shorter than a publisher's timeout. */
-  giveUpMs: { standard: 30_000, low: 1, high: MINUTES_10 },
+  appendTimeoutMs: { standard: 30_000, low: 1, high: MINUTES_10, alias: 'giveUpMs' },
   /**
    * Longer than a journal node restart. Short enough that a startup step soon reports that it is waiting for the
    * journal.

@@ -26,7 +26,7 @@ import {
   type Capabilities,
   type Claim,
   type EndListener,
-  type FollowListener,
+  type FollowHandler,
   type GroupOffset,
   type KeyQuery,
   type Offset,
@@ -151,7 +151,7 @@ export class RemoteShardStorage extends ShardStorage {
         for (const follower of this.#followers) if (follower.shard === shard) follower.moved();
       },
       hasMoved: (shard, from) => this.#writers.hasMoved(shard, from),
-      onEnd: (shard, end) => this.#watch.grew(shard, end),
+      onEnd: (shard, end) => this.#watch.advance(shard, end),
     });
     this.#watch = new LogEndWatch({
       clock,
@@ -202,8 +202,13 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /** A human-readable reason why appends have been stalled for seconds. Undefined if no shard is stalled. */
+  get stallReason(): string | undefined {
+    return this.#queues.stallReason;
+  }
+
+  /** @deprecated Use `stallReason`. */
   get trouble(): string | undefined {
-    return this.#queues.trouble;
+    return this.stallReason;
   }
 
   /** Returns the id of the shard's last known writer, or undefined if the shard does not exist. */
@@ -352,7 +357,7 @@ export class RemoteShardStorage extends ShardStorage {
     return this.#watch.watch(shard, listener);
   }
 
-  protected override _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
+  protected override _follow(shard: ShardId, from: Offset, listener: FollowHandler): () => void {
     const follower = new TailFollower({ shard, from }, listener, {
       clock: this.#clock,
       read: (next) => this.read(shard, { from: next, ...FOLLOWED_PAGE }),

@@ -27,7 +27,7 @@ export interface TailListener {
   readonly creditBytes?: number | undefined;
   onEnd(end: number): void;
   onRecords?(page: TailPage): void;
-  onOver(error: StorageError): void;
+  onError(error: StorageError): void;
 }
 
 export interface TailPage {
@@ -110,7 +110,7 @@ export class TailConnection {
     for (const { subscription, code, message } of failures) {
       const listener = this.#listeners.get(subscription);
       this.#listeners.delete(subscription);
-      listener?.onOver(storageError(code, message));
+      listener?.onError(storageError(code, message));
     }
   }
 
@@ -137,6 +137,6 @@ export class TailConnection {
     const listeners = [...this.#listeners.values()];
     this.#listeners.clear();
     this.#demands.clear();
-    for (const listener of listeners) listener.onOver(error);
+    for (const listener of listeners) listener.onError(error);
   }
 }

@@ -8,7 +8,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import {
-  type FollowListener,
+  type FollowHandler,
   type Offset,
   parseOffset,
   type ReadResult,
@@ -37,7 +37,7 @@ interface ReceivedPage extends ReadResult {
 export class TailFollower {
   readonly shard: ShardId;
   readonly #deps: TailFollowerDeps;
-  readonly #listener: FollowListener;
+  readonly #listener: FollowHandler;
   readonly #stopped = new AbortController();
   #next: Offset;
   /** Cancels the current subscription. */
@@ -45,7 +45,7 @@ export class TailFollower {
 
   constructor(
     start: { readonly shard: ShardId; readonly from: Offset },
-    listener: FollowListener,
+    listener: FollowHandler,
     deps: TailFollowerDeps,
   ) {
     this.shard = start.shard;
@@ -74,7 +74,7 @@ export class TailFollower {
       if (signal.aborted) return;
       this.end();
       if (!(error instanceof StorageError)) throw error;
-      this.#listener.onOver(error);
+      this.#listener.onError(error);
     }
   }
 
@@ -111,7 +111,7 @@ export class TailFollower {
         received.push({ records, next: parseOffset(next), end: parseOffset(end), bytes });
         wake();
       },
-      onOver: () => {
+      onError: () => {
         forgetWriter(shard);
         onStreamEnd();
       },

@@ -45,7 +45,7 @@ export async function recoverSegment(
   segment.startIndex(evidence.indexIntervalBytes);
   if (mustHold > 0) await recoverFile(files, segment, { mustHold, mustReach, ...evidence });
   assert(segment.bytes <= mustHold, 'recovery reads the file only up to its durable end');
-  segment.goOnAt({ bytes: mustHold, endOffset: segment.endOffset });
+  segment.advanceTo({ bytes: mustHold, endOffset: segment.endOffset });
   segment.noteWritten(mustHold);
   if (replayed.length === 0 && mustHold === 0) return;
   if ((await files.exists(segment.fileName)) && (await files.size(segment.fileName)) > mustHold)
@@ -82,7 +82,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
   const { mustHold, mustReach, producers } = part;
   if (!(await files.exists(segment.fileName))) {
     segment.markCorrupt(segment.endOffset, mustReach);
-    segment.goOnAt({ bytes: mustHold, endOffset: mustReach });
+    segment.advanceTo({ bytes: mustHold, endOffset: mustReach });
     return;
   }
   const from = await adoptSidecar(files, segment, part);
@@ -92,7 +92,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
   const resumeAt = (bytes: number, endOffset: number) => {
     const from = segment.endOffset;
     if (endOffset > from && (damaged || segment.generation === 0)) segment.markCorrupt(from, endOffset);
-    segment.goOnAt({ bytes, endOffset });
+    segment.advanceTo({ bytes, endOffset });
     damaged = false;
   };
   const onRead = reportMiB(`checking the segment ${segment.fileName}`, part.onProgress);
@@ -107,7 +107,7 @@ async function recoverFile(files: SegmentFiles, segment: Segment, part: FilePart
   }
   if (segment.endOffset < mustReach) resumeAt(mustHold, mustReach);
   const { corrupt, bytes, endOffset } = segment;
-  if (corrupt.length > 0) segment.goOnAt({ bytes, endOffset, digest: part.floor?.digest ?? 0 });
+  if (corrupt.length > 0) segment.advanceTo({ bytes, endOffset, digest: part.floor?.digest ?? 0 });
 }
 
 /**

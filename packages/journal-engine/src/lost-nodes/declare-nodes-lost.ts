@@ -29,7 +29,7 @@ import {
 import { OPERATIONS_MAX, withMetaErrors } from '../registry/transaction-builders.js';
 import { type LostNodes, type NodeLossPlan, planNodeLoss } from './node-loss-plan.js';
 
-export interface GiveUpOptions {
+export interface NodeLossOptions {
   /** The ids of the lost nodes. Nodes that never ran the journal are ignored. */
   readonly nodes: readonly number[];
   /** The node that takes over the shards that have no surviving replica. Ignored if it is not a journal node. */
@@ -37,7 +37,7 @@ export interface GiveUpOptions {
   readonly nowMs: number;
 }
 
-export interface GiveUpReport {
+export interface NodeLossReport {
   /** The number of shards that were changed. */
   readonly shards: number;
   /** The offset ranges that no node has any more, including those from earlier calls. */
@@ -52,7 +52,7 @@ const ATTEMPTS_MAX = 20;
 const SEGMENTS_PER_TRANSACTION = Math.floor(OPERATIONS_MAX / 3);
 
 /** A dry run of giveUpNodes(). */
-export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
+export async function previewNodeLoss(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
@@ -71,7 +71,7 @@ export async function lookAtGivingUp(meta: MetaClient, options: GiveUpOptions): 
  * Declares the nodes lost. Throws JournalError UNAVAILABLE if the metadata service does not respond or a shard keeps
  * changing.
  */
-export async function giveUpNodes(meta: MetaClient, options: GiveUpOptions): Promise<GiveUpReport> {
+export async function giveUpNodes(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
@@ -141,7 +141,7 @@ async function nodesOf(meta: MetaClient): Promise<ReadonlyMap<number, JournalNod
 async function recordLostDisks(
   meta: MetaClient,
   known: ReadonlyMap<number, JournalNodeRecord>,
-  { nodes, nowMs: atMs }: GiveUpOptions,
+  { nodes, nowMs: atMs }: NodeLossOptions,
 ): Promise<void> {
   const disks = nodes.flatMap((node) => {
     const record = known.get(node);

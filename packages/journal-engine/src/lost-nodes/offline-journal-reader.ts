@@ -14,7 +14,7 @@ import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { scanSegment } from '../segment/segment-scan.js';
 import { ReplayedBatches } from '../wal-frames/replayed-batches.js';
 
-export interface OldDirectories {
+export interface SourceDirectories {
   /** The segments directory, which is not modified. */
   readonly segments: string;
   /** A copy of the WAL directory, because opening a WAL modifies it. */
@@ -57,7 +57,7 @@ export class OfflineJournalReader {
 
   /** Throws WalError CORRUPT or JournalError FORMAT_UNSUPPORTED. */
   static async open(
-    { segments, wal: directory }: OldDirectories,
+    { segments, wal: directory }: SourceDirectories,
     { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
   ): Promise<OfflineJournalReader> {
     const replayed = new ReplayedBatches();

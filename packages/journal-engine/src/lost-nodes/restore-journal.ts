@@ -33,7 +33,7 @@ import { segmentFileName } from '../segment/segment.js';
 import { DirectoryFiles } from '../segment/segment-file-handles.js';
 import { BackupSegmentWriter } from './backup-segment-writer.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from './node-loss-plan.js';
-import { batchesOfAny, OfflineJournalReader, type OldDirectories } from './offline-journal-reader.js';
+import { batchesOfAny, OfflineJournalReader, type SourceDirectories } from './offline-journal-reader.js';
 import { restoredOffset } from './restored-offset.js';
 import { type ChainSegment, restoredChain } from './restored-segment-chain.js';
 
@@ -47,7 +47,7 @@ export interface JournalRestoreOptions {
   /**
    * The surviving directories. If there are none, each shard starts empty, at an offset above all its previous offsets.
    */
-  readonly from: readonly OldDirectories[];
+  readonly from: readonly SourceDirectories[];
   /** Supplies the records instead of `from`. */
   readonly backup?: JournalBackup;
 }
@@ -60,7 +60,7 @@ export interface JournalBackup {
   shard(name: string): { readonly end: number; readonly pages: AsyncIterable<readonly StoredRecord[]> } | undefined;
 }
 
-export interface JournalRestored {
+export interface JournalRestoreResult {
   readonly shards: number;
   readonly records: number;
   /** The offset ranges that the metadata lists but that could not be restored, because no directory has them intact. */
@@ -78,7 +78,7 @@ export async function restoreJournal(
   meta: MetaClient,
   options: JournalRestoreOptions,
   deps: { readonly disk: Disk; readonly clock: Clock },
-): Promise<JournalRestored> {
+): Promise<JournalRestoreResult> {
   const { nodeId: node, directory } = options;
   const { disk, clock } = deps;
   const { incarnation, segmentsDirectory, walDirectory, lock } = await openJournalDirectory(disk, directory, options);

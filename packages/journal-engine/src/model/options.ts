@@ -46,6 +46,8 @@ export interface JournalOptions {
    * Memory for key and tag indexes, in bytes. Each key or tag takes 8 bytes for every block that contains it. An index
    * in use is never evicted. Default: 64 MiB.
    */
+  readonly keyTagIndexBytes?: number;
+  /** @deprecated Use `keyTagIndexBytes`. */
   readonly labelIndexBytes?: number;
   /** Memory for the most recent records of all shards, in bytes, so that tail reads avoid the disk. Default: 64 MiB. */
   readonly tailCacheBytes?: number;
@@ -118,6 +120,8 @@ export interface JournalOptions {
    * A follower that sends no acknowledgement for this many milliseconds is dropped from the segment. The timeout grows
    * by half a second per MiB of the largest record that the follower has not acknowledged. Default: 5,000.
    */
+  readonly followerTimeoutMs?: number;
+  /** @deprecated Use `followerTimeoutMs`. */
   readonly followerSilenceMs?: number;
   /**
    * A follower is dropped when it has this many unacknowledged bytes. The writer holds those bytes in memory. Default:
@@ -135,6 +139,8 @@ export interface JournalOptions {
    */
   readonly degradedMs?: number;
   /** Interval between follower checks, in milliseconds. It doubles while all shards are idle. Default: 250. */
+  readonly followerCheckIntervalMs?: number;
+  /** @deprecated Use `followerCheckIntervalMs`. */
   readonly tendIntervalMs?: number;
   /**
    * How long a closing segment waits for followers to catch up, in milliseconds. A follower that catches up needs no
@@ -203,13 +209,18 @@ export interface JournalOptions {
   readonly firstOffset?: number;
 }
 
-export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory'>> & {
+type DeprecatedOption = 'tendIntervalMs' | 'labelIndexBytes' | 'followerSilenceMs';
+
+export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory' | DeprecatedOption>> & {
   /** At least one directory, without duplicates. */
   readonly directories: readonly string[];
   readonly missingDirectories: 'created' | 'refused';
 };
 
-type NumericOption = Exclude<keyof JournalOptions, 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'leftAlone'>;
+type NumericOption = Exclude<
+  keyof JournalOptions,
+  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'leftAlone'
+>;
 
 const DAY_MS = 86_400_000;
 
@@ -219,7 +230,7 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   segmentAgeMs: { standard: 3_600_000, low: 1, high: 365 * DAY_MS },
   compactSegmentAgeMs: { standard: 600_000, low: 1, high: 365 * DAY_MS },
   indexIntervalBytes: { standard: 16 * KiB, low: 64, high: 16 * MiB },
-  labelIndexBytes: { standard: 64 * MiB, low: 0, high: 64 * 1024 * MiB },
+  keyTagIndexBytes: { standard: 64 * MiB, low: 0, high: 64 * 1024 * MiB, alias: 'labelIndexBytes' },
   tailCacheBytes: { standard: 64 * MiB, low: 0, high: 64 * 1024 * MiB },
   inflightBytesMax: { standard: 192 * MiB, low: 1 * KiB, high: 1024 * MiB },
   unwrittenBytesMax: { standard: 256 * MiB, low: 1 * KiB, high: 16 * 1024 * MiB },
@@ -236,11 +247,11 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   diskHangMs: { standard: 5_000, low: 10, high: DAY_MS },
   openFilesMax: { standard: 512, low: 4, high: 1_000_000 },
   replicationFactor: { standard: 1, low: 1, high: 7 },
-  followerSilenceMs: { standard: 5_000, low: 10, high: DAY_MS },
+  followerTimeoutMs: { standard: 5_000, low: 10, high: DAY_MS, alias: 'followerSilenceMs' },
   followerBytesMax: { standard: 96 * MiB, low: 1 * KiB, high: 1024 * MiB },
   spareReplicaDelayMs: { standard: 10, low: 0, high: 100 },
   degradedMs: { standard: 30_000, low: 0, high: DAY_MS },
-  tendIntervalMs: { standard: 250, low: 10, high: 60_000 },
+  followerCheckIntervalMs: { standard: 250, low: 10, high: 60_000, alias: 'tendIntervalMs' },
   closeGraceMs: { standard: 200, low: 0, high: 60_000 },
   replicaBytesMax: { standard: 192 * MiB, low: 1 * KiB, high: 1024 * MiB },
   livenessMs: { standard: 3_000, low: 100, high: 600_000 },
@@ -269,8 +280,11 @@ assert(R.flushBytes.standard < R.unwrittenBytesMax.standard, 'a flush starts bef
 assert(R.flushIntervalMs.standard < R.checkpointIntervalMs.standard, 'flushes are more frequent than checkpoints');
 assert(R.walFileBytes.standard <= R.checkpointBytes.standard, 'a checkpoint releases at least one WAL file');
 assert(R.followerBytesMax.standard <= R.replicaBytesMax.standard, 'a follower can buffer the backlog of one writer');
-assert(R.tendIntervalMs.standard < R.followerSilenceMs.standard, 'followers are checked more often than they time out');
-assert(R.followerSilenceMs.standard < R.degradedMs.standard, 'a follower is dropped before its segment rolls');
+assert(
+  R.followerCheckIntervalMs.standard < R.followerTimeoutMs.standard,
+  'followers are checked more often than they time out',
+);
+assert(R.followerTimeoutMs.standard < R.degradedMs.standard, 'a follower is dropped before its segment rolls');
 assert(
   R.livenessMs.standard < R.repairGraceMs.standard,
   'a shard gets a new writer before its replicas are re-created',

@@ -10,7 +10,7 @@
 
 import { type Compare, type KeyValue, type MetaClient, type Operation, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import { type Claim, claimRefusal } from '@robustmq/storage-adapter';
+import { type Claim, fencingError } from '@robustmq/storage-adapter';
 import { JournalError } from '../model/errors.js';
 import {
   decodeNode,
@@ -182,7 +182,7 @@ export class JournalMetadataStore {
       const key = JOURNAL_KEYS.shard(record.name);
       for (;;) {
         const { claimed, unchanged } = await readClaims(this.#meta);
-        const refusal = by && claimRefusal(claimed, by);
+        const refusal = by && fencingError(claimed, by);
         if (refusal) throw refusal;
         const created: ShardRecord = { ...record, uid, ...claimed };
         const { succeeded, revision, results } = await this.#meta.transact({

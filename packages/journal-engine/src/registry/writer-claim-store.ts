@@ -3,7 +3,7 @@
 
 import { type Compare, type MetaClient, MetaError, raiseFence, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import { type Claim, type ClaimedEpochs, claimRefusal, StorageError, withClaim } from '@robustmq/storage-adapter';
+import { type Claim, type ClaimedEpochs, fencingError, StorageError, withClaim } from '@robustmq/storage-adapter';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 
 interface ClaimsInMeta {
@@ -29,7 +29,7 @@ export async function readClaims(meta: MetaClient): Promise<ClaimsInMeta> {
 export async function raiseClaim(meta: MetaClient, claim: Claim, by: Claim | undefined): Promise<void> {
   for (;;) {
     const { claimed, unchanged } = await readClaims(meta);
-    const refusal = by && claimRefusal(claimed, by);
+    const refusal = by && fencingError(claimed, by);
     if (refusal) throw refusal;
     if (isClaimed(claimed, claim)) return;
     const next = withClaim(claimed, claim);
@@ -51,7 +51,7 @@ export async function raiseClaim(meta: MetaClient, claim: Claim, by: Claim | und
 export function isClaimed(claimed: ClaimedEpochs, claim: Claim): boolean {
   const { writer, epoch } = claim;
   const current = writer === undefined ? claimed.claimedEpoch : claimed.claims?.[writer];
-  return current === epoch || claimRefusal(claimed, claim) !== undefined;
+  return current === epoch || fencingError(claimed, claim) !== undefined;
 }
 
 /** Fences group offsets against lower epochs. Throws CLAIM_FENCED or MetaError. */
@@ -62,7 +62,7 @@ export async function fenceOffsets(offsets: MetaClient, claim: Claim): Promise<v
     // Read the exclusive writer's key only after raising this writer's fence. An exclusive writer likewise raises its
     // own key and then reads the other. So at least one of the two writers sees the other.
     const one = await offsets.get(JOURNAL_KEYS.claimedEpoch);
-    const refusal = one && claimRefusal({ claimedEpoch: Number(one.value.toString()) }, claim);
+    const refusal = one && fencingError({ claimedEpoch: Number(one.value.toString()) }, claim);
     if (refusal) throw refusal;
     return;
   }

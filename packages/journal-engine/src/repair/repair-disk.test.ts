@@ -4,7 +4,7 @@ import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Offset, type ShardId, StorageError } from '@robustmq/storage-adapter';
 import { SimDisk } from '@robustmq/wal/testing';
 import { type RunningJournal, startJournal } from '../start-journal.js';
-import { lookAtJournal, repairJournal } from './repair-disk.js';
+import { inspectJournal, repairJournal } from './repair-disk.js';
 
 jest.setTimeout(120_000); // a busy machine
 
@@ -87,7 +87,7 @@ async function readAll(journal: RunningJournal, shard: string): Promise<Map<numb
   for (let next = 0; ; ) {
     const wanted = { from: next as Offset, maxRecords: 1000, maxBytes: 1 << 20 };
     const page = await journal.storage.read(shard as ShardId, wanted).catch((error: unknown) => {
-      if (error instanceof StorageError && error.goOnAt !== undefined) return error.goOnAt;
+      if (error instanceof StorageError && error.resumeOffset !== undefined) return error.resumeOffset;
       throw error;
     });
     if (typeof page === 'number') {
@@ -142,7 +142,7 @@ async function tryOnce(prng: Prng, how: (typeof DAMAGES)[number], files: readonl
   const meta = await metaAsItWas();
   const options = { ...IDENTITY, directories: [DIRECTORY] };
   const deps = { disk, meta };
-  const named = (await lookAtJournal(options, deps)).flatMap(({ lost }) => lost);
+  const named = (await inspectJournal(options, deps)).flatMap(({ lost }) => lost);
   const first = await start(disk, meta).catch((error: unknown) => error);
   if (first instanceof Error) await repairJournal({ ...options, stamp: 'now' }, deps);
   const journal = first instanceof Error ? await start(disk, meta) : (first as RunningJournal);

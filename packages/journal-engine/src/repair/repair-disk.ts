@@ -34,7 +34,7 @@ export interface JournalRepairDeps {
 const FILES_MAX = 64;
 
 /** Reports the corruption in each directory, skipping missing ones. Throws like surveyDisk(). */
-export async function lookAtJournal(
+export async function inspectJournal(
   options: JournalRepairOptions,
   deps: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {

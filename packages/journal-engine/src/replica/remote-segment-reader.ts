@@ -134,6 +134,6 @@ function lost({ fileName }: Segment, from: ReadStart): StorageError {
   const place = 'offset' in from ? `offset ${from.offset} in ${fileName}` : fileName;
   const message = `${place} is corrupt on every replica; restore the file on one of them`;
   // Let the reader resume at the next offset, because later records may be intact on some replica.
-  const goOnAt = 'offset' in from ? from.offset + 1 : undefined;
-  return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), goOnAt });
+  const resumeOffset = 'offset' in from ? from.offset + 1 : undefined;
+  return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), resumeOffset });
 }

@@ -42,7 +42,7 @@ import { QuorumWriter } from './quorum-writer.js';
 import type { RollLimits } from './slow-replica-roll-policy.js';
 
 export interface ReplicatorOptions extends RollLimits {
-  readonly tendIntervalMs: number;
+  readonly followerCheckIntervalMs: number;
   readonly closeGraceMs: number;
   readonly spareReplicaDelayMs: number;
 }
@@ -137,7 +137,7 @@ export class Replicator {
 
   #schedule(writers: 'active' | 'idle'): void {
     const { clock } = this.#deps;
-    const delayMs = this.#options.tendIntervalMs * (writers === 'idle' ? 2 : 1);
+    const delayMs = this.#options.followerCheckIntervalMs * (writers === 'idle' ? 2 : 1);
     const dueMs = clock.now() + delayMs;
     const check = (): void => {
       if (isLate(clock, dueMs)) for (const quorum of this.#quorums.values()) quorum.onProcessPause();

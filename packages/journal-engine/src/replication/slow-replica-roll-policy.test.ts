@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type FollowerState, isOverdue, shouldRoll } from './slow-replica-roll-policy.js';
 
-const limits = { followerSilenceMs: 5_000, followerBytesMax: 1_000, degradedMs: 30_000 };
+const limits = { followerTimeoutMs: 5_000, followerBytesMax: 1_000, degradedMs: 30_000 };
 const at = (nowMs: number) => ({ nowMs, uncommittedBytes: 100 });
 const follower = (change: Partial<FollowerState> = {}): FollowerState => ({
   node: 2,

@@ -29,7 +29,7 @@ export interface Moment {
 }
 
 export interface RollLimits {
-  readonly followerSilenceMs: number;
+  readonly followerTimeoutMs: number;
   readonly followerBytesMax: number;
   readonly degradedMs: number;
 }
@@ -43,7 +43,7 @@ export function isOverdue(follower: FollowerState, limits: RollLimits, now: Mome
   if (follower.unackedBytes > limits.followerBytesMax + now.uncommittedBytes) return true;
   const { unackedSinceMs, largestBytes } = follower;
   return (
-    unackedSinceMs !== undefined && now.nowMs - unackedSinceMs >= timeoutFor(limits.followerSilenceMs, largestBytes)
+    unackedSinceMs !== undefined && now.nowMs - unackedSinceMs >= timeoutFor(limits.followerTimeoutMs, largestBytes)
   );
 }
 

@@ -93,7 +93,7 @@ export class Segment {
     const { epoch, generation, base, bytes = 0, end = base } = record;
     assert(record.state === 'closed', 'the segment record is closed');
     const segment = new Segment({ shardUid, epoch, generation }, base);
-    segment.goOnAt({ bytes, endOffset: end });
+    segment.advanceTo({ bytes, endOffset: end });
     segment.close(record);
     segment.noteRecord(record);
     segment.noteWritten(bytes);
@@ -228,7 +228,7 @@ export class Segment {
   }
 
   /** Skips a range without intact batches, so that the next batch is expected at the given position and offset. */
-  goOnAt({
+  advanceTo({
     bytes,
     endOffset,
     digest = this.#digest,
@@ -243,7 +243,7 @@ export class Segment {
   /** Restores the state of the file prefix that a sidecar covers. */
   restore(sidecar: SegmentExtent & Pick<Segment, 'firstTimestampMs' | 'lastTimestampMs' | 'index'>): void {
     assert(this.#bytes === 0, 'a sidecar is restored into an empty segment');
-    this.goOnAt(sidecar);
+    this.advanceTo(sidecar);
     this.#firstTimestampMs = sidecar.firstTimestampMs;
     this.#lastTimestampMs = sidecar.lastTimestampMs;
     this.#sidecarBytes = sidecar.bytes;

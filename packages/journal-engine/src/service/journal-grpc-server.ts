@@ -70,6 +70,8 @@ export interface JournalServiceDeps {
   /** If absent, claims are rejected. */
   readonly claims?: ServedClaims;
   /** Registers a listener for shards that this node stops writing. Absent if shards never move. */
+  readonly onShardReleased?: (listener: (shard: ShardId) => void) => void;
+  /** @deprecated Use `onShardReleased`. */
   readonly onLeft?: (listener: (shard: ShardId) => void) => void;
   readonly clock: Clock;
   readonly rpc: JournalRpcMount;
@@ -102,8 +104,9 @@ class ServedJournal implements JournalService {
   readonly #tails = new Set<TailStream>();
   #isClosed = false;
 
-  constructor(options: JournalServiceOptions, { storage, claims, onLeft, clock, metrics }: JournalServiceDeps) {
-    onLeft?.((shard) => {
+  constructor(options: JournalServiceOptions, deps: JournalServiceDeps) {
+    const { storage, claims, onShardReleased = deps.onLeft, clock, metrics } = deps;
+    onShardReleased?.((shard) => {
       for (const stream of this.#tails) stream.onShardMoved(shard);
     });
     this.#options = options;

@@ -174,13 +174,13 @@ export class TailStream {
       isEndKnown: false,
       feed: undefined,
     };
-    subscription.stop = this.#storage.onEnd(shard, (end) => this.#grew(subscription, end));
+    subscription.stop = this.#storage.onEnd(shard, (end) => this.#advance(subscription, end));
     this.#subscriptions.set(id, subscription);
     const { end } = await this.#storage.describeShard(shard);
     if (this.#subscriptions.get(id) !== subscription) return; // unsubscribed meanwhile
     if (from !== undefined && from > end)
       throw new StorageError('NOT_YET', `offset ${from} of shard ${shard} is beyond the log end ${end} on this node`);
-    this.#grew(subscription, end);
+    this.#advance(subscription, end);
     subscription.isEndKnown = true;
     if (subscription.demand) this.#applyDemand(subscription);
   }
@@ -226,7 +226,7 @@ export class TailStream {
     if (fed?.delete(subscription) && fed.size === 0) this.#fed.delete(subscription.shard);
   }
 
-  #grew(subscription: Subscription, end: number): void {
+  #advance(subscription: Subscription, end: number): void {
     subscription.end = Math.max(subscription.end, end); // the end never decreases
     if (subscription.feed) subscription.feed.onEnd(end);
     else if (subscription.next === undefined || subscription.creditBytes <= 0) this.#reportEnd(subscription);

@@ -186,7 +186,7 @@ export class ShardLog implements BatchSource {
       // Take back the offsets of these appends. This is safe, because no later append has been accepted yet.
       this.#nextOffset -= records;
       assert(this.#nextOffset >= this.committedEnd, 'the committed end does not exceed the accepted end');
-      this.producers.forgetFrom(this.#nextOffset);
+      this.producers.truncate(this.#nextOffset);
       this.#writer.budget.release(bytes);
       if (appends.length === 1) {
         const text = `cannot encode an append to shard ${this.id}: ${errorMessage(error)}`;
@@ -340,7 +340,7 @@ export class ShardLog implements BatchSource {
     this.makeBatch();
     // Call this before admit(). It may write an opening batch, whose producer table must not include this append yet.
     this.#beginBatch();
-    if (!producer || !this.producers.isRepeated(producer, records.length)) assertEnd(this.id, this.#nextOffset, ifEnd);
+    if (!producer || !this.producers.isDuplicate(producer, records.length)) assertEnd(this.id, this.#nextOffset, ifEnd);
     const admission = producer && this.producers.admit(producer, records.length, this.#nextOffset);
     if (admission?.kind === 'repeated') return this.commits.repeat(resultOf(admission.firstOffset, records.length));
     const accepted = this.#accept(records, bytes);
@@ -380,7 +380,7 @@ export class ShardLog implements BatchSource {
     this.#writer.budget.release(this.#gathered.reject(error));
     this.commits.takeBack(error);
     this.#nextOffset = committedEnd;
-    this.producers.forgetFrom(committedEnd);
+    this.producers.truncate(committedEnd);
     this.#rebaseActive();
     this.#open.takeBack();
   }

@@ -260,7 +260,7 @@ function corrupt(log: ShardLog, segment: Segment, offset: number): StorageError 
   const range = known ? `offsets ${known.from} to ${known.to - 1}` : `offsets from ${offset}`;
   const advice = known ? `restore the file, or continue reading at ${known.to}` : 'restore the file';
   const message = `shard ${log.id}: ${range} cannot be read, ${segment.fileName} is corrupt; ${advice}`;
-  return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), goOnAt: known?.to });
+  return new StorageError('FAILED', message, { cause: new JournalError('CORRUPT', message), resumeOffset: known?.to });
 }
 
 function corruptObject(log: ShardLog, { tier }: Segment, { from, to }: CorruptRange): StorageError {

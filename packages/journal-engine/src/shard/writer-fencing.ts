@@ -14,7 +14,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { type Claim, claimRefusal, StorageError, withClaim } from '@robustmq/storage-adapter';
+import { type Claim, fencingError, StorageError, withClaim } from '@robustmq/storage-adapter';
 import type { ShardRecord } from '../model/meta-records.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
 import { toStorageError } from '../registry/metadata-error-mapping.js';
@@ -101,7 +101,7 @@ export class WriterFencing {
  * Returns CLAIM_FENCED if the caller's claim is fenced. Runs for every append, so it only compares numbers in memory.
  */
 export function refusalOf(record: ShardRecord, by: Claim | undefined): StorageError | undefined {
-  const refusal = by && claimRefusal(record, by);
+  const refusal = by && fencingError(record, by);
   return refusal && new StorageError('CLAIM_FENCED', `shard ${record.name}: ${refusal.message}`);
 }
 

@@ -7,7 +7,7 @@ import { STORAGE_ERRORS, StorageError, type StorageErrorCode } from '@robustmq/s
 
 const CODE_KEY = 'robustmq-error';
 const MESSAGE_KEY = 'robustmq-message-bin';
-const GO_ON_KEY = 'robustmq-go-on-at';
+const RESUME_OFFSET_KEY = 'robustmq-go-on-at';
 
 /** The gRPC status for generic tools. This package's client reads the error code from the metadata instead. */
 const STATUS_OF_NEXT = {
@@ -29,7 +29,7 @@ export function toRpcFailure(error: unknown): RpcFailure {
   if (!(error instanceof StorageError)) return { code: status.INTERNAL, details: errorMessage(error), metadata };
   metadata.set(CODE_KEY, error.code);
   metadata.set(MESSAGE_KEY, Buffer.from(error.message));
-  if (error.goOnAt !== undefined) metadata.set(GO_ON_KEY, String(error.goOnAt));
+  if (error.resumeOffset !== undefined) metadata.set(RESUME_OFFSET_KEY, String(error.resumeOffset));
   return { code: STATUS_OF_NEXT[error.next], details: error.code, metadata };
 }
 
@@ -51,10 +51,10 @@ export function fromRpcFailure(failure: ServiceError, where: string): FailedCall
   const [code] = failure.metadata?.get(CODE_KEY) ?? [];
   if (typeof code === 'string') {
     const [message] = failure.metadata.get(MESSAGE_KEY);
-    const [goOnAt] = failure.metadata.get(GO_ON_KEY);
+    const [resumeOffset] = failure.metadata.get(RESUME_OFFSET_KEY);
     const error = storageError(code, message?.toString() ?? failure.details, {
       cause: failure,
-      goOnAt: goOnAt === undefined ? undefined : Number(goOnAt),
+      resumeOffset: resumeOffset === undefined ? undefined : Number(resumeOffset),
     });
     return { error, fate: 'refused' };
   }

@@ -1,14 +1,14 @@
-import { boundsOf, SHARD_BOUNDS, type ShardConfig, StorageError } from '@robustmq/storage-adapter';
+import { SHARD_LIMIT_FIELDS, type ShardConfig, StorageError, shardLimitsOf } from '@robustmq/storage-adapter';
 import type { ShardConfig as WireConfig } from '../gen/robustmq/journal/v1/journal.js';
 
 /** Checks at compile time that the message has a field for every shard limit. */
-SHARD_BOUNDS satisfies readonly (keyof WireConfig)[];
+SHARD_LIMIT_FIELDS satisfies readonly (keyof WireConfig)[];
 const CLEANUPS: readonly string[] = ['delete', 'compact', 'keep'] satisfies ShardConfig['cleanup'][];
 
 export function configToWire(config: ShardConfig): WireConfig {
   const { cleanup, durability } = config;
   const relaxed = durability?.kind === 'relaxed' ? { ms: durability.ms, bytes: durability.bytes } : undefined;
-  return { cleanup, ...boundsOf(config), relaxed };
+  return { cleanup, ...shardLimitsOf(config), relaxed };
 }
 
 /**
@@ -21,7 +21,7 @@ export function configFromWire(wire: WireConfig | undefined): ShardConfig {
     throw new StorageError('INVALID_ARGUMENT', `"${cleanup}" is not a valid cleanup policy`);
   return {
     cleanup: cleanup as ShardConfig['cleanup'], // checked above
-    ...boundsOf(bounds),
+    ...shardLimitsOf(bounds),
     ...(relaxed === undefined ? {} : { durability: { kind: 'relaxed', ms: relaxed.ms, bytes: relaxed.bytes } }),
   };
 }

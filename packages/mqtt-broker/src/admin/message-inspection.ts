@@ -71,7 +71,8 @@ export async function inspectRecords(
     return { records: records.map(decode), next };
   } catch (error) {
     if (!(error instanceof StorageError)) throw error;
-    if (error.goOnAt !== undefined && error.goOnAt > offset) return { records: [], next: error.goOnAt, isLost: true };
+    if (error.resumeOffset !== undefined && error.resumeOffset > offset)
+      return { records: [], next: error.resumeOffset, isLost: true };
     if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
     const { logStart } = await storage.describeShard(id);
     if (logStart <= offset) throw error;

@@ -144,9 +144,9 @@ export class CachedPageReader {
       return page;
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
-      if (error.goOnAt !== undefined && error.goOnAt > from) {
-        this.#onLost({ shard: id, from, to: error.goOnAt }); // skip permanently lost records
-        return { messages: [], next: error.goOnAt };
+      if (error.resumeOffset !== undefined && error.resumeOffset > from) {
+        this.#onLost({ shard: id, from, to: error.resumeOffset }); // skip permanently lost records
+        return { messages: [], next: error.resumeOffset };
       }
       if (error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
       const { logStart, end } = await this.#storage.describeShard(id);

@@ -144,7 +144,7 @@ export class CheckpointStore {
       return last?.offset === from ? `${last.timestampMs}/${crc32(last.payload)}` : undefined;
     } catch (error) {
       if (!(error instanceof StorageError)) throw error;
-      if (error.code === 'OFFSET_OUT_OF_RANGE' || error.goOnAt !== undefined) return undefined; // trimmed or lost
+      if (error.code === 'OFFSET_OUT_OF_RANGE' || error.resumeOffset !== undefined) return undefined; // trimmed or lost
       throw error;
     }
   }

@@ -89,7 +89,7 @@ export class RecordCounter {
       const { records, next } = await this.#deps.storage.read(id, options);
       return records[0]?.offset ?? next;
     } catch (error) {
-      if (error instanceof StorageError && error.goOnAt !== undefined) return from; // a corrupt record
+      if (error instanceof StorageError && error.resumeOffset !== undefined) return from; // a corrupt record
       throw error;
     }
   }

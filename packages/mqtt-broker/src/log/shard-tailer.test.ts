@@ -26,7 +26,7 @@ it('does not resume tailing a shard after its storage was closed', async () => {
 
 class DamagedStorage extends MemoryShardStorage {
   protected override async _read(shard: ShardId, options: ReadOptions) {
-    if (options.from < 2) throw new StorageError('FAILED', 'offsets 0 and 1 cannot be read', { goOnAt: 2 });
+    if (options.from < 2) throw new StorageError('FAILED', 'offsets 0 and 1 cannot be read', { resumeOffset: 2 });
     return super._read(shard, options);
   }
 }

@@ -61,9 +61,9 @@ export class ShardTailer {
         this.next = next;
         this.#onRecords(records);
       },
-      onOver: (error) => {
-        if (error.goOnAt !== undefined && error.goOnAt > this.next) {
-          this.#skipTo(error.goOnAt);
+      onError: (error) => {
+        if (error.resumeOffset !== undefined && error.resumeOffset > this.next) {
+          this.#skipTo(error.resumeOffset);
           return;
         }
         logger.warn({ error: errorMessage(error) }, `${holds} of peer brokers cannot be read; retrying`);

@@ -20,7 +20,7 @@ export async function readRecords(
   try {
     return await storage.read(shard, options);
   } catch (error) {
-    const next = error instanceof StorageError ? error.goOnAt : undefined;
+    const next = error instanceof StorageError ? error.resumeOffset : undefined;
     if (next === undefined || next <= options.from) throw error;
     losses.messagesLost({ shard, from: options.from, to: next });
     return { records: [], next: next as Offset, isLost: true }; // an offset in the same shard

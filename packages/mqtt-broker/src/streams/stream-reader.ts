@@ -139,9 +139,10 @@ export class StreamReader {
       const { records, next } = await storage.read(id, { from: from as Offset, maxRecords, maxBytes: PAGE_BYTES });
       return this.#decode(id, records, next);
     } catch (error) {
-      if (!(error instanceof StorageError) || error.goOnAt === undefined || error.goOnAt <= from) throw error;
-      onLost({ shard: id, from, to: error.goOnAt });
-      return { records: [], next: error.goOnAt, bytes: 0 };
+      if (!(error instanceof StorageError) || error.resumeOffset === undefined || error.resumeOffset <= from)
+        throw error;
+      onLost({ shard: id, from, to: error.resumeOffset });
+      return { records: [], next: error.resumeOffset, bytes: 0 };
     }
   }
 

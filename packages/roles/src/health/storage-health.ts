@@ -76,7 +76,7 @@ export class StorageHealth {
     const advice = ADVICE[this.#type];
     // This node's appends to the remote journal are stalled. Report it as not ready, so that clients move to a node
     // that may still reach the journal.
-    const stall = this.#storage instanceof RemoteShardStorage ? this.#storage.trouble : undefined;
+    const stall = this.#storage instanceof RemoteShardStorage ? this.#storage.stallReason : undefined;
     if (stall !== undefined)
       return { ok: false, reason: withAdvice(`publishers are blocked: ${stall}`, advice.failing) };
     const { failure } = this.#monitor;

@@ -8,7 +8,7 @@
 // therefore probed once more before the metadata becomes standalone.
 
 import { join } from 'node:path';
-import { type GiveUpReport, giveUpNodes } from '@robustmq/journal-engine/client';
+import { giveUpNodes, type NodeLossReport } from '@robustmq/journal-engine/client';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -25,7 +25,7 @@ import { openStandalone } from './standalone-metadata.js';
 export async function applyRecovery(
   config: Config,
   { disk, log = nullLogger }: { readonly disk: Disk; readonly log?: Logger },
-): Promise<GiveUpReport | undefined> {
+): Promise<NodeLossReport | undefined> {
   const { data_path: dataPath, node_id: survivor } = config;
   const request = await readRequest(disk, dataPath);
   if (!request) return undefined;

@@ -5,7 +5,7 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type DiskDamage, type LostRecords, lookAtJournal, repairJournal } from '@robustmq/journal-engine/client';
+import { type DiskDamage, inspectJournal, type LostRecords, repairJournal } from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairedMetadata, repairMetadata } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import {
@@ -177,7 +177,7 @@ class DirectoryRepair {
     const directories = journal.data_dirs.length > 0 ? journal.data_dirs : [join(path, 'journal')];
     const options = { nodeId, clusterName, directories };
     const deps = { disk: this.#disk, meta };
-    if (this.#run.what === 'look') return await lookAtJournal(options, deps);
+    if (this.#run.what === 'look') return await inspectJournal(options, deps);
     return await repairJournal({ ...options, stamp: this.#run.stamp }, deps);
   }
 

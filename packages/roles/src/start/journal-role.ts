@@ -74,8 +74,8 @@ export async function startJournalRole(
     ...(objects ? { objects } : {}),
   });
   const { storage, claims } = journal;
-  const onLeft = journal.onLeft.bind(journal);
-  const service = mountJournalService(options, { storage, claims, onLeft, clock, rpc, metrics });
+  const onShardReleased = journal.onShardReleased.bind(journal);
+  const service = mountJournalService(options, { storage, claims, onShardReleased, clock, rpc, metrics });
   const lost = new LostRecords(meta.client, clock, node.app.name);
   await lost.log(log.child({ part: 'journal' }));
   node.health.bind('storage', () => lost.appendTo(checkJournal(journal)));

@@ -211,7 +211,7 @@ function openRemoteJournal(
       clusterName: config.cluster_name,
       secret: config.grpc.secret,
       credentials: tls?.client,
-      giveUpMs: BLOCKED_MS_MAX,
+      appendTimeoutMs: BLOCKED_MS_MAX,
     },
     {
       logger: log.child({ part: 'storage' }),

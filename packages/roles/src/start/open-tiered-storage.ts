@@ -3,7 +3,7 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
-import { S3Objects } from '@robustmq/storage-adapter/external';
+import { S3ObjectStore } from '@robustmq/storage-adapter/external';
 import type { Node } from '../node/node.js';
 import { readTierPrefix } from '../node/restore-record.js';
 import { withSetting } from './open-storages.js';
@@ -16,15 +16,15 @@ const PROBE_MS_MAX = 5_000;
  * local disk meanwhile. Errors for an unusable configuration: StorageError CLIENT_MISSING or ENGINE_UNFIT, RuntimeError
  * CONFIG_INVALID.
  */
-export async function openTier(node: Node, meta: MetaClient): Promise<S3Objects | undefined> {
+export async function openTier(node: Node, meta: MetaClient): Promise<S3ObjectStore | undefined> {
   const { bucket, endpoint, region, access_key_id: id, secret_access_key: secret } = node.config.journal.tier;
   if (bucket === undefined) return undefined;
   const credentials =
     id === undefined || secret === undefined ? {} : { credentials: { accessKeyId: id, secretAccessKey: secret } };
   const location = { bucket, prefix: await readTierPrefix(meta, node.config), ...credentials };
-  let objects: S3Objects | undefined;
+  let objects: S3ObjectStore | undefined;
   try {
-    objects = await S3Objects.load({
+    objects = await S3ObjectStore.load({
       ...location,
       ...(endpoint === undefined ? {} : { endpoint }),
       ...(node.loaded.given.has('journal.tier.region') && { region }), // otherwise the SDK resolves it
@@ -39,7 +39,7 @@ export async function openTier(node: Node, meta: MetaClient): Promise<S3Objects 
 }
 
 /** Rejects only on a permanent error. */
-async function probe(objects: S3Objects, { clock, log }: Node): Promise<void> {
+async function probe(objects: S3ObjectStore, { clock, log }: Node): Promise<void> {
   let stopWaiting = () => {};
   const timeout = new Promise<never>((_, reject) => {
     const onTimeout = () => reject(new StorageError('UNAVAILABLE', `no response within ${PROBE_MS_MAX} ms`));

@@ -51,21 +51,27 @@ export const STORAGE_ERRORS = {
 
 export type StorageErrorCode = keyof typeof STORAGE_ERRORS;
 
+export interface StorageErrorOptions extends CodedErrorOptions {
+  /** See {@link StorageError.resumeOffset}. Default: none. */
+  readonly resumeOffset?: number | undefined;
+  /** @deprecated Use `resumeOffset`. */
+  readonly goOnAt?: number | undefined;
+}
+
 /** The only error class that drivers throw. */
 export class StorageError extends CodedError<StorageErrorCode> {
   /**
    * For a read that FAILED because records are permanently lost, the offset at which reading can resume. Otherwise
    * undefined.
    */
+  readonly resumeOffset: number | undefined;
+  /** @deprecated Use `resumeOffset`. */
   readonly goOnAt: number | undefined;
 
-  constructor(
-    code: StorageErrorCode,
-    message: string,
-    { goOnAt, ...options }: CodedErrorOptions & { readonly goOnAt?: number | undefined } = {},
-  ) {
+  constructor(code: StorageErrorCode, message: string, options: StorageErrorOptions = {}) {
     super({ code, kind: STORAGE_ERRORS[code] }, message, options);
-    this.goOnAt = goOnAt;
+    this.resumeOffset = options.resumeOffset ?? options.goOnAt;
+    this.goOnAt = this.resumeOffset;
   }
 }
 

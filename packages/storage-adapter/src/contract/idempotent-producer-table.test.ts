@@ -40,7 +40,7 @@ describe('ProducerTable', () => {
     const table = new ProducerTable();
     table.admit(batch(0), 2, 10);
     table.admit(batch(2), 2, 12);
-    table.forgetFrom(12);
+    table.truncate(12);
     expect(table.admit(batch(2), 3, 12)).toEqual({ kind: 'new' });
     expect(table.admit(batch(0), 2, 90)).toEqual({ kind: 'repeated', firstOffset: 10 });
   });

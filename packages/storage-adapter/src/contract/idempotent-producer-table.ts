@@ -23,7 +23,7 @@ export interface ProducerBatch {
   readonly firstOffset: number;
 }
 
-export interface KeptBatch {
+export interface TrackedBatch {
   readonly sequence: number;
   readonly records: number;
   readonly firstOffset: number;
@@ -32,7 +32,7 @@ export interface KeptBatch {
 export interface ProducerState {
   readonly epoch: number;
   /** The latest batches of this epoch, oldest first. */
-  readonly batches: readonly KeptBatch[];
+  readonly batches: readonly TrackedBatch[];
 }
 
 export type Admission = { readonly kind: 'new' } | { readonly kind: 'repeated'; readonly firstOffset: number };
@@ -62,7 +62,7 @@ export function admitBatch(
   return { kind: 'new', state: { epoch, batches: kept } };
 }
 
-function isSameBatch(batch: KeptBatch, { sequence, records }: Pick<KeptBatch, 'sequence' | 'records'>): boolean {
+function isSameBatch(batch: TrackedBatch, { sequence, records }: Pick<TrackedBatch, 'sequence' | 'records'>): boolean {
   return batch.sequence === sequence && batch.records === records;
 }
 
@@ -88,7 +88,7 @@ export class ProducerTable {
   }
 
   /** Returns whether admit() would classify the batch as repeated. */
-  isRepeated({ id, epoch, sequence }: Producer, records: number): boolean {
+  isDuplicate({ id, epoch, sequence }: Producer, records: number): boolean {
     const known = this.#states.get(id);
     return known?.epoch === epoch && known.batches.some((batch) => isSameBatch(batch, { sequence, records }));
   }
@@ -109,7 +109,7 @@ export class ProducerTable {
   }
 
   /** Rolls back the batches at or after an offset, because they never became durable. */
-  forgetFrom(offset: number): void {
+  truncate(offset: number): void {
     for (const [id, { epoch, batches }] of this.#states) {
       const kept = batches.filter((batch) => batch.firstOffset < offset);
       if (kept.length < batches.length) this.#states.set(id, { epoch, batches: kept });
@@ -120,6 +120,16 @@ export class ProducerTable {
   load(entries: Iterable<readonly [id: string, ProducerState]>): void {
     this.#states.clear();
     for (const [id, state] of entries) this.#states.set(id, state);
+  }
+
+  /** @deprecated Use `isDuplicate()`. */
+  isRepeated(producer: Producer, records: number): boolean {
+    return this.isDuplicate(producer, records);
+  }
+
+  /** @deprecated Use `truncate()`. */
+  forgetFrom(offset: number): void {
+    this.truncate(offset);
   }
 
   #forgetOldest(): void {

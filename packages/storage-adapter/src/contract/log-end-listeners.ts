@@ -3,8 +3,12 @@ import type { EndListener } from './shard-storage.js';
 
 export interface EndListenersOptions {
   /** Called when a shard gets its first listener. */
-  readonly onFirst?: (shard: ShardId) => void;
+  readonly onFirstListener?: (shard: ShardId) => void;
   /** Called when a shard's last listener is removed. */
+  readonly onLastListenerRemoved?: (shard: ShardId) => void;
+  /** @deprecated Use `onFirstListener`. */
+  readonly onFirst?: (shard: ShardId) => void;
+  /** @deprecated Use `onLastListenerRemoved`. */
   readonly onNone?: (shard: ShardId) => void;
 }
 
@@ -33,7 +37,7 @@ export class EndListeners {
   }
 
   /** Returns the log end that was last reported to the shard's listeners, or 0 if it has none. */
-  toldOf(shard: ShardId): number {
+  lastEnd(shard: ShardId): number {
     return this.#listened.get(shard)?.reported ?? 0;
   }
 
@@ -44,21 +48,39 @@ export class EndListeners {
     listened.listeners.add(listener);
     if (!known) {
       this.#listened.set(shard, listened);
+      this.#options.onFirstListener?.(shard);
       this.#options.onFirst?.(shard);
     }
     return () => {
       listened.listeners.delete(listener);
       if (listened.listeners.size > 0 || this.#listened.get(shard) !== listened) return;
       this.#listened.delete(shard);
+      this.#options.onLastListenerRemoved?.(shard);
       this.#options.onNone?.(shard);
     };
   }
 
   /** Notifies a shard's listeners if the log end has advanced. */
-  grew(shard: ShardId, end: number): void {
+  advance(shard: ShardId, end: number): void {
     const listened = this.#listened.get(shard);
     if (!listened || end <= listened.reported) return;
     listened.reported = end;
     for (const listener of [...listened.listeners]) listener(end as Offset); // supplied by the driver
+  }
+
+  /** Forgets the log end of a deleted shard, because a new shard with its name starts at a lower offset. */
+  reset(shard: ShardId): void {
+    const listened = this.#listened.get(shard);
+    if (listened) listened.reported = 0;
+  }
+
+  /** @deprecated Use `advance()`. */
+  grew(shard: ShardId, end: number): void {
+    this.advance(shard, end);
+  }
+
+  /** @deprecated Use `lastEnd()`. */
+  toldOf(shard: ShardId): number {
+    return this.lastEnd(shard);
   }
 }

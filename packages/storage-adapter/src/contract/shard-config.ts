@@ -46,12 +46,12 @@ const BOUNDS: Readonly<Record<NumberField, true>> = { retentionMs: true, retenti
  * All numeric fields of a shard configuration. Validation, comparison, storage and transport all use this list, so that
  * none of them can miss a new field. Values are stored in this order, so append new fields at the end.
  */
-export const SHARD_BOUNDS = Object.keys(BOUNDS) as readonly NumberField[]; // the keys of BOUNDS
+export const SHARD_LIMIT_FIELDS = Object.keys(BOUNDS) as readonly NumberField[]; // the keys of BOUNDS
 
 /** Returns the numeric fields that are set. */
-export function boundsOf(given: Readonly<Partial<Record<NumberField, number | undefined>>>): Partial<ShardConfig> {
+export function shardLimitsOf(given: Readonly<Partial<Record<NumberField, number | undefined>>>): Partial<ShardConfig> {
   const found: Partial<Record<NumberField, number>> = {};
-  for (const bound of SHARD_BOUNDS) {
+  for (const bound of SHARD_LIMIT_FIELDS) {
     const value = given[bound];
     if (value !== undefined) found[bound] = value;
   }
@@ -60,7 +60,7 @@ export function boundsOf(given: Readonly<Partial<Record<NumberField, number | un
 
 export function assertConfig(config: ShardConfig): void {
   if (config.durability?.kind === 'relaxed') assertRelaxed(config.durability);
-  for (const bound of SHARD_BOUNDS) {
+  for (const bound of SHARD_LIMIT_FIELDS) {
     const value = config[bound];
     if (value !== undefined && !isCount(value))
       throw invalidArgument(`${bound} is ${value}: expected a whole number from 0 to 2^53 - 1`);
@@ -87,7 +87,7 @@ export function configChange(shard: ShardId, existing: ShardConfig, wanted: Shar
       'SHARD_EXISTS',
       `shard ${shard} exists with cleanup "${existing.cleanup}", not "${wanted.cleanup}"; everything but the cleanup can be changed`,
     );
-  return SHARD_BOUNDS.every((bound) => existing[bound] === wanted[bound]) &&
+  return SHARD_LIMIT_FIELDS.every((bound) => existing[bound] === wanted[bound]) &&
     JSON.stringify(existing.durability) === JSON.stringify(wanted.durability)
     ? 'none'
     : 'retention';

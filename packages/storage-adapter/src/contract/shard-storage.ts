@@ -33,7 +33,7 @@ import { StorageError } from './errors.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
 import { assertConfig, type ShardConfig } from './shard-config.js';
-import { type FollowListener, ShardFollower } from './shard-tailer.js';
+import { type FollowHandler, type FollowListener, ShardTailer, toFollowHandler } from './shard-tailer.js';
 import type { WriterClaim } from './writer-fencing-rules.js';
 
 export { STORAGE_LIMITS } from './argument-validation.js';
@@ -263,9 +263,9 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   /** Delivers existing and future records from an offset. Returns a function that stops following. */
-  follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
+  follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
     this.#assertOpen();
-    return this._follow(shard, parseOffset(from), listener);
+    return this._follow(shard, parseOffset(from), toFollowHandler(listener));
   }
 
   /** Deletes the records before an offset. The log start advances immediately. */
@@ -369,8 +369,8 @@ export abstract class ShardStorage implements AsyncDisposable {
     return this._onEnd(shard, listener.onEnd);
   }
 
-  protected _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
-    const follower = new ShardFollower(this, { shard, from }, listener);
+  protected _follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
+    const follower = new ShardTailer(this, { shard, from }, toFollowHandler(listener));
     follower.start();
     return () => follower.end();
   }

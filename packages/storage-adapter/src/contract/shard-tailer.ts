@@ -6,7 +6,7 @@ import type { Offset, ShardId } from './record.js';
 /** The page limits. A single record may exceed the byte limit. */
 const PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
 
-export interface FollowListener {
+export interface FollowHandler {
   /**
    * Receives every record from the start offset in order, from all writers. The next page is read once the returned
    * promise resolves. Must not throw or reject. A page may be empty after compaction.
@@ -16,7 +16,19 @@ export interface FollowListener {
    * Called once if following fails, but not after the caller has stopped following. To resume, call follow() again with
    * the `next` offset of the last page. If the error's `next` field is `later`, wait before doing so.
    */
+  onError(error: StorageError): void;
+}
+
+/** @deprecated Use {@link FollowHandler}, which names the second method `onError`. */
+export interface FollowListener {
+  onRecords(page: ReadResult): void | Promise<void>;
   onOver(error: StorageError): void;
+}
+
+/** Returns a handler with both names of the error callback, because a driver may call either. */
+export function toFollowHandler(given: FollowHandler | FollowListener): FollowHandler & FollowListener {
+  const onError = (error: StorageError) => ('onOver' in given ? given.onOver(error) : given.onError(error));
+  return { onRecords: (page) => given.onRecords(page), onError, onOver: onError };
 }
 
 /** The storage methods that a follower uses. */
@@ -26,10 +38,10 @@ interface FollowedStorage {
 }
 
 /** Tails a shard by reading it whenever its log end advances. */
-export class ShardFollower {
+export class ShardTailer {
   readonly #storage: FollowedStorage;
   readonly #shard: ShardId;
-  readonly #listener: FollowListener;
+  readonly #listener: FollowHandler;
   #state: 'follows' | 'over' = 'follows';
   #next: Offset;
   /** The highest known log end. */
@@ -40,7 +52,7 @@ export class ShardFollower {
   constructor(
     storage: FollowedStorage,
     { shard, from }: { readonly shard: ShardId; readonly from: Offset },
-    listener: FollowListener,
+    listener: FollowHandler,
   ) {
     this.#storage = storage;
     this.#shard = shard;
@@ -62,7 +74,7 @@ export class ShardFollower {
   async #follow(): Promise<void> {
     if (this.#state === 'over') return;
     try {
-      this.#stop = this.#storage.onEnd(this.#shard, (end) => this.#grew(end));
+      this.#stop = this.#storage.onEnd(this.#shard, (end) => this.#advance(end));
     } catch (error) {
       this.#fail(error);
     }
@@ -76,7 +88,7 @@ export class ShardFollower {
     }
   }
 
-  #grew(end: number): void {
+  #advance(end: number): void {
     this.#end = Math.max(this.#end, end);
     this.#wake();
   }
@@ -97,6 +109,6 @@ export class ShardFollower {
     if (this.#state === 'over') return;
     this.end();
     if (!(error instanceof StorageError)) throw error;
-    this.#listener.onOver(error);
+    this.#listener.onError(error);
   }
 }

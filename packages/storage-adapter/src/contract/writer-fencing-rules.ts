@@ -30,7 +30,7 @@ export interface ClaimedEpochs {
 }
 
 /** Returns a CLAIM_FENCED error if the claim is fenced; otherwise undefined. */
-export function claimRefusal(claimed: ClaimedEpochs, { writer, epoch }: Claim): StorageError | undefined {
+export function fencingError(claimed: ClaimedEpochs, { writer, epoch }: Claim): StorageError | undefined {
   const { claimedEpoch = 0 } = claimed;
   if (epoch < claimedEpoch) return fencedError(epoch, claimedEpoch);
   const own = writer === undefined ? 0 : epochOf(claimed, writer);
@@ -39,7 +39,7 @@ export function claimRefusal(claimed: ClaimedEpochs, { writer, epoch }: Claim): 
 
 /** Returns the claims with this one added. Throws CLAIM_FENCED or INVALID_ARGUMENT. */
 export function withClaim(claimed: ClaimedEpochs, claim: Claim): ClaimedEpochs {
-  const refusal = claimRefusal(claimed, claim);
+  const refusal = fencingError(claimed, claim);
   if (refusal) throw refusal;
   const { writer, epoch } = claim;
   const { claimedEpoch, claims = {} } = claimed;

@@ -13,7 +13,7 @@ const queueOf = (appendGroup: ExternalEngine['appendGroup'], clock: ManualClock)
     engine: { name: 'engine', appendGroup } as unknown as ExternalEngine, // the queue uses nothing else
     clock,
     writer: 'writer',
-    giveUpMs: 1_000,
+    appendTimeoutMs: 1_000,
     newBackoff: () => new Backoff({ firstMs: 20, longestMs: 250 }, createPrng('queue')),
     expected: () => ({ end: 0, sequence: 0 }),
     onAppended: () => {},

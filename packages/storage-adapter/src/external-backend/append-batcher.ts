@@ -22,7 +22,7 @@ export interface EngineAppendsDeps {
   readonly clock: Clock;
   /** Identifies this instance among the backend's writers. */
   readonly writer: string;
-  readonly giveUpMs: number;
+  readonly appendTimeoutMs: number;
   readonly newBackoff: () => Backoff;
   /** Returns the progress that the backend has acknowledged. Throws if no more appends may be sent. */
   readonly expected: () => ShardProgress;
@@ -94,13 +94,13 @@ export class AppendBatcher {
   }
 
   /**
-   * Sends a group, retrying until the backend responds or `giveUpMs` has passed. Retries use the same attempt id, and
+   * Sends a group, retrying until the backend responds or `appendTimeoutMs` has passed. Retries use the same attempt id, and
    * the backend deduplicates by that id. A lost response therefore neither loses nor duplicates records.
    */
   async #send(group: readonly WaitingAppend[]): Promise<readonly AppendOutcome[]> {
-    const { engine, clock, writer, giveUpMs, newBackoff, expected } = this.#deps;
+    const { engine, clock, writer, appendTimeoutMs, newBackoff, expected } = this.#deps;
     const attempt = { writer, sequence: ++this.#sequence };
-    const giveUpAtMs = clock.now() + giveUpMs;
+    const giveUpAtMs = clock.now() + appendTimeoutMs;
     let isUnknown = false;
     const isRetryable = (error: unknown): boolean => {
       isUnknown ||= error instanceof StorageError && error.code === 'UNKNOWN_OUTCOME';
@@ -113,7 +113,7 @@ export class AppendBatcher {
         isRetryable,
       });
     } catch (error) {
-      if (isNoResponse(error)) throw timedOut({ engine, error, giveUpMs, isUnknown });
+      if (isNoResponse(error)) throw timedOut({ engine, error, appendTimeoutMs, isUnknown });
       throw isUnknown && error instanceof StorageError ? stillUnknown(error) : error;
     }
   }
@@ -190,11 +190,11 @@ function stillUnknown(error: StorageError): StorageError {
 function timedOut(last: {
   readonly engine: ExternalEngine;
   readonly error: StorageError;
-  readonly giveUpMs: number;
+  readonly appendTimeoutMs: number;
   readonly isUnknown: boolean;
 }): StorageError {
-  const { engine, error, giveUpMs, isUnknown } = last;
-  const text = `${engine.name} has not responded for ${giveUpMs} ms: ${errorMessage(error)}`;
+  const { engine, error, appendTimeoutMs, isUnknown } = last;
+  const text = `${engine.name} has not responded for ${appendTimeoutMs} ms: ${errorMessage(error)}`;
   return isUnknown
     ? new StorageError('UNKNOWN_OUTCOME', `${text}; the append may have succeeded`, { cause: error })
     : new StorageError('UNAVAILABLE', text, { cause: error });

@@ -7,30 +7,36 @@ export interface ExternalStorageOptions {
   /** The limit for accepted but unstored bytes. Further appends are rejected with OVERLOADED. */
   readonly pendingBytesMax?: number;
   /** The retention interval in milliseconds. */
+  readonly retentionIntervalMs?: number;
+  /** @deprecated Use `retentionIntervalMs`. */
   readonly retentionEveryMs?: number;
   /** How often shards with listeners are polled for appends by other processes, in milliseconds. */
+  readonly pollIntervalMs?: number;
+  /** @deprecated Use `pollIntervalMs`. */
   readonly pollEveryMs?: number;
   /** How long an append is retried while the backend does not respond, in milliseconds. */
+  readonly appendTimeoutMs?: number;
+  /** @deprecated Use `appendTimeoutMs`. */
   readonly giveUpMs?: number;
   /** The timeout for connecting, and for each Redis or PostgreSQL response, in milliseconds. */
   readonly connectTimeoutMs?: number;
 }
 
-export type ResolvedExternalStorageOptions = Required<ExternalStorageOptions>;
+export type ResolvedExternalStorageOptions = Readonly<Record<keyof typeof RANGES, number>>;
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const RANGES = {
   /** As in the LevelDB driver: about half a second of writes to a slow backend. */
   pendingBytesMax: { standard: 192 * MiB, low: 4096, high: 4096 * MiB },
   /** Retention periods are minutes or longer, so a 30 s delay does not matter. */
-  retentionEveryMs: { standard: 30_000, low: 1, high: DAY_MS },
+  retentionIntervalMs: { standard: 30_000, low: 1, high: DAY_MS, alias: 'retentionEveryMs' },
   /**
    * Local appends are reported immediately, so only appends by other processes wait for a poll. Ten polls a second are
    * a negligible load.
    */
-  pollEveryMs: { standard: 100, low: 1, high: DAY_MS },
+  pollIntervalMs: { standard: 100, low: 1, high: DAY_MS, alias: 'pollEveryMs' },
   /** Longer than a backend restart, and shorter than a publisher's timeout. */
-  giveUpMs: { standard: 30_000, low: 1, high: DAY_MS },
+  appendTimeoutMs: { standard: 30_000, low: 1, high: DAY_MS, alias: 'giveUpMs' },
   /** Startup should fail while the operator is still watching. */
   connectTimeoutMs: { standard: 10_000, low: 1, high: DAY_MS },
 } satisfies Record<string, OptionRange>;

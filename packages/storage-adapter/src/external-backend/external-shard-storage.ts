@@ -93,7 +93,7 @@ export class ExternalShardStorage extends ShardStorage {
     this.#ends = new LogEndPoller(engine, {
       clock,
       logger,
-      pollEveryMs: options.pollEveryMs,
+      pollIntervalMs: options.pollIntervalMs,
       onPolled: (shard, end) => this.#detector?.recordEnd(shard, end),
     });
     this.#resumeAt = deps.resumeAt;
@@ -108,7 +108,7 @@ export class ExternalShardStorage extends ShardStorage {
         probe: () => engine.probe(),
         onRollback: (rollbacks, missing) => this.#onRollback(rollbacks, missing),
       });
-    this.#retention = new PeriodicTask(() => this.#housekeep(), { clock, intervalMs: options.retentionEveryMs });
+    this.#retention = new PeriodicTask(() => this.#housekeep(), { clock, intervalMs: options.retentionIntervalMs });
     this.#retention.start();
   }
 
@@ -232,7 +232,7 @@ export class ExternalShardStorage extends ShardStorage {
         engine: this.#engine,
         clock: this.#clock,
         writer: this.#writer,
-        giveUpMs: this.#options.giveUpMs,
+        appendTimeoutMs: this.#options.appendTimeoutMs,
         newBackoff: () => new Backoff({ firstMs: 20, longestMs: 1000 }, prng),
         expected: () => {
           if (this.#rollback) throw this.#rollback;
@@ -240,7 +240,7 @@ export class ExternalShardStorage extends ShardStorage {
         },
         onAppended: (attempt) => {
           this.#detector?.recordAttempt(shard, attempt);
-          this.#ends.grew(shard, attempt.end);
+          this.#ends.advance(shard, attempt.end);
         },
         onSettled: (bytes) => {
           this.#pendingBytes -= bytes;

@@ -9,7 +9,7 @@ import type { ExternalEngine } from './backend-interface.js';
 interface EndPollerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly pollEveryMs: number;
+  readonly pollIntervalMs: number;
   /** Called with each polled log end, before the listeners are notified. */
   readonly onPolled: (shard: ShardId, end: number) => void;
 }
@@ -19,7 +19,7 @@ export class LogEndPoller {
   readonly #engine: ExternalEngine;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #pollEveryMs: number;
+  readonly #pollIntervalMs: number;
   readonly #onPolled: EndPollerDeps['onPolled'];
   readonly #listeners = new EndListeners();
   #timer: Timer | undefined;
@@ -30,7 +30,7 @@ export class LogEndPoller {
     this.#engine = engine;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
-    this.#pollEveryMs = deps.pollEveryMs;
+    this.#pollIntervalMs = deps.pollIntervalMs;
     this.#onPolled = deps.onPolled;
   }
 
@@ -41,8 +41,8 @@ export class LogEndPoller {
   }
 
   /** Reports a log end that is known from a local append. */
-  grew(shard: ShardId, end: number): void {
-    this.#listeners.grew(shard, end);
+  advance(shard: ShardId, end: number): void {
+    this.#listeners.advance(shard, end);
   }
 
   async stop(): Promise<void> {
@@ -53,7 +53,7 @@ export class LogEndPoller {
 
   #schedule(): void {
     if (this.#timer || this.#state === 'stopped') return;
-    this.#timer = this.#clock.setTimer(this.#pollEveryMs, () => {
+    this.#timer = this.#clock.setTimer(this.#pollIntervalMs, () => {
       this.#polling = this.#poll().finally(() => {
         this.#timer = undefined;
         if (this.#listeners.shards.length > 0) this.#schedule();
@@ -72,7 +72,7 @@ export class LogEndPoller {
         this.#onPolled(shard, now);
         // The first poll may report a log end that the listener already knows. That is better than missing earlier
         // records.
-        this.#listeners.grew(shard, now);
+        this.#listeners.advance(shard, now);
       }
     } catch (error) {
       this.#logger.debug({ engine: this.#engine.name }, `polling log ends failed: ${errorMessage(error)}`);

@@ -8,6 +8,8 @@ export interface LevelStorageOptions {
   /** The limit for accepted but not yet durable bytes. Further appends are rejected with OVERLOADED. */
   readonly pendingBytesMax?: number;
   /** The retention interval in milliseconds. */
+  readonly retentionIntervalMs?: number;
+  /** @deprecated Use `retentionIntervalMs`. */
   readonly retentionEveryMs?: number;
   /** LevelDB's block cache, in bytes. */
   readonly cacheBytes?: number;
@@ -15,13 +17,15 @@ export interface LevelStorageOptions {
   readonly writeBufferBytes?: number;
 }
 
-export type ResolvedLevelStorageOptions = Required<LevelStorageOptions>;
+export type ResolvedLevelStorageOptions = Readonly<Record<keyof typeof RANGES, number>> & {
+  readonly directory: string;
+};
 
 const RANGES = {
   /** About half a second of writes to a slow disk. A longer queue only adds latency. */
   pendingBytesMax: { standard: 192 * MiB, low: 4 * KiB, high: 4096 * MiB },
   /** Retention periods are minutes or longer, so a 30 s delay does not matter. */
-  retentionEveryMs: { standard: 30_000, low: 1, high: 24 * 60 * 60 * 1000 },
+  retentionIntervalMs: { standard: 30_000, low: 1, high: 24 * 60 * 60 * 1000, alias: 'retentionEveryMs' },
   /** LevelDB's default. Most reads are of recent records, which are in the memtable. */
   cacheBytes: { standard: 8 * MiB, low: 0, high: 4096 * MiB },
   /** Four times LevelDB's default, which yields fewer table files and still replays quickly. */

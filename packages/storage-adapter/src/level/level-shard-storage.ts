@@ -107,7 +107,7 @@ export class LevelShardStorage extends ShardStorage {
     this.#queue = new LevelCommitQueue({ database, clock: deps.clock, shards, options });
     this.#groups = new LevelConsumerGroups(database, this.#queue, generations);
     this.#trimming = new LevelTrimming(database, this.#queue, this.#logger);
-    const intervalMs = options.retentionEveryMs;
+    const intervalMs = options.retentionIntervalMs;
     this.#retention = new PeriodicTask(() => this.#enforceRetention(), { clock: deps.clock, intervalMs });
     this.#retention.start();
   }

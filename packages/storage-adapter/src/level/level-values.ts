@@ -13,7 +13,7 @@ import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { writeU64 } from '@robustmq/stdx/u64';
 import type { ProducerState } from '../contract/idempotent-producer-table.js';
 import type { AppendRecord, Offset, StoredRecord } from '../contract/record.js';
-import { boundsOf, SHARD_BOUNDS, type ShardConfig } from '../contract/shard-config.js';
+import { SHARD_LIMIT_FIELDS, type ShardConfig, shardLimitsOf } from '../contract/shard-config.js';
 
 export interface ShardEntry {
   readonly number: number;
@@ -54,7 +54,7 @@ export function decodeOffset(bytes: Buffer): Offset {
 
 export function encodeShard({ number, config }: ShardEntry): Buffer {
   const writer = new ByteWriter(32).u32(number).u8(CLEANUPS.indexOf(config.cleanup));
-  for (const bound of SHARD_BOUNDS) writeBound(writer, config[bound]);
+  for (const bound of SHARD_LIMIT_FIELDS) writeBound(writer, config[bound]);
   return writer.finish();
 }
 
@@ -72,8 +72,8 @@ export function decodeShard(bytes: Buffer): ShardEntry {
   const reader = new ByteReader(bytes);
   const number = reader.u32();
   const cleanup = CLEANUPS[reader.u8()] ?? 'keep';
-  const bounds = SHARD_BOUNDS.map((bound) => [bound, reader.left > 0 ? readBound(reader) : undefined]);
-  return { number, config: { cleanup, ...boundsOf(Object.fromEntries(bounds)) } };
+  const bounds = SHARD_LIMIT_FIELDS.map((bound) => [bound, reader.left > 0 ? readBound(reader) : undefined]);
+  return { number, config: { cleanup, ...shardLimitsOf(Object.fromEntries(bounds)) } };
 }
 
 export function encodeHead({ logStart, end, lastTimestampMs, payloadBytes }: ShardHead): Buffer {

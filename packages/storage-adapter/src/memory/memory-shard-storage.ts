@@ -25,7 +25,7 @@ import {
   type TagQuery,
   TOMBSTONE_MS,
 } from '../contract/shard-storage.js';
-import { type Claim, claimRefusal, type WriterClaim, withClaim } from '../contract/writer-fencing-rules.js';
+import { type Claim, fencingError, type WriterClaim, withClaim } from '../contract/writer-fencing-rules.js';
 import { type MemoryGroup, type MemoryShard, MemoryShards } from './memory-shards.js';
 
 export interface MemoryShardStorageDeps {
@@ -82,7 +82,7 @@ export class MemoryShardStorage extends ShardStorage {
   protected override async _fence(claim: WriterClaim): Promise<void> {
     this.#assertMayWrite();
     const { claimed } = this.#common;
-    if (!claimRefusal(claimed, claim)) this.#common.claimed = withClaim(claimed, claim);
+    if (!fencingError(claimed, claim)) this.#common.claimed = withClaim(claimed, claim);
   }
 
   #setClaim(claim: Claim): void {
@@ -91,7 +91,7 @@ export class MemoryShardStorage extends ShardStorage {
   }
 
   #assertMayWrite(): void {
-    const refusal = this.#own && claimRefusal(this.#common.claimed, this.#own);
+    const refusal = this.#own && fencingError(this.#common.claimed, this.#own);
     if (refusal) throw refusal;
   }
 
@@ -145,7 +145,7 @@ export class MemoryShardStorage extends ShardStorage {
       const first = target.end;
       if (!Number.isSafeInteger(first + records.length))
         throw new StorageError('DISK_FULL', `shard ${shard} ends at ${first}, and offsets end at 2^53 - 1`);
-      if (!producer || !target.producers.isRepeated(producer, records.length)) assertEnd(shard, first, ifEnd);
+      if (!producer || !target.producers.isDuplicate(producer, records.length)) assertEnd(shard, first, ifEnd);
       if (producer) {
         const admission = target.producers.admit(producer, records.length, first);
         if (admission.kind === 'repeated') return Promise.resolve(appendResult(admission.firstOffset, records.length));

@@ -6,7 +6,7 @@
 //   - Locks are taken in a fixed order to prevent deadlocks: the exclusive claim, named claims by name, then shards.
 
 import type { StorageError } from '../contract/errors.js';
-import { type Claim, type ClaimedEpochs, claimRefusal, type WriterClaim } from '../contract/writer-fencing-rules.js';
+import { type Claim, type ClaimedEpochs, fencingError, type WriterClaim } from '../contract/writer-fencing-rules.js';
 import type { Query, Row } from './postgres-connection-pool.js';
 
 /** A storage's claim. Without one, nothing is locked or checked. */
@@ -81,6 +81,6 @@ async function claimsOf(query: Query, writer: string, lock: 'FOR SHARE' | '' = '
 const epochOf = (row: Row | undefined): number => Number(row?.['epoch'] ?? 0);
 
 function refuse(claimed: ClaimedEpochs, claim: Claim): void {
-  const refusal: StorageError | undefined = claimRefusal(claimed, claim);
+  const refusal: StorageError | undefined = fencingError(claimed, claim);
   if (refusal) throw refusal;
 }

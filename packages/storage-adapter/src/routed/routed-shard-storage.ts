@@ -19,7 +19,7 @@ import {
   ShardStorage,
   type TagQuery,
 } from '../contract/shard-storage.js';
-import type { FollowListener } from '../contract/shard-tailer.js';
+import type { FollowHandler } from '../contract/shard-tailer.js';
 import type { WriterClaim } from '../contract/writer-fencing-rules.js';
 
 export interface StorageRoute {
@@ -141,7 +141,7 @@ export class RoutedShardStorage extends ShardStorage {
     return this.#of(shard).watch(shard, listener);
   }
 
-  protected override _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
+  protected override _follow(shard: ShardId, from: Offset, listener: FollowHandler): () => void {
     return this.#of(shard).follow(shard, from, listener);
   }
 

@@ -45,7 +45,7 @@ export class S3Bucket {
 
   /** Loads the SDK without sending a request. Rejects with CLIENT_MISSING. */
   static async load(options: ResolvedS3StorageOptions): Promise<S3Bucket> {
-    const { bucket, endpoint, region, credentials, connectTimeoutMs, silenceMs } = options;
+    const { bucket, endpoint, region, credentials, connectTimeoutMs, socketTimeoutMs } = options;
     const sdk = await loadClient({ name: '@aws-sdk/client-s3', range: SDK_RANGE }, () => import('@aws-sdk/client-s3'));
     const place = { region };
     const client = new sdk.S3Client({
@@ -56,7 +56,7 @@ export class S3Bucket {
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       // Avoid requestTimeout: the SDK only warns when it expires, and a large object may be slow to transfer.
-      requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: silenceMs },
+      requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: socketTimeoutMs },
     });
     // Amazon returns the bucket's region in response to a request to the wrong region.
     client.middlewareStack.add(

@@ -21,6 +21,8 @@ export interface S3StorageOptions extends ExternalStorageOptions {
   /** By default, the AWS SDK finds the credentials in the environment, shared files or the instance role. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
   /** The socket idle timeout in milliseconds. Default 30,000, because a loaded store can pause. */
+  readonly socketTimeoutMs?: number;
+  /** @deprecated Use `socketTimeoutMs`. */
   readonly silenceMs?: number;
 }
 
@@ -30,18 +32,24 @@ export interface ResolvedS3StorageOptions extends ResolvedExternalStorageOptions
   readonly region: string | undefined;
   readonly prefix: string;
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined;
-  readonly silenceMs: number;
+  readonly socketTimeoutMs: number;
 }
 
 export const DEFAULT_REGION = 'us-east-1';
-const SILENCE_MS = 30_000;
+const SOCKET_TIMEOUT_MS = 30_000;
 /** Every request costs money, so other processes' records are polled only once a second. */
 const POLL_EVERY_MS = 1_000;
 /** Each pass lists every object of a shard. */
 const RETENTION_EVERY_MS = 300_000;
 
 export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3StorageOptions {
-  const { bucket, endpoint, prefix = 'robustmq/', credentials, silenceMs = SILENCE_MS } = given;
+  const {
+    bucket,
+    endpoint,
+    prefix = 'robustmq/',
+    credentials,
+    socketTimeoutMs = given.silenceMs ?? SOCKET_TIMEOUT_MS,
+  } = given;
   const region = given.region ?? (endpoint === undefined ? undefined : DEFAULT_REGION);
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
     throw invalidArgument(`"${bucket}" is not a valid bucket name: 3 to 63 of a-z 0-9 . -`);
@@ -50,7 +58,11 @@ export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3Stor
     throw invalidArgument(`"${bucket}" is a directory bucket; a general purpose bucket is needed`);
   if (endpoint !== undefined && !/^https?:\/\/.+/.test(endpoint))
     throw invalidArgument('the endpoint of an object store must start with http:// or https://');
-  inRange('silenceMs', silenceMs, { low: 1, high: Number.MAX_SAFE_INTEGER }, invalidArgument);
-  const common = { pollEveryMs: POLL_EVERY_MS, retentionEveryMs: RETENTION_EVERY_MS, ...given };
-  return { ...resolveExternalStorageOptions(common), bucket, endpoint, region, prefix, credentials, silenceMs };
+  inRange('socketTimeoutMs', socketTimeoutMs, { low: 1, high: Number.MAX_SAFE_INTEGER }, invalidArgument);
+  const common = {
+    pollIntervalMs: given.pollEveryMs ?? POLL_EVERY_MS,
+    retentionIntervalMs: given.retentionEveryMs ?? RETENTION_EVERY_MS,
+    ...given,
+  };
+  return { ...resolveExternalStorageOptions(common), bucket, endpoint, region, prefix, credentials, socketTimeoutMs };
 }

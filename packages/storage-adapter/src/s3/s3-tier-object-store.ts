@@ -5,9 +5,9 @@ import { StorageError } from '../contract/errors.js';
 import { type ListedObject, S3Bucket, type Upload } from './s3-bucket-client.js';
 import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js';
 
-export type S3ObjectsOptions = Pick<
+export type S3ObjectStoreOptions = Pick<
   S3StorageOptions,
-  'bucket' | 'endpoint' | 'region' | 'credentials' | 'connectTimeoutMs' | 'silenceMs'
+  'bucket' | 'endpoint' | 'region' | 'credentials' | 'connectTimeoutMs' | 'socketTimeoutMs'
 > & {
   /** The prefix of all keys. Keys in arguments and results are relative to it. */
   readonly prefix: string;
@@ -17,7 +17,7 @@ export type S3ObjectsOptions = Pick<
  * A bucket's objects. Methods reject with UNAVAILABLE, ENGINE_UNFIT (wrong bucket or permissions), or UNKNOWN_OUTCOME
  * (writes).
  */
-export class S3Objects {
+export class S3ObjectStore {
   readonly #bucket: S3Bucket;
   readonly #prefix: string;
 
@@ -27,9 +27,9 @@ export class S3Objects {
   }
 
   /** Loads the SDK without sending a request. Rejects with CLIENT_MISSING or INVALID_ARGUMENT. */
-  static async load(given: S3ObjectsOptions): Promise<S3Objects> {
+  static async load(given: S3ObjectStoreOptions): Promise<S3ObjectStore> {
     const options = resolveS3StorageOptions(given);
-    return new S3Objects(await S3Bucket.load(options), options.prefix);
+    return new S3ObjectStore(await S3Bucket.load(options), options.prefix);
   }
 
   /** Stores, reads and deletes a test object. Rejects with ENGINE_UNFIT, UNAVAILABLE or UNKNOWN_OUTCOME. */

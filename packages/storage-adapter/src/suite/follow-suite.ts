@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { ShardId } from '../contract/record.js';
-import type { FollowListener } from '../contract/shard-tailer.js';
+import type { FollowHandler } from '../contract/shard-tailer.js';
 import { offset, record, type SuiteContext, texts } from './suite-context.js';
 
 /** Tests follow(). */
@@ -10,14 +10,14 @@ export function followSuite(context: SuiteContext): void {
       const seen: string[] = [];
       const over: string[] = [];
       let next = from;
-      const listener: FollowListener = {
+      const listener: FollowHandler = {
         onRecords: (page) => {
           expect(page.records.every((found) => found.offset >= next && found.offset < page.next)).toBe(true);
           next = page.next;
           seen.push(...texts(page.records));
           return onPage();
         },
-        onOver: ({ code }) => over.push(code),
+        onError: ({ code }) => over.push(code),
       };
       const stop = context.storage.follow(shard, offset(from), listener);
       return { seen, over, stop };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Offset, SHARD_BOUNDS, type ShardConfig, type ShardId, STORAGE_LIMITS } from '../index.js';
+import { type Offset, SHARD_LIMIT_FIELDS, type ShardConfig, type ShardId, STORAGE_LIMITS } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
 
 /** The largest number that any field may hold. */
@@ -128,7 +128,7 @@ export function rangeSuite(context: SuiteContext): void {
 
     it('of a shard: its name and its times', async () => {
       for (const name of ['.', '..', 'a/../b', 'a//b', '-', '_', `${'a/'.repeat(127)}a`]) {
-        if (context.options.refusedNames?.includes(name)) {
+        if (context.options.unsupportedNames?.includes(name)) {
           expect([name, await codeOf(context.shard(name))]).toEqual([name, 'INVALID_ARGUMENT']);
           continue;
         }
@@ -136,7 +136,7 @@ export function rangeSuite(context: SuiteContext): void {
         await context.append(shard, name);
         expect(texts(await context.readAll(shard))).toEqual([name]);
       }
-      const bounds = Object.fromEntries(SHARD_BOUNDS.map((bound) => [bound, MOST]));
+      const bounds = Object.fromEntries(SHARD_LIMIT_FIELDS.map((bound) => [bound, MOST]));
       const delete_: ShardConfig = { cleanup: 'delete', ...bounds };
       const compact: ShardConfig = { cleanup: 'compact', ...bounds };
       const kept = await context.shard('kept', delete_);
@@ -147,9 +147,9 @@ export function rangeSuite(context: SuiteContext): void {
       expect((await context.storage.describeShard(kept)).config).toEqual(delete_);
       expect(texts(await context.readAll(kept))).toEqual(['a']);
       for (const wrong of NO_COUNTS)
-        for (const bound of SHARD_BOUNDS)
+        for (const bound of SHARD_LIMIT_FIELDS)
           expect(await codeOf(context.shard('bad', { cleanup: 'delete', [bound]: wrong }))).toBe('INVALID_ARGUMENT');
-      for (const bound of SHARD_BOUNDS) {
+      for (const bound of SHARD_LIMIT_FIELDS) {
         await context.shard('kept', { ...delete_, [bound]: MOST - 1 });
         expect((await context.storage.describeShard(kept)).config).toEqual({ ...delete_, [bound]: MOST - 1 });
       }
@@ -194,7 +194,7 @@ export function rangeSuite(context: SuiteContext): void {
     it('of a group: its name, its offsets and its generations', async () => {
       const { storage } = context;
       const shard = await context.shard('s'.repeat(255));
-      const refused = context.options.refusedNames ?? [];
+      const refused = context.options.unsupportedNames ?? [];
       const names = [
         ...['', ...ODD_NAMES].filter((name) => !refused.includes(name)),
         'g'.repeat(STORAGE_LIMITS.groupBytesMax),

@@ -31,6 +31,8 @@ export interface SuiteOptions {
   /** The largest payload to test, for storage that is too slow for the maximum in STORAGE_LIMITS. */
   readonly largestPayloadBytes?: number;
   /** Shard and group names that the backend cannot store. The driver must reject them with INVALID_ARGUMENT. */
+  readonly unsupportedNames?: readonly string[];
+  /** @deprecated Use `unsupportedNames`. */
   readonly refusedNames?: readonly string[];
   /** Opens storage whose shards start at an offset, if the driver supports that. */
   readonly openAt?: (first: Offset, clock: ManualClock) => Promise<ShardStorage>;
@@ -75,7 +77,7 @@ export class SuiteContext {
   readonly #others: ShardStorage[] = [];
 
   constructor(options: SuiteOptions) {
-    this.options = options;
+    this.options = { unsupportedNames: options.refusedNames ?? [], ...options };
     beforeEach(async () => {
       this.#directory = await fs.mkdtemp(path.join(os.tmpdir(), 'shards-'));
       this.clock = new ManualClock();
