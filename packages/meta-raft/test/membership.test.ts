@@ -12,6 +12,7 @@ import {
 } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { nullLogger } from '@robustmq/stdx/logger';
+import { connectMeta } from '../src/client/index.js';
 import { toRpcFailure } from '../src/client/rpc-status.js';
 import type { GroupName } from '../src/driver/group-id.js';
 import { ClusterClient, MaintenanceClient } from '../src/gen/etcdserverpb/rpc.js';
@@ -164,6 +165,11 @@ describe('a cluster whose members change', () => {
     // through the remaining members, for a graceful shutdown
     await three.service?.client.put('after', Buffer.from('x'));
     expect(await one.service?.client.range({ prefix: '' })).toMatchObject({ count: 3 });
+
+    // A remote client fails over from the removed member.
+    const remote = connectMeta({ endpoints: [three, one].map(({ port }) => `127.0.0.1:${port}`) });
+    await remote.put('remote', Buffer.from('x')).finally(() => remote.close());
+    expect(await one.service?.client.get('remote')).toMatchObject({ version: 1 });
   }, 60_000);
 
   it('adds a node while the leader is not a founder', async () => {

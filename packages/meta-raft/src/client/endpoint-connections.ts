@@ -108,6 +108,12 @@ export class EndpointConnections {
     this.#current = at(this.#list, next);
   }
 
+  /** A member that was removed or is shutting down refuses every call, but another member can serve it. */
+  retryableElsewhere(error: MetaError): MetaError {
+    if (this.size === 1 || (error.code !== 'REMOVED' && error.code !== 'CLOSED')) return error;
+    return new MetaError('UNAVAILABLE', error.message, { cause: error, next: 'unknown' });
+  }
+
   has(address: string): boolean {
     return this.#list.some((endpoint) => endpoint.address === address);
   }

@@ -71,8 +71,10 @@ export class GrpcRetryFailover {
           return answer;
         } catch (error) {
           const known = endpoints.login?.expired(error, token) ?? error;
-          if (known instanceof MetaError && isTransient(known)) endpoints.failOver(endpoint);
-          throw known;
+          if (!(known instanceof MetaError) || this.#closed) throw known;
+          const failure = endpoints.retryableElsewhere(known);
+          if (isTransient(failure)) endpoints.failOver(endpoint);
+          throw failure;
         }
       },
     );

@@ -234,7 +234,8 @@ export class GrpcWatch implements AsyncIterableIterator<WatchBatch> {
   #lost(call: WatchCall, error: MetaError): void {
     if (this.#phase.phase !== 'streaming' || this.#phase.call !== call) return; // from an abandoned stream
     const { endpoint, token } = this.#phase;
-    this.#retry(endpoint, this.#init.endpoints.login?.expired(error, token) ?? error);
+    const { endpoints } = this.#init;
+    this.#retry(endpoint, endpoints.login?.expired(error, token) ?? endpoints.retryableElsewhere(error));
   }
 
   #retry(endpoint: Endpoint, error: MetaError): void {
