@@ -153,6 +153,7 @@ describe('brokers remove', () => {
     await remove();
     expect((await listJournalNodes(meta.client)).map(({ node }) => node)).toEqual([1, 2]);
     await expect(remove()).rejects.toThrow('node 3 not found');
+    await expect(type('brokers remove 3 --dry-run')).rejects.toThrow(/node 3 not found/i);
   });
 });
 
@@ -169,6 +170,18 @@ describe('journal drain', () => {
     expect(await type(`journal drain ${args}`)).toMatchObject({ exitCode, lines: [expect.stringContaining(text)] });
     expect(await lastChange()).toBe(`started to drain the journal of node ${args[0]}`);
   });
+});
+
+it('a command whose audit entry fails prints its result and one warning', async () => {
+  await journal({ live: [1, 2, 3], shards: [] });
+  for (const line of ['tokens create deploy --role view', 'tokens revoke deploy', 'journal serve 1']) {
+    jest.spyOn(AuditLog.prototype, 'add').mockRejectedValueOnce(new MetaError('NO_SPACE', 'disk full'));
+    const { exitCode, lines, remarks } = await type(line);
+    expect([exitCode, lines.length]).toEqual([0, 1]);
+    expect(remarks.filter((one) => one.includes('audit'))).toEqual([
+      'warning: the change is not in the audit log: disk full',
+    ]);
+  }
 });
 
 describe('members', () => {

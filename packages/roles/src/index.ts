@@ -1,5 +1,5 @@
 export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
-export { forgetNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
+export { forgetNode, isTrackedNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
 export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
 export {
   type Account,

@@ -118,6 +118,14 @@ describe('a command line', () => {
     },
   );
 
+  it.each(['-', '007', '1e3', '0x10', '-5', 'true', 'null', 'a=b', '"ann"', "'ann'"])(
+    'passes %s on unchanged',
+    async (name) => {
+      expect(await read(`users add ${name} reader`)).toMatchObject({ name });
+      expect(await read(`start --data-path ${name}`)).toMatchObject({ dataPath: name });
+    },
+  );
+
   it('refuses a value of a boolean flag that would be misread as false', async () => {
     for (const value of ['yes', '1', 'True'])
       await expect(read(`start --fast=${value}`)).rejects.toThrow(`--fast must be true or false, not "${value}"`);

@@ -137,13 +137,15 @@ function withSections(program: Program<unknown>, output: string): string {
 const LITERAL = '\0';
 
 /**
- * Makes the words after `--` arguments, such as a client id that starts with a dash. yargs ignores those words, and
- * takes `help` for a command, so they are marked while it parses.
+ * Makes the words after `--` arguments, such as a client id that starts with a dash. yargs ignores those words, takes
+ * `help` for a command and reads a single dash as an empty argument, so they are marked while it parses.
  */
 function withLiteralMarks(argv: readonly string[]): string[] {
   const end = argv.indexOf('--');
-  if (end === -1 || argv.includes('--get-yargs-completions')) return [...argv];
-  return [...argv.slice(0, end), ...argv.slice(end + 1).map((word) => word.replace(/^(?=-|help$)/, LITERAL))];
+  if (argv.includes('--get-yargs-completions')) return [...argv];
+  const isLiteral = (word: string, index: number) =>
+    word === '-' || (end !== -1 && index > end && /^-|^help$/.test(word));
+  return argv.flatMap((word, index) => (index === end ? [] : isLiteral(word, index) ? LITERAL + word : word));
 }
 
 function withoutLiteralMarks(given: object): object {

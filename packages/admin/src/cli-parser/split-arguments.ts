@@ -40,7 +40,7 @@ export function splitArguments(argv: readonly string[], flags: FlagTable): Split
     }
     found.push(name);
     const takesNext = hasValue === '' && knownFlag(flags, name)?.type !== 'boolean';
-    if (takesNext && !before[at + 1]?.startsWith('-')) at++;
+    if (takesNext && !/^-./.test(before[at + 1] ?? '')) at++;
   }
   return { words: [...words, ...(end === -1 ? [] : argv.slice(end + 1))], flags: found };
 }

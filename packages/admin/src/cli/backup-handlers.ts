@@ -17,6 +17,7 @@ import { systemClock as clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import type { BackupRun } from '../api-schemas/v2/index.js';
 import { AuditLog } from '../operations/audit-log.js';
+import { auditWarning } from '../operations/audit-warning.js';
 import { describeBackupPlan, getBackupStatus, listBackups, startBackup } from '../operations/backups.js';
 import type { CommandContext } from './command-context.js';
 import type { RemoteFlags } from './config-flags.js';
@@ -53,7 +54,10 @@ export async function createBackup(flags: CreateFlags, context: CommandContext):
     const startMs = clock.now();
     const report = progressReporter(clock, context.remark);
     const onProgress = (shard: string, bytes: number) => report(() => `copying ${shard}: ${formatBytes(bytes)} so far`);
-    const audit = (what: string) => new AuditLog(meta, clock).add({ who: user.who, from: user.from, what });
+    const audit = (what: string) =>
+      new AuditLog(meta, clock)
+        .add({ who: user.who, from: user.from, what })
+        .catch((error: unknown) => void context.remark(`warning: ${auditWarning(error)}`));
     const result = await runBackup(target, { loaded, config, version: app.version, meta, stop, audit, onProgress });
     return context.result(result, formatResult(result, clock.now() - startMs));
   });

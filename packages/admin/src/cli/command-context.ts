@@ -13,10 +13,10 @@ import {
 } from '@robustmq/node-runtime';
 import { readRunningServer, type Terminal, unlessInterrupted, withMetadata } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseTime } from '@robustmq/stdx/time-parser';
 import type { Result } from '../api-schemas/v2/index.js';
 import { AdminClient } from '../client/admin-client.js';
+import { auditWarning, isAuditWarning } from '../operations/audit-warning.js';
 import type { ConfigFlags, RemoteFlags } from './config-flags.js';
 import type { App } from './server-app-interface.js';
 
@@ -68,7 +68,7 @@ export function commandContext(
     return localTransport({ loaded: load(), program: app.name, caller });
   };
   const warn: CommandContext['warn'] = ({ warnings = [], unreachableNodes = [] }) => {
-    for (const warning of warnings) terminal.remark(`warning: ${warning}`);
+    for (const warning of warnings) if (!isAuditWarning(warning)) terminal.remark(`warning: ${warning}`);
     for (const { nodeId, reason } of unreachableNodes) terminal.remark(`node ${nodeId} did not respond: ${reason}`);
   };
   return {
@@ -138,7 +138,7 @@ function offlineAuditor(user: LocalUser, remark: Terminal['remark']): CommandCon
       // A node refuses a directory that has files but no identity.
       else await (existsSync(join(config.data_path, 'identity.json')) ? save() : add());
     } catch (error) {
-      remark(`warning: the change is not in the audit log: ${errorMessage(error)}`);
+      remark(`warning: ${auditWarning(error)}`);
     }
   };
 }

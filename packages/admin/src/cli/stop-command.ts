@@ -9,7 +9,6 @@ import {
   reachable,
   readAdminToken,
   readRunningServer,
-  type ServerStatus,
   unlessInterrupted,
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
@@ -21,7 +20,6 @@ import { identityOf } from './node-id-from-directory.js';
 
 /** The poll interval while waiting for the process to exit. */
 const POLL_INTERVAL_MS = 50;
-const REMOTE_POLL_INTERVAL_MS = 250;
 
 interface LocalServer {
   readonly pid: number;
@@ -101,17 +99,8 @@ async function stopRemote(
   }, print);
   onAsked(`node ${nodeId}`);
   print(`stopping node ${nodeId} …`);
-  const deadlineMs = systemClock.now() + deadlineSeconds * 1000 + 1000;
-  // A node that is ready again was restarted. In a container, it has the same process id.
-  const isStopping = (status: ServerStatus) => status.pid === pid && status.health.checks['process']?.ok === false;
-  do {
-    if (systemClock.now() >= deadlineMs)
-      throw new RuntimeError(
-        'STOP_DEADLINE',
-        `node ${nodeId} is still running after ${deadlineSeconds} s: see its log`,
-      );
-    await pause(systemClock, REMOTE_POLL_INTERVAL_MS);
-  } while (await client.status().then(isStopping, () => false));
+  const { awaitRemoteExit } = await import('./await-remote-exit.js');
+  await awaitRemoteExit({ nodeId, pid, deadlineSeconds }, client, systemClock);
   return result({ message: 'stopped', stopped: true, nodeId, deadlineSeconds }, 'stopped');
 }
 

@@ -3,8 +3,9 @@
 import { RuntimeError } from '@robustmq/node-runtime';
 import type { ServerStatus, Terminal } from '@robustmq/roles';
 import type { z } from 'zod';
-import type { ErrorCode, ProblemDetails } from '../api-schemas/v2/index.js';
+import type { ErrorCode, ProblemDetails, Result } from '../api-schemas/v2/index.js';
 import type { Reports } from '../http-api/node-reports.js';
+import { isAuditWarning } from '../operations/audit-warning.js';
 import type { Operation } from '../operations/operation.js';
 
 export interface Transport {
@@ -34,11 +35,11 @@ export class DryRunEnded extends Error {
 /** The responses are not validated. Errors of all methods: those of Transport. */
 export class AdminClient {
   readonly #connect: () => Promise<Transport>;
-  readonly #terminal: Pick<Terminal, 'confirm'>;
+  readonly #terminal: Pick<Terminal, 'confirm' | 'remark'>;
   readonly #isDryRun: boolean;
   #connected: Promise<Transport> | undefined;
 
-  constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm'>, isDryRun: boolean) {
+  constructor(connect: () => Promise<Transport>, terminal: Pick<Terminal, 'confirm' | 'remark'>, isDryRun: boolean) {
     this.#isDryRun = isDryRun;
     this.#connect = connect;
     this.#terminal = terminal;
@@ -57,7 +58,10 @@ export class AdminClient {
   /** Like call(), for a command that has obtained the confirmation itself. Errors: DryRunEnded. */
   async callConfirmed<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
     if (this.#isDryRun && operation.method !== 'GET') throw new DryRunEnded(await this.preview(operation, input));
-    return (await (await this.#transport()).run(operation, input, false)) as Output<Of>; // the API only grows
+    const output: Pick<Result, 'warnings'> = await (await this.#transport()).run(operation, input, false);
+    // Any change can have this warning, including one whose command prints no others.
+    for (const warning of output.warnings?.filter(isAuditWarning) ?? []) this.#terminal.remark(`warning: ${warning}`);
+    return output as Output<Of>; // the API only grows
   }
 
   async preview<Of extends Operation>(operation: Of, input: Input<Of>): Promise<z.output<Of['previewOutput']>> {

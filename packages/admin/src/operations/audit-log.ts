@@ -4,7 +4,7 @@
 //   dashboard/publishes/<the same>                                    →   the same
 
 import { randomBytes } from 'node:crypto';
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { type KeyValue, type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import * as z from 'zod';
 
@@ -20,6 +20,13 @@ const DELETE_BATCH_SIZE = 100;
 
 /** The maximum length of a description. Longer descriptions are truncated with "…". */
 const LENGTH_MAX = 1000;
+
+/** Reading this many entries beyond a page is cheaper than a further search. */
+const SURPLUS_MAX = 200;
+const TIME_MS_MAX = 10 ** 15 - 1;
+
+const keyAt = (prefix: string, atMs: number): string => prefix + String(atMs).padStart(15, '0');
+const timeOf = (id: string): number => Number(id.split('-')[0]);
 
 const entry = z.object({ who: z.string(), from: z.string(), what: z.string() });
 
@@ -40,11 +47,19 @@ export class AuditLog {
     { who, from, what, atMs }: Omit<Change, 'atMs'> & { readonly atMs?: number },
     kind: AuditKind = 'change',
   ): Promise<void> {
-    const { prefix, entriesMax } = KINDS[kind];
-    const time = String(atMs ?? this.#clock.wallTime()).padStart(15, '0');
+    const key = `${keyAt(KINDS[kind].prefix, atMs ?? this.#clock.wallTime())}-${randomBytes(4).toString('hex')}`;
     const short = what.length > LENGTH_MAX ? `${what.slice(0, LENGTH_MAX)}…` : what;
     const value = Buffer.from(JSON.stringify({ who, from, what: short }));
-    await this.#meta.put(`${prefix}${time}-${randomBytes(4).toString('hex')}`, value);
+    await this.#meta.put(key, value).catch((error: unknown) => {
+      // A member that has removed itself loses the write in flight, and then connects to the other members.
+      if (!(error instanceof MetaError) || !['REMOVED', 'OUTCOME_UNKNOWN'].includes(error.code)) throw error;
+      return this.#meta.put(key, value);
+    });
+    await this.#prune(kind).catch(() => {}); // the next entry prunes again
+  }
+
+  async #prune(kind: AuditKind): Promise<void> {
+    const { prefix, entriesMax } = KINDS[kind];
     const { count, kvs: oldest } = await this.#meta.range({ prefix }, { limit: DELETE_BATCH_SIZE });
     if (count < entriesMax + DELETE_BATCH_SIZE) return;
     await this.#meta.transact({ when: [], then: oldest.map(({ key }) => ({ delete: { key } })) });
@@ -57,7 +72,7 @@ export class AuditLog {
     kinds: readonly AuditKind[] = ['change', 'publish'],
   ): Promise<readonly (Change & { readonly id: string })[]> {
     const read = async ({ prefix }: (typeof KINDS)[AuditKind]) =>
-      (await this.#meta.range({ prefix })).kvs.map(({ key, value }) => ({ id: key.slice(prefix.length), value }));
+      (await this.#readTail(prefix, limit, before)).map(({ key, value }) => ({ id: key.slice(prefix.length), value }));
     const stored = await Promise.all(kinds.map((kind) => read(KINDS[kind])));
     return stored
       .flat()
@@ -67,7 +82,27 @@ export class AuditLog {
       .map(({ id, value }) => ({
         ...entry.parse(JSON.parse(value.toString('utf8'))),
         id,
-        atMs: Number(id.split('-')[0]),
+        atMs: timeOf(id),
       }));
+  }
+
+  /**
+   * Returns at least the last `limit` entries before an id. The metadata reads only in ascending order, but it counts
+   * the keys of a range, so a bisection over time finds where to start.
+   */
+  async #readTail(prefix: string, limit: number, before: string | undefined): Promise<readonly KeyValue[]> {
+    const { kvs, count: total, revision } = await this.#meta.range({ prefix }, { limit: 1 });
+    if (kvs[0] === undefined) return [];
+    const read = (after: string, most = 1) => this.#meta.range({ prefix }, { after, limit: most, revision });
+    const newer = before === undefined ? 0 : (await read(prefix + before)).count;
+    let [lowMs, count] = [timeOf(kvs[0].key.slice(prefix.length)), total - newer];
+    let highMs = Math.min(before === undefined ? this.#clock.wallTime() : timeOf(before), TIME_MS_MAX) + 1;
+    while (count > limit + SURPLUS_MAX && highMs - lowMs > 1) {
+      const middleMs = Math.floor((lowMs + highMs) / 2);
+      const rest = (await read(keyAt(prefix, middleMs))).count - newer;
+      if (rest > limit) [lowMs, count] = [middleMs, rest];
+      else highMs = middleMs;
+    }
+    return count === 0 ? [] : (await read(keyAt(prefix, lowMs), count)).kvs;
   }
 }

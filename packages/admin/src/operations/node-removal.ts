@@ -3,7 +3,7 @@
 
 import { forgetJournalNode, listJournalNodes, setJournalNodeMode } from '@robustmq/journal-engine/client';
 import { removeMember } from '@robustmq/meta-raft/client';
-import { forgetNode } from '@robustmq/roles';
+import { forgetNode, isTrackedNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { NodeRemoval } from '../api-schemas/v2/index.js';
@@ -55,8 +55,7 @@ export const removeNode = defineOperation({
     }
     if ((await forgetJournalNode(meta, node)) === 'is live')
       throw conflict(`Node ${node} is running in the journal: stop it first.`);
-    if (!(await forgetNode(meta, node)) && !leader && !journal)
-      throw notFound(`Node ${node} not found; see \`brokers list\`.`);
+    await forgetNode(meta, node);
     const message = `Node ${node} is removed. Its id cannot be reused.`;
     return { message, done: true, removedFromMetadata, replicasLeftToMove };
   },
@@ -73,5 +72,7 @@ async function planRemoval(node: number, context: Context<'metadata'>) {
   if (membership && member) assertAllowed(checkRemoval(membership.status, member));
   const meta = await context.meta();
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
+  if (!member && !journal && !(await isTrackedNode(meta, node)))
+    throw notFound(`Node ${node} not found; see \`brokers list\`.`);
   return { leader: member && membership?.leader, journal };
 }

@@ -1,6 +1,6 @@
 // The error of an operation or of an HTTP request.
 
-import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { CodedError, errorMessage, type NextStep } from '@robustmq/stdx/coded-error';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import type { z } from 'zod';
 import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } from '../api-schemas/v2/common-fields.js';
@@ -14,13 +14,20 @@ interface Details {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export class OperationError extends Error {
-  readonly code: ErrorCode;
+/** After a 503, a node that did not respond may still have made the change. */
+const NEXT_STEPS: Readonly<Partial<Record<ErrorCode, NextStep>>> = {
+  NODE_STILL_REGISTERED: 'later',
+  TOO_MANY_REQUESTS: 'later',
+  INTERNAL_ERROR: 'unknown',
+  UNAVAILABLE: 'unknown',
+  NODE_UNAVAILABLE: 'unknown',
+};
+
+export class OperationError extends CodedError<ErrorCode> {
   readonly details: Details;
 
   constructor(code: ErrorCode, detail: string, details: Details = {}) {
-    super(detail);
-    this.code = code;
+    super({ code, kind: { next: NEXT_STEPS[code] ?? 'never', when: ERRORS[code].title } }, detail);
     this.details = details;
   }
 

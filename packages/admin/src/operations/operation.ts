@@ -50,8 +50,13 @@ export type Services<Level extends Needs> = {
 
 export type Context<Level extends Needs> = Services<Level> & {
   readonly caller: Caller;
-  /** Writes an audit entry at once, for an effect that may be interrupted or that ends the process. */
+  /**
+   * Writes an audit entry at once, for an effect that may be interrupted or that ends the process. Never rejects: a
+   * failure becomes a warning of the result.
+   */
   readonly audit: (what: string, kind?: AuditKind) => Promise<void>;
+  /** Writes an audit entry for an effect that must not happen without one. Errors: UNAVAILABLE; MetaError. */
+  readonly auditFirst: (what: string) => Promise<void>;
 };
 
 /** The output of an operation that returns a file. */

@@ -1,5 +1,4 @@
 import { MqttError } from '@robustmq/mqtt-broker';
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { isBase64 } from '../api-schemas/publish.js';
 import { HALF_CHARACTER, isWellFormed, qos, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
@@ -57,6 +56,7 @@ export const publish = defineOperation({
       const { message } = error;
       throw new OperationError('INVALID_REQUEST', message, { fields: [{ field: 'topic', message }] });
     });
+    if (!retain) await context.audit(`published ${plural(payload.length, 'byte')} to ${topic}`, 'publish');
     const subscribers = answers.flatMap(({ node, receivers }) =>
       receivers.map(({ client, group, fate }) => ({
         ...(group === undefined ? { clientId: client } : { sharedSubscription: group.name }),
@@ -70,7 +70,6 @@ export const publish = defineOperation({
     const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
     return {
       message: describePublish(input, counts, deletion),
-      warnings: retain ? undefined : await auditPublish(input, context),
       ...counts,
       subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
       unreachableNodes: toUnreachableNodes(missing),
@@ -101,14 +100,6 @@ function describePublish(
   if (sentences.length > 0) return sentences.join(' ');
   const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
   return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
-}
-
-/** Returns a failure as a warning, because a caller that retries would publish the message twice. */
-function auditPublish(input: PublishRequest, { audit }: Context<'node'>): Promise<string[] | undefined> {
-  return audit(`published ${plural(bytesOf(input).length, 'byte')} to ${input.topic}`, 'publish').then(
-    () => undefined,
-    (error: unknown) => [`the message is not in the audit log: ${errorMessage(error)}`],
-  );
 }
 
 /** Returns the effect of an empty retained message, or undefined for any other message. */

@@ -48,7 +48,7 @@ export const rewindSession = defineOperation({
     const preview = await rewindAtOwner(request, context);
     if (preview.messageCount === 0 && preview.messageCountIsExact) return preview;
     const scope = request.stream === undefined ? '' : ` in the stream ${request.stream}`;
-    await context.audit(`requested a rewind of the client ${request.id} from ${request.from}${scope}`);
+    await context.auditFirst(`requested a rewind of the client ${request.id} from ${request.from}${scope}`);
     return await rewindAtOwner({ ...request, dryRun: false }, context);
   },
   audit: () => undefined,

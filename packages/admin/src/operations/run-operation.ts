@@ -1,9 +1,9 @@
 // Runs an operation: checks the role, validates the input, applies the effect and writes the audit entry.
 
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { z } from 'zod';
-import { Role } from '../api-schemas/v2/index.js';
+import { type Result, Role } from '../api-schemas/v2/index.js';
 import { type AuditKind, AuditLog } from './audit-log.js';
+import { auditWarning } from './audit-warning.js';
 import type { Caller, Context, Needs, Operation, Services } from './operation.js';
 import { invalidField, invalidInput, OperationError } from './operation-error.js';
 
@@ -20,14 +20,14 @@ export async function runOperation<Of extends Operation>(
 ): Promise<z.output<Of['output']>> {
   checkRole(operation.role, invocation.caller);
   const input = parseInput(operation.input, given);
-  const output = await operation.run(input, contextOf(invocation));
+  const failures = new Set<string>();
+  const context = contextOf(invocation, failures);
+  const output: Pick<Result, 'warnings'> = await operation.run(input, context);
   const change = operation.audit?.(input, output);
-  if (change !== undefined)
-    await writeAuditEntry(change, invocation).catch((error: unknown) => {
-      const detail = `The change was made, but could not be written to the audit log: ${errorMessage(error)}`;
-      throw new OperationError('UNAVAILABLE', detail);
-    });
-  return output as z.output<Of['output']>; // the output of this operation
+  // An error would invite the caller to repeat a change that was made. A read can still be refused.
+  if (change !== undefined) await (operation.method === 'GET' ? context.auditFirst : context.audit)(change);
+  const result = failures.size === 0 ? output : { ...output, warnings: [...(output.warnings ?? []), ...failures] };
+  return result as z.output<Of['output']>; // the output of this operation
 }
 
 /** Returns what the operation would do, and changes nothing. Errors: as for runOperation(). */
@@ -43,19 +43,18 @@ export async function previewOperation<Of extends Operation>(
   return { dryRun: true, ...preview, wouldDelete } as z.output<Of['previewOutput']>; // the preview of this operation
 }
 
-const contextOf = (invocation: Invocation<Needs>): Context<Needs> => ({
-  ...invocation.services,
-  caller: invocation.caller,
-  audit: (what, kind) => writeAuditEntry(what, invocation, kind),
-});
-
-/** Errors: UNAVAILABLE; MetaError. */
-async function writeAuditEntry(
-  what: string,
-  { services, caller }: { readonly services: Services<'metadata'>; readonly caller: Caller },
-  kind?: AuditKind,
-): Promise<void> {
-  await new AuditLog(await services.meta(), services.clock).add({ who: caller.name, from: caller.address, what }, kind);
+/** Adds a warning to `failures` for each audit entry that cannot be written. */
+function contextOf({ services, caller }: Invocation<Needs>, failures = new Set<string>()): Context<Needs> {
+  const author = { who: caller.name, from: caller.address };
+  const write = async (what: string, kind?: AuditKind): Promise<void> =>
+    new AuditLog(await services.meta(), services.clock).add({ ...author, what }, kind);
+  const audit = (what: string, kind?: AuditKind): Promise<void> =>
+    write(what, kind).catch((error: unknown) => {
+      const warning = auditWarning(error);
+      failures.add(warning);
+      if ('node' in services) services.node.log.error({ ...author, what }, warning);
+    });
+  return { ...services, caller, audit, auditFirst: write };
 }
 
 /** Errors: INVALID_REQUEST. */

@@ -205,6 +205,11 @@ export class UnreachableNodeTracker {
   }
 }
 
+/** Whether a node has registered, and has neither shut down gracefully nor been forgotten. Errors: MetaError. */
+export async function isTrackedNode(meta: MetaClient, node: number): Promise<boolean> {
+  return (await meta.get(EXPECTED_NODES + node)) !== undefined;
+}
+
 /** Forgets a node that will not return. Returns false if the node was not being tracked. Errors: MetaError. */
 export async function forgetNode(meta: MetaClient, node: number): Promise<boolean> {
   const { deleted } = await meta.delete({ key: EXPECTED_NODES + node });

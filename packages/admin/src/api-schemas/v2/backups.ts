@@ -54,6 +54,7 @@ export const BackupRun = z.object({
   copiedBytes: z.number().describe('The size of the messages that are copied so far.'),
   backup: CreatedBackup.optional().describe('Present if it has succeeded.'),
   error: z.string().optional().describe('Present if it has failed.'),
+  warnings: z.array(z.string()).optional().describe('Only in the response to its start.'),
 });
 export type BackupRun = z.infer<typeof BackupRun>;
 

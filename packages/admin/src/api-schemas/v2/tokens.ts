@@ -17,5 +17,6 @@ export type ApiTokenList = z.infer<typeof ApiTokenList>;
 
 export const CreatedApiToken = ApiToken.extend({
   token: z.string().describe('The secret for `Authorization: Bearer`. It cannot be retrieved again.'),
+  warnings: z.array(z.string()).optional(),
 });
 export type CreatedApiToken = z.infer<typeof CreatedApiToken>;

@@ -8,6 +8,7 @@ export const Trace = z.object({
   includePayloads: z.boolean(),
   durationSeconds: z.number().optional(),
   expiresAt: timestamp,
+  warnings: z.array(z.string()).optional().describe('Only in the response to its start.'),
 });
 export type Trace = z.infer<typeof Trace>;
 
