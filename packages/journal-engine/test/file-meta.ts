@@ -2,7 +2,7 @@
 // Each request is logged before it is applied, and kill -9 loses nothing that was passed to write().
 
 import fs from 'node:fs';
-import type { MetaClient, Operation, Transaction } from '@robustmq/meta-raft/client';
+import type { MetaClient, TransactionInput } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 
@@ -11,13 +11,13 @@ export async function openFileMeta(path: string): Promise<MetaClient> {
   const memory = createMemoryMeta({ clock: new ManualClock() });
   const lines = fs.existsSync(path) ? fs.readFileSync(path, 'utf8').split('\n') : [];
   // written below
-  for (const line of lines.slice(0, -1)) await memory.transact(JSON.parse(line, reviveBytes) as Transaction);
+  for (const line of lines.slice(0, -1)) await memory.transact(JSON.parse(line, reviveBytes) as TransactionInput);
   const file = fs.openSync(path, 'a');
-  const logged = async (transaction: Transaction) => {
+  const logged = async (transaction: TransactionInput) => {
     fs.writeSync(file, `${JSON.stringify(transaction)}\n`);
     return await memory.transact(transaction);
   };
-  const one = (operation: Operation) => logged({ when: [], then: [operation] });
+  const one = (operation: TransactionInput['then'][number]) => logged({ when: [], then: [operation] });
   return {
     get: (key, options) => memory.get(key, options),
     range: (selector, options) => memory.range(selector, options),

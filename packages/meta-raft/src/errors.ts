@@ -1,3 +1,4 @@
+import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue, type NextStep } from '@robustmq/stdx/coded-error';
 
 export const META_ERRORS = {
@@ -47,6 +48,7 @@ export const META_ERRORS = {
   KEY_NOT_FOUND: { next: 'never', when: 'a put that keeps the old value or lease found no such key' },
   DUPLICATE_KEY: { next: 'never', when: 'a transaction changes the same key twice' },
   INVALID: { next: 'never', when: 'a key, value, range, revision, ttl or option is out of its legal range' },
+  INVALID_ARGUMENT: { next: 'never', when: 'an argument is missing or has the wrong type; the message names it' },
   TOO_LARGE: { next: 'never', when: 'a request exceeds the size or operation limit' },
   NOT_SUPPORTED: { next: 'never', when: 'this service does not offer the operation' },
   UNAUTHENTICATED: {
@@ -54,6 +56,8 @@ export const META_ERRORS = {
     when: 'the shared secret is missing or wrong; with etcd, the credentials are wrong or the role has no permission for the key',
   },
   WRONG_CLUSTER: { next: 'never', when: 'the other side belongs to another cluster, or speaks another protocol' },
+  ADDRESS_IN_USE: { next: 'later', when: 'the node cannot listen on its address' },
+  DIRECTORY_IN_USE: { next: 'later', when: 'another node has locked the data directory' },
   DIRECTORY_MISMATCH: {
     next: 'never',
     when: 'the data directory belongs to another node, cluster or format version; nothing was changed in it',
@@ -91,3 +95,5 @@ export class MetaError extends CodedError<MetaErrorCode> {
     super({ code, kind: next === undefined ? kind : { ...kind, next } }, message, rest);
   }
 }
+
+export const check: ArgumentChecks = new ArgumentChecks((problem) => new MetaError('INVALID_ARGUMENT', problem));

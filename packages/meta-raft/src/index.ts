@@ -14,8 +14,10 @@ export {
 export {
   planRepair,
   type RepairDeps,
-  type RepairDone,
   type RepairOptions,
+  type RepairResult,
+  /** @deprecated Use RepairResult. */
+  type RepairResult as RepairDone,
   repairQuorum,
 } from './repair/repair-quorum.js';
 export { type RestoreDeps, type RestoredState, type RestoreOptions, restoreSnapshot } from './restore-snapshot.js';

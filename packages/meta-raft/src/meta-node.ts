@@ -102,8 +102,12 @@ export class MetaNode implements MetaService {
     return [...this.#served.values()].every((group) => group.status().leader !== undefined);
   }
 
+  noLeaderReason(): string | undefined {
+    return this.status().leader === undefined ? this.#components.cluster.noLeaderReason() : undefined;
+  }
+
   whyLeaderless(): string | undefined {
-    return this.status().leader === undefined ? this.#components.cluster.whyLeaderless() : undefined;
+    return this.noLeaderReason();
   }
 
   isWritable(): boolean {

@@ -21,6 +21,8 @@ export interface MetaService extends AsyncDisposable {
   /** Returns whether this node is serving and knows a leader with a quorum. */
   isReady(): boolean;
   /** Returns a diagnosis and advice while this node has no leader; otherwise undefined. */
+  noLeaderReason(): string | undefined;
+  /** @deprecated Use noLeaderReason(). */
   whyLeaderless(): string | undefined;
   /** Returns false while no quorum has enough disk space. Only writes that free space are then accepted. */
   isWritable(): boolean;

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { whyLeaderless } from './no-leader-diagnosis.js';
+import { noLeaderReason } from './no-leader-diagnosis.js';
 
 const why = (heard: readonly number[], lastLeader: number | undefined, voters = [1, 2, 3]) =>
-  whyLeaderless({ self: 2, voters, connected: heard, lastLeader });
+  noLeaderReason({ self: 2, voters, connected: heard, lastLeader });
 
 it('names a leader that only this node cannot reach, and the network between them', () => {
   expect(why([3], 1)).toBe(

@@ -11,7 +11,7 @@ export interface Leaderless {
   readonly lastLeader: NodeId | undefined;
 }
 
-export function whyLeaderless({ self, voters, connected, lastLeader }: Leaderless): string {
+export function noLeaderReason({ self, voters, connected, lastLeader }: Leaderless): string {
   const unreachable = voters.filter((node) => node !== self && !connected.includes(node));
   const reachable = voters.length - unreachable.length;
   const majority = Math.floor(voters.length / 2) + 1;

@@ -13,7 +13,7 @@ import { MetaError } from './errors.js';
 import { ClusterClient, MaintenanceClient } from './gen/etcdserverpb/rpc.js';
 import { MemberAddresses } from './member-addresses.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
-import { whyLeaderless } from './no-leader-diagnosis.js';
+import { noLeaderReason } from './no-leader-diagnosis.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { plainText } from './rpc-credentials.js';
 import { demoteSelf, type JoinedCluster, type JoinOptions, joinCluster, promoteSelf } from './service/join-cluster.js';
@@ -134,11 +134,11 @@ export class NodeMembership implements ClusterAccess {
     return new MaintenanceClient(this.#leader?.address ?? '', plainText(), channel);
   }
 
-  whyLeaderless(): string {
+  noLeaderReason(): string {
     const { options, transport } = this.#parts;
     const { voters } = this.membership();
     const heard = allMembers(this.membership()).filter((node) => transport.addressOf?.(node) !== undefined);
-    return whyLeaderless({ self: options.node, voters, connected: heard, lastLeader: this.#lastLeader });
+    return noLeaderReason({ self: options.node, voters, connected: heard, lastLeader: this.#lastLeader });
   }
 
   membershipChanged(): void {

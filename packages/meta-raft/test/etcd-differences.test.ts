@@ -124,7 +124,7 @@ describeEtcd('a lost response from etcd, which does not deduplicate requests', (
     wire.writes = 0;
     wire.next = 'before it is passed on';
     const created = client.transact({
-      when: [{ key: 'new', target: 'createRevision', is: 'equal', than: 0 }],
+      when: [{ key: 'new', target: 'createRevision', operator: '==', value: 0 }],
       then: [{ put: { key: 'new', value: bytes('x') } }],
     });
     await expect(created).rejects.toMatchObject({ next: 'unknown' });
@@ -136,7 +136,7 @@ describeEtcd('a lost response from etcd, which does not deduplicate requests', (
     wire.writes = 0;
     wire.next = loss;
     return client.transact({
-      when: [{ key: 'guarded', target: 'modRevision', is: 'equal', than: revision }],
+      when: [{ key: 'guarded', target: 'modRevision', operator: '==', value: revision }],
       then: [{ put: { key: 'guarded', value: bytes('new') } }],
     });
   };

@@ -39,7 +39,7 @@ describe('a fence', () => {
       () => first.put('a', bytes('late')),
       () => first.delete({ prefix: '' }),
       () => first.transact({ when: [], then: [{ put: { key: 'b', value: bytes('late') } }] }),
-      () => first.transact({ when: [{ key: 'a', target: 'version', is: 'equal', than: 99 }], then: [] }),
+      () => first.transact({ when: [{ key: 'a', target: 'version', operator: '==', value: 99 }], then: [] }),
     ];
     for (const write of late) await expect(write()).rejects.toMatchObject({ code: 'FENCED', next: 'never' });
     await second.put('c', bytes('second'));

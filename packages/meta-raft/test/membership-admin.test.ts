@@ -2,7 +2,13 @@
 
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { systemClock as clock } from '@robustmq/stdx/clock';
-import { addLearner, fetchMembership, memberAt, transferLeadership, updateMember } from '../src/client/index.js';
+import {
+  addLearner,
+  fetchMemberIdentity,
+  fetchMembership,
+  transferLeadership,
+  updateMember,
+} from '../src/client/index.js';
 import { type SocketNode, SocketNodes, until, voters } from './socket-nodes.js';
 
 const groups = ['metadata', 'mqtt'] as const;
@@ -36,7 +42,10 @@ it('keeps the quorum when a member is added at a wrong address, and tells that n
   await updateMember({ id: 7, ...at(second) }, at(first), { clock });
   await nodes.start(second, [first, second], { groups: [...groups], join: true });
   await voters(first, [1, 7]);
-  expect(await memberAt(at(second), { clock })).toEqual({ id: 7, clusterId: (await statusVia(first)).clusterId });
+  expect(await fetchMemberIdentity(at(second), { clock })).toEqual({
+    id: 7,
+    clusterId: (await statusVia(first)).clusterId,
+  });
 }, 60_000);
 
 it('finds the leader through any member after a transfer', async () => {

@@ -75,7 +75,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
     it('runs one branch of a transaction in one revision, and its reads see its earlier writes', async () => {
       const create = (value: string) =>
         client.transact({
-          when: [{ key: 'lock', target: 'createRevision', is: 'equal', than: 0 }],
+          when: [{ key: 'lock', target: 'createRevision', operator: '==', value: 0 }],
           then: [{ put: { key: 'lock', value: bytes(value) } }, { get: { key: 'lock' } }],
           otherwise: [{ get: { key: 'lock' } }],
         });
@@ -95,16 +95,16 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       });
       const swapped = await client.transact({
         when: [
-          { key: 'lock', target: 'value', is: 'equal', than: bytes('one') },
-          { key: 'lock', target: 'modRevision', is: 'less', than: won.revision + 1 },
-          { key: 'lock', target: 'version', is: 'greater', than: 0 },
-          { key: 'none', target: 'value', is: 'notEqual', than: bytes('x') },
+          { key: 'lock', target: 'value', operator: '==', value: bytes('one') },
+          { key: 'lock', target: 'modRevision', operator: '<', value: won.revision + 1 },
+          { key: 'lock', target: 'version', operator: '>', value: 0 },
+          { key: 'none', target: 'value', operator: '!=', value: bytes('x') },
         ],
         then: [],
       });
       expect(swapped.succeeded).toBe(false); // a missing key has no value to compare
       const both = await client.transact({
-        when: [{ key: 'lock', target: 'value', is: 'notEqual', than: bytes('two') }],
+        when: [{ key: 'lock', target: 'value', operator: '!=', value: bytes('two') }],
         then: [
           { put: { key: 'a', value: bytes('1') } },
           { put: { key: 'b', value: bytes('1') } },
@@ -246,7 +246,7 @@ export function describeMetaClient(name: string, open: () => Promise<ContractSub
       const increment = async (writer: MetaClient): Promise<void> => {
         const now = await writer.get('counter');
         const { succeeded } = await writer.transact({
-          when: [{ key: 'counter', target: 'modRevision', is: 'equal', than: now?.modRevision ?? 0 }],
+          when: [{ key: 'counter', target: 'modRevision', operator: '==', value: now?.modRevision ?? 0 }],
           then: [{ put: { key: 'counter', value: bytes(String(Number(now?.value ?? 0) + 1)) } }],
         });
         if (!succeeded) await increment(writer);

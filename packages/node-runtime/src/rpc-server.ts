@@ -7,16 +7,13 @@
 
 import {
   logVerbosity,
-  type MethodDefinition,
   Server,
   ServerCredentials,
   type ServiceDefinition,
   setLogVerbosity,
-  status,
-  type UntypedHandleCall,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { assert } from '@robustmq/stdx/assert';
+import { requireSecret, ServiceRouter } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -28,7 +25,6 @@ import { Health } from './health.js';
 import { listenError } from './listen-error.js';
 import { grpcHealth, type Newcomer } from './rpc-health.js';
 import { NODE_SERVICE, type NodeAnswers, nodeService } from './rpc-nodes.js';
-import { requireSecret } from './rpc-secret.js';
 
 export interface RpcServerOptions {
   readonly bind: Address;
@@ -118,11 +114,8 @@ class MountableServer implements RpcServer {
   readonly #options: RpcServerOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
-  readonly #activity: () => string | undefined;
   readonly #health: ReturnType<typeof grpcHealth>;
-  /** Method handlers by path. A handler is absent until its service is mounted. */
-  readonly #handlers = new Map<string, UntypedHandleCall>();
-  readonly #declared: ReadonlySet<ServiceDefinition>;
+  readonly #router: ServiceRouter;
   #port: number;
   #closing: Promise<void> | undefined;
 
@@ -131,9 +124,7 @@ class MountableServer implements RpcServer {
     this.#options = options;
     this.#log = log;
     this.#clock = clock;
-    this.#activity = activity ?? (() => undefined);
     this.#port = options.bind.port;
-    this.#declared = new Set(options.services);
     const openPaths = new Set([...healthPaths, ...(options.openMethods ?? [])]);
     const refusals = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 2, windowMs: REFUSALS_MS });
     const onRefused = (caller: string, reason: string) =>
@@ -146,7 +137,7 @@ class MountableServer implements RpcServer {
       'grpc.keepalive_permit_without_calls': 1,
       interceptors: options.secret === undefined ? [] : [requireSecret(options.secret, openPaths, onRefused)],
     });
-    for (const definition of options.services) this.#declare(definition);
+    this.#router = new ServiceRouter(this.#server, options.services, activity);
     const { processId, directoryId } = options;
     const copies = new RateLimitedLog(clock, log, { level: 'warn', linesMax: 1, windowMs: REFUSALS_MS });
     const onCopy = (caller: string) =>
@@ -181,12 +172,7 @@ class MountableServer implements RpcServer {
     definition: ServiceDefinition<Service>,
     implementation: NoInfer<Service>,
   ): void {
-    assert(this.#declared.has(definition), 'a service is declared when the server starts, and mounted later');
-    for (const [name, method] of methodsOf(definition)) {
-      const handler = implementation[name];
-      assert(handler, 'each method of a service is implemented', method.path);
-      this.#handlers.set(method.path, handler.bind(implementation) as UntypedHandleCall); // bind() preserves the type
-    }
+    this.#router.mount(definition, implementation);
   }
 
   close(): Promise<void> {
@@ -213,38 +199,6 @@ class MountableServer implements RpcServer {
       });
     });
   }
-
-  #declare(definition: ServiceDefinition): void {
-    const forwarders: Record<string, UntypedHandleCall> = {};
-    for (const [name, method] of methodsOf(definition)) forwarders[name] = this.#forwarder(method);
-    this.#server.addService(definition, forwarders);
-  }
-
-  #forwarder({ path, responseStream }: MethodDefinition<unknown, unknown>): UntypedHandleCall {
-    const forward = (call: RefusableCall, callback: (refusal: Refusal) => void) => {
-      // all four handler types accept these two arguments
-      const handler = this.#handlers.get(path) as ((call: unknown, callback: unknown) => void) | undefined;
-      if (handler) return handler(call, callback);
-      // Clients treat UNIMPLEMENTED as permanent and would not retry.
-      const refusal = { code: status.UNAVAILABLE, details: this.#activity() ?? 'starting' };
-      if (responseStream) call.emit('error', refusal);
-      else callback(refusal);
-    };
-    return forward as unknown as UntypedHandleCall; // matches all four handler types of grpc-js
-  }
 }
 
-interface Refusal {
-  readonly code: status;
-  readonly details: string;
-}
-
-interface RefusableCall {
-  emit(event: 'error', refusal: Refusal): boolean;
-}
-
-const healthPaths = methodsOf(HealthService).map(([, { path }]) => path);
-
-function methodsOf(definition: ServiceDefinition): readonly (readonly [string, MethodDefinition<unknown, unknown>])[] {
-  return Object.entries(definition);
-}
+const healthPaths = Object.values(HealthService).map(({ path }) => path);

@@ -5,15 +5,15 @@ import { connectMeta, type MetaClient, MetaError, type WatchBatch } from '@robus
 import {
   acknowledgedPuts,
   checkLinearizability,
+  checkWatches,
+  checkWrites,
   History,
-  judgeWatches,
-  judgeWrites,
   type ObservedWatch,
+  observedValues,
   type RegisterHistory,
   type RegisterInput,
   recordOperation,
   registerModel,
-  sightingsOf,
 } from '@robustmq/meta-raft/testing';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { Prng } from '@robustmq/stdx/prng';
@@ -129,11 +129,13 @@ export class Workload {
       selects: (key) => key.startsWith(PREFIX),
       completeTo: lastRevision,
     }));
-    const ofKeys = sightingsOf(watches.flatMap(({ batches }) => batches)).filter(({ key }) => key !== `${PREFIX}end`);
+    const ofKeys = observedValues(watches.flatMap(({ batches }) => batches)).filter(
+      ({ key }) => key !== `${PREFIX}end`,
+    );
     const faults = [
       ...late,
-      ...judgeWrites({ records, atTheEnd, sightings: ofKeys }),
-      ...judgeWatches(watches, acknowledgedPuts(records)),
+      ...checkWrites({ records, atTheEnd, sightings: ofKeys }),
+      ...checkWatches(watches, acknowledgedPuts(records)),
     ];
     if (verdict.verdict !== 'linearizable') {
       const { order, ...short } = { order: [], ...verdict };

@@ -29,7 +29,7 @@ const PLACES: readonly OnePlace[] = [
   },
   {
     names: new Set(['console.log', 'console.error', 'console.warn', 'console.info', 'console.debug']),
-    files: /^packages\/mqtt-broker\/src\/logger-adapter\.ts$/,
+    files: /^packages\/stdx\/src\/logger\.ts$/,
     instead: 'take a Logger as an argument',
   },
 ];

@@ -80,7 +80,7 @@ export class LoginSessions {
   async redeemCode(code: string): Promise<Identity | undefined> {
     const key = keyOfCode(code);
     const { succeeded, results } = await this.#meta.transact({
-      when: [{ key, target: 'version', is: 'greater', than: 0 }],
+      when: [{ key, target: 'version', operator: '>', value: 0 }],
       then: [{ get: { key } }, { delete: { key } }],
     });
     const [stored] = results.flatMap((result) => ('get' in result ? result.get.kvs : []));
@@ -164,7 +164,7 @@ export class LoginSessions {
     const existing = await this.#meta.get(KEY); // full metadata rejects any transaction with a put
     if (existing !== undefined) return existing.value;
     const { results } = await this.#meta.transact({
-      when: [{ key: KEY, target: 'version', is: 'equal', than: 0 }],
+      when: [{ key: KEY, target: 'version', operator: '==', value: 0 }],
       then: [{ put: { key: KEY, value: randomBytes(32) } }, { get: { key: KEY } }],
       otherwise: [{ get: { key: KEY } }],
     });

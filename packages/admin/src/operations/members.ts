@@ -3,11 +3,11 @@
 import { listJournalNodes } from '@robustmq/journal-engine/client';
 import {
   addLearner,
+  fetchMemberIdentity,
   fetchSnapshot,
   type MemberStatus,
   type MembershipStatus,
   MetaError,
-  memberAt,
   transferLeadership as moveLeader,
   removeMember as retireMember,
   updateMember as setMemberAddress,
@@ -243,7 +243,7 @@ async function occupantOf(
   { status, at }: Membership,
   { clock }: Context<'metadata'>,
 ): Promise<quorum.Occupant> {
-  const found = await memberAt(at(address), { clock });
+  const found = await fetchMemberIdentity(at(address), { clock });
   return found && (found.clusterId === status.clusterId ? found.id : 'another cluster');
 }
 

@@ -1,7 +1,12 @@
 // Gives operations access to the members of the built-in metadata service. It does not use the metadata client, because
 // that needs a quorum.
 
-import { type AskedNode, fetchMembership, type MemberStatus, type MembershipStatus } from '@robustmq/meta-raft/client';
+import {
+  fetchMembership,
+  type MemberEndpoint,
+  type MemberStatus,
+  type MembershipStatus,
+} from '@robustmq/meta-raft/client';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { knownMetaEndpoints } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -19,7 +24,7 @@ export const IN_ETCD =
 export interface Membership {
   readonly status: MembershipStatus;
   /** Returns an address with the credentials of this cluster. */
-  readonly at: (address: string) => AskedNode;
+  readonly at: (address: string) => MemberEndpoint;
 }
 
 /** Errors: CONFLICT with an external etcd; UNAVAILABLE if no member responds. */
@@ -39,7 +44,7 @@ export async function readMembership({ config, clock }: Services<'metadata'>): P
 /** Waits for an election. Errors: UNAVAILABLE without a leader, and those of readMembership(). */
 export async function membershipWithLeader(
   services: Services<'metadata'>,
-): Promise<Membership & { readonly leader: AskedNode }> {
+): Promise<Membership & { readonly leader: MemberEndpoint }> {
   const deadlineMs = services.clock.now() + ELECTION_MS_MAX;
   let { status, at } = await readMembership(services);
   while (isElecting(status) && services.clock.now() < deadlineMs) {

@@ -59,7 +59,7 @@ export async function readBackupRun(meta: MetaClient): Promise<BackupRun | undef
 /** Writes nothing if the lock has changed since `lockRevision`. Errors: MetaError. */
 export async function writeBackupRun(meta: MetaClient, run: BackupRun, lockRevision: number): Promise<void> {
   await meta.transact({
-    when: [{ key: BACKUP_KEYS.running, target: 'modRevision', is: 'equal', than: lockRevision }],
+    when: [{ key: BACKUP_KEYS.running, target: 'modRevision', operator: '==', value: lockRevision }],
     then: [{ put: { key: BACKUP_KEYS.run, value: Buffer.from(JSON.stringify(run)) } }],
   });
 }

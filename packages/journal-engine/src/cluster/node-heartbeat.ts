@@ -309,7 +309,7 @@ export class NodeHeartbeat {
       await Promise.all(
         kvs.slice(at, at + DELETE_CONCURRENCY).map(({ key, modRevision }) =>
           meta.transact({
-            when: [{ key, target: 'modRevision', is: 'equal', than: modRevision }],
+            when: [{ key, target: 'modRevision', operator: '==', value: modRevision }],
             then: [{ delete: { key } }],
           }),
         ),
@@ -329,7 +329,7 @@ export class NodeHeartbeat {
     const found = await meta.get(key, LOCAL_READ);
     if (found) return found.value.toString() === mine && found.lease === lease;
     const put = { key, value: Buffer.from(mine), lease };
-    return (await meta.transact({ when: [{ key, target: 'version', is: 'equal', than: 0 }], then: [{ put }] }))
+    return (await meta.transact({ when: [{ key, target: 'version', operator: '==', value: 0 }], then: [{ put }] }))
       .succeeded;
   }
 }

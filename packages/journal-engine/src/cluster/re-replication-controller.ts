@@ -166,7 +166,7 @@ export class ReReplicationController {
         return { put: { key: JOURNAL_KEYS.takeOvers(node) + name, value: Buffer.from(writer?.token ?? '') } };
       });
       const { succeeded } = await meta.transact({
-        when: [{ key: JOURNAL_KEYS.auditor, target: 'value', is: 'equal', than: self }],
+        when: [{ key: JOURNAL_KEYS.auditor, target: 'value', operator: '==', value: self }],
         then: puts,
       });
       if (!succeeded) return 'refused';

@@ -26,7 +26,7 @@ export class GroupGenerationCache {
   /** Returns a condition that holds while the group's generation is unchanged. */
   isUnchanged(group: string): Compare {
     const { revision } = this.#known.get(group) ?? NONE;
-    return { key: JOURNAL_KEYS.generationOf(group), target: 'modRevision', is: 'equal', than: revision };
+    return { key: JOURNAL_KEYS.generationOf(group), target: 'modRevision', operator: '==', value: revision };
   }
 
   readOperation(group: string): Operation {

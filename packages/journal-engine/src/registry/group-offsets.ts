@@ -360,7 +360,7 @@ export class GroupOffsets {
       assert(then.length <= OPERATIONS_MAX, 'a transaction is within the operation limit of etcd', then.length);
       if (then.length + when.length === 0) return this.#newest; // all commits were rejected
       const { succeeded, revision, results } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', is: 'equal', than: this.#newest }, ...when],
+        when: [{ key, target: 'modRevision', operator: '==', value: this.#newest }, ...when],
         then: [...then, { put: { key, value } }],
         otherwise: [{ get: { key } }, ...look],
       });

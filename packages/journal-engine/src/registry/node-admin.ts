@@ -129,7 +129,7 @@ export async function forgetJournalNode(
   const key = JOURNAL_KEYS.liveNode(node);
   const { succeeded } = await withMetaErrors(() =>
     meta.transact({
-      when: [{ key, target: 'version', is: 'equal', than: 0 }],
+      when: [{ key, target: 'version', operator: '==', value: 0 }],
       then: [
         { delete: { key: JOURNAL_KEYS.node(node) } },
         { delete: { prefix: JOURNAL_KEYS.takeOvers(node) } },

@@ -75,9 +75,9 @@ export class ReplicaSets {
     // list.
     const gone = nodesOf(without(record.replicas, replicas));
     const when: Compare[] = [
-      { key, target: 'modRevision', is: 'equal', than: revision },
+      { key, target: 'modRevision', operator: '==', value: revision },
       ...(life ? [isAlive(life)] : []),
-      ...added.map((node) => ({ key: tombstone(node), target: 'version', is: 'equal', than: 0 }) as const),
+      ...added.map((node) => ({ key: tombstone(node), target: 'version', operator: '==', value: 0 }) as const),
     ];
     const then: Operation[] = [
       { put: { key, value: encodeRecord({ ...record, replicas }) } },
@@ -130,10 +130,10 @@ export class ReplicaSets {
 function unchanged(shard: Registered<ShardRecord>, segments: readonly Registered<SegmentRecord>[]): Compare[] {
   const { name, uid } = shard.record;
   return [
-    { key: JOURNAL_KEYS.shard(name), target: 'modRevision', is: 'equal', than: shard.revision },
+    { key: JOURNAL_KEYS.shard(name), target: 'modRevision', operator: '==', value: shard.revision },
     ...segments.map(
       ({ record: { epoch }, revision }) =>
-        ({ key: JOURNAL_KEYS.segment(uid, epoch), target: 'modRevision', is: 'equal', than: revision }) as const,
+        ({ key: JOURNAL_KEYS.segment(uid, epoch), target: 'modRevision', operator: '==', value: revision }) as const,
     ),
   ];
 }
@@ -141,6 +141,6 @@ function unchanged(shard: Registered<ShardRecord>, segments: readonly Registered
 const isAlive = ({ node, revision }: NodeInstance): Compare => ({
   key: JOURNAL_KEYS.node(node),
   target: 'modRevision',
-  is: 'equal',
-  than: revision,
+  operator: '==',
+  value: revision,
 });

@@ -12,7 +12,7 @@ import {
   type ServiceDefinition,
   status,
 } from '@grpc/grpc-js';
-import { channelCredentials, reasonOf } from '@robustmq/meta-raft/client';
+import { channelCredentials, rpcErrorMessage } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -121,7 +121,7 @@ export class GrpcReplicaTransport implements ReplicaTransport {
       const where = `journal node ${to.node} at ${address}`;
       const call = client.ask(requestToWire(request), metadata, (failure, response) => {
         timer.cancel();
-        if (failure) reject(unavailable(`${where}: ${reasonOf(failure) || failure.message}`, failure));
+        if (failure) reject(unavailable(`${where}: ${rpcErrorMessage(failure) || failure.message}`, failure));
         else resolve(answerFromWire(response));
       });
       const timer = this.#deps.clock.setTimer(timeoutMs, () => {

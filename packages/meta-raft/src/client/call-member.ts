@@ -6,7 +6,7 @@ import { ClusterClient, MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
 import { CHANNEL_OPTIONS } from './endpoint-connections.js';
 import { channelCredentials } from './first-byte-timeout.js';
 
-export interface AskedNode {
+export interface MemberEndpoint {
   /** host:port */
   readonly address: string;
   readonly secret?: string | undefined;
@@ -23,7 +23,7 @@ export interface MemberCall<Response> {
 
 /** Rejects with the ServiceError of the call. */
 export async function callMember<Response>(
-  { address, secret, credentials }: AskedNode,
+  { address, secret, credentials }: MemberEndpoint,
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
   send: (call: MemberCall<Response>) => void,
 ): Promise<Response> {

@@ -1,7 +1,8 @@
 // Converts between MetaClient calls and the state machine's commands and queries. Requests are validated before
 // sending, so that all clients reject the same input with the same message.
 
-import { MetaError } from '../errors.js';
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
+import { check, MetaError } from '../errors.js';
 import type {
   CommandResult,
   Condition,
@@ -25,6 +26,7 @@ import {
 import { isLeaseId } from '../state/kv-state-machine.js';
 import { isLive } from '../state/mvcc-store.js';
 import type { LeaseId, LiveVersion, Version } from '../state/record-codec.js';
+import { checkNumber, checkRangeOptions, checkSelector, checkTransaction, relationOf } from './call-arguments.js';
 import type {
   Compare,
   KeySelector,
@@ -33,7 +35,7 @@ import type {
   OperationResult,
   RangeOptions,
   RangeResult,
-  Transaction,
+  TransactionInput,
   TransactionResult,
   WatchBatch,
   WatchEvent,
@@ -61,7 +63,8 @@ export function toRange(selector: KeySelector, limits: RequestLimits): KeyRange 
 }
 
 export function toQuery(selector: KeySelector, options: RangeOptions, limits: RequestLimits): RangeQuery {
-  let range = toRange(selector, limits);
+  checkRangeOptions(options);
+  let range = toRange(checkSelector(selector), limits);
   if (options.after !== undefined) {
     const after = keyAfter(checkedKey(options.after, limits));
     if ('prefix' in selector && after > range.key) range = { key: after, end: range.end };
@@ -70,11 +73,12 @@ export function toQuery(selector: KeySelector, options: RangeOptions, limits: Re
   return { range, revision, limit: wholeNumber(options.limit ?? 0, 'The limit'), returns: 'keys-and-values' };
 }
 
-export function toTransaction(transaction: Transaction, limits: RequestLimits): StateTransaction {
+export function toTransaction(input: TransactionInput, limits: RequestLimits): StateTransaction {
+  const transaction = checkTransaction(input);
   const wanted = {
     when: transaction.when.map((compare) => toCondition(compare, limits)),
     then: transaction.then.map((operation) => toOperation(operation, limits)),
-    otherwise: (transaction.otherwise ?? []).map((operation) => toOperation(operation, limits)),
+    otherwise: transaction.otherwise.map((operation) => toOperation(operation, limits)),
   };
   checkLimits(wanted, limits);
   return wanted;
@@ -95,7 +99,7 @@ export function checkLimits(transaction: StateTransaction, limits: RequestLimits
 
 interface PutRequest {
   readonly key: string;
-  readonly value: Uint8Array;
+  readonly value: BytesLike;
   readonly lease?: LeaseId;
 }
 
@@ -111,14 +115,14 @@ export const LEASE_TTL_MS_MIN = 2_000;
 
 /** Rounds the TTL up to whole seconds, at least two, as etcd does, so that all clients behave alike. */
 export function toTtlMs(ttlMs: number): number {
-  if (!Number.isFinite(ttlMs) || ttlMs <= 0) {
+  if (!Number.isFinite(checkNumber('ttlMs', ttlMs)) || ttlMs <= 0) {
     throw new MetaError('INVALID', `A lease of ${ttlMs} ms cannot be granted. Give a ttl above 0.`);
   }
   return Math.max(Math.ceil(ttlMs / 1000) * 1000, LEASE_TTL_MS_MIN);
 }
 
 export function toLeaseId(id: LeaseId): LeaseId {
-  if (!isLeaseId(id)) {
+  if (!isLeaseId(check.string('lease id', id))) {
     throw new MetaError(
       'INVALID',
       `${JSON.stringify(id)} is not a lease id: it must be a decimal number from 1 to 2^63 - 1.`,
@@ -128,7 +132,7 @@ export function toLeaseId(id: LeaseId): LeaseId {
 }
 
 export function toFromRevision(revision: number | undefined): number | undefined {
-  return revision === undefined ? undefined : wholeNumber(revision, 'The revision to watch from');
+  return revision === undefined ? undefined : wholeNumber(revision, 'fromRevision');
 }
 
 /** Returns an accepted command's result, or throws a rejected command's error. */
@@ -191,10 +195,10 @@ function toOperationResult(answer: OperationAnswer): OperationResult {
 
 function toCondition(compare: Compare, limits: RequestLimits): Condition {
   const range = singleKey(toKey(compare.key, limits));
-  if (compare.target === 'value') {
-    return { range, is: compare.is, target: 'value', than: asBuffer(compare.than) };
-  }
-  return { range, is: compare.is, target: compare.target, than: wholeNumber(compare.than, `The ${compare.target}`) };
+  const { target, value, than = value } = compare;
+  const is = relationOf(compare);
+  if (target === 'value') return { range, is, target, than: check.bytes('value', than) };
+  return { range, is, target, than: wholeNumber(than, `The ${target}`) };
 }
 
 function toOperation(operation: Operation, limits: RequestLimits): StateOperation {
@@ -209,7 +213,7 @@ function toPutOperation(
   returns: 'previous' | 'nothing',
 ): StateOperation {
   const leaseId = lease === undefined ? undefined : toLeaseId(lease);
-  return { op: 'put', key: toKey(key, limits), value: asBuffer(value), lease: leaseId, returns };
+  return { op: 'put', key: toKey(key, limits), value: check.bytes('value', value), lease: leaseId, returns };
 }
 
 /**
@@ -258,7 +262,7 @@ function checkSize(transaction: StateTransaction, limits: RequestLimits): void {
 }
 
 function checkedKey(key: string, limits: RequestLimits): KeyBytes {
-  if (LONE_SURROGATE.test(key)) {
+  if (LONE_SURROGATE.test(check.string('key', key))) {
     throw new MetaError(
       'INVALID',
       'The key contains an unpaired surrogate, which UTF-8 cannot encode. Give well-formed text.',
@@ -274,13 +278,10 @@ function checkKeySize(key: KeyBytes, limits: RequestLimits): void {
   throw new MetaError('TOO_LARGE', `The key has ${key.length} bytes; the limit is ${limits.keyBytesMax}.`);
 }
 
-function wholeNumber(value: number, what: string): number {
+function wholeNumber(given: unknown, what: string): number {
+  const value = checkNumber(what, given);
   if (!Number.isSafeInteger(value) || value < 0) {
     throw new MetaError('INVALID', `${what} is ${value}. It must be a non-negative integer.`);
   }
   return value;
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

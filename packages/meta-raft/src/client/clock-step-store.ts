@@ -31,7 +31,7 @@ export async function loadClockSteps({ meta, clock, node }: ClockStepDeps): Prom
 }
 
 /** Loads the stored steps, and then logs and stores each new one until it is closed. Errors: MetaError. */
-export async function keepClockSteps(deps: ClockStepDeps, logger: Logger): Promise<{ close(): Promise<void> }> {
+export async function persistClockSteps(deps: ClockStepDeps, logger: Logger): Promise<{ close(): Promise<void> }> {
   const { meta, clock, node } = deps;
   const { steps } = clock;
   const stored = await loadClockSteps(deps);

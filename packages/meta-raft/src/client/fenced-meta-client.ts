@@ -4,17 +4,19 @@
 // The fence key holds the highest epoch so far, in decimal. Every write of a FencedMetaClient is a transaction that
 // succeeds only while the key equals the client's epoch.
 
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import { assert } from '@robustmq/stdx/assert';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
+import { toSelector } from './call-arguments.js';
 import {
   type CallOptions,
   type Compare,
   type KeySelector,
   type KeyValue,
-  type LeaseId,
   type MetaClient,
   type Operation,
-  type Transaction,
+  type PutOptions,
+  type TransactionInput,
   type TransactionResult,
   unchanged,
 } from './meta-client-interface.js';
@@ -25,9 +27,9 @@ export interface Fence {
   readonly epoch: number;
 }
 
-/** Raises the fence to the epoch. Rejects with FENCED if the fence is already higher. */
+/** Raises the fence to the epoch. Errors: FENCED if it is already higher, and those of MetaClient.transact(). */
 export async function raiseFence(meta: MetaClient, fence: Fence, options?: CallOptions): Promise<void> {
-  const { key, epoch } = fence;
+  const { key, epoch } = checkFence(meta, fence);
   for (;;) {
     const stored = await meta.get(key, options);
     const current = stored ? Number(stored.value.toString()) : 0;
@@ -45,41 +47,47 @@ export async function raiseFence(meta: MetaClient, fence: Fence, options?: CallO
 }
 
 /** A client whose writes can also reject with FENCED. Reads, watches and leases are delegated unchanged. */
-export class FencedMetaClient implements MetaClient {
+export class FencedMetaClient implements MetaClient, AsyncDisposable {
   readonly #inner: MetaClient;
   readonly #fence: Fence;
   readonly #fenceCondition: Compare;
   #fencedError: MetaError | undefined;
 
-  constructor(inner: MetaClient, fence: Fence) {
-    const { key, epoch } = fence;
-    this.#inner = inner;
+  /** Errors: INVALID_ARGUMENT. */
+  constructor(meta: MetaClient, fence: Fence) {
+    const { key, epoch } = checkFence(meta, fence);
+    this.#inner = meta;
     this.#fence = fence;
-    this.#fenceCondition = { key, target: 'value', is: 'equal', than: Buffer.from(String(epoch)) };
+    this.#fenceCondition = { key, target: 'value', operator: '==', value: Buffer.from(String(epoch)) };
   }
 
-  async put(
-    key: string,
-    value: Uint8Array,
-    { lease, ...options }: CallOptions & { readonly lease?: LeaseId } = {},
-  ): Promise<{ readonly revision: number }> {
+  async put(key: string, value: BytesLike, putOptions: PutOptions = {}): Promise<{ readonly revision: number }> {
+    const { lease, ...options } = check.object('options', putOptions);
     const { revision } = await this.#change(
-      { put: { key, value, ...(lease === undefined ? {} : { lease }) } },
+      {
+        put: {
+          key: check.string('key', key),
+          value: check.bytes('value', value),
+          ...(lease === undefined ? {} : { lease }),
+        },
+      },
       options,
     );
     return { revision };
   }
 
   async delete(
-    selector: KeySelector,
+    selector: KeySelector | string,
     options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    const { revision, results } = await this.#change({ delete: selector }, options);
+    const { revision, results } = await this.#change({ delete: toSelector(selector) }, options);
     const [result] = results;
     return { revision, deleted: result && 'delete' in result ? result.delete.deleted : 0 };
   }
 
-  async transact({ when, then, otherwise = [] }: Transaction, options?: CallOptions): Promise<TransactionResult> {
+  async transact(transaction: TransactionInput, options?: CallOptions): Promise<TransactionResult> {
+    const { when, then, otherwise = [] } = check.object('transaction', transaction);
+    check.array('when', when);
     if (this.#fencedError) throw this.#fencedError; // fencing is permanent
     const result = await this.#inner.transact({ when: [...when, this.#fenceCondition], then, otherwise }, options);
     if (result.succeeded) return result;
@@ -101,11 +109,21 @@ export class FencedMetaClient implements MetaClient {
   watch: MetaClient['watch'] = (selector, options) => this.#inner.watch(selector, options);
   close: MetaClient['close'] = () => this.#inner.close();
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   async #change(operation: Operation, options: CallOptions | undefined): Promise<TransactionResult> {
     const result = await this.transact({ when: [], then: [operation] }, options);
     assert(result.succeeded, 'an unconditional write fails only on the fence');
     return result;
   }
+}
+
+function checkFence(meta: MetaClient, fence: Fence): Fence {
+  check.object('meta', meta, ['get', 'transact']);
+  const { key, epoch } = check.object('fence', fence);
+  return { key: check.string('fence.key', key), epoch: check.integer('fence.epoch', epoch) };
 }
 
 function fencedError({ key, epoch }: Fence, current: KeyValue | undefined): MetaError {

@@ -2,7 +2,7 @@ import { Metadata, type ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
 import { MaintenanceClient, type SnapshotResponse } from '../gen/etcdserverpb/rpc.js';
-import type { AskedNode } from './call-member.js';
+import type { MemberEndpoint } from './call-member.js';
 import { CHANNEL_OPTIONS } from './endpoint-connections.js';
 import { channelCredentials } from './first-byte-timeout.js';
 import { fromRpcFailure } from './rpc-status.js';
@@ -15,7 +15,7 @@ const CHUNK_TIMEOUT_MS = 120_000;
  * before the call. Throws a MetaError.
  */
 export async function* fetchSnapshot(
-  { address, secret, credentials }: AskedNode,
+  { address, secret, credentials }: MemberEndpoint,
   { clock }: { readonly clock: Clock },
 ): AsyncGenerator<Buffer> {
   const client = new MaintenanceClient(address, channelCredentials(credentials), CHANNEL_OPTIONS);

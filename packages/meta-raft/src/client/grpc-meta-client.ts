@@ -1,10 +1,12 @@
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { GroupName } from '../driver/group-id.js';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
 import type { Command, CommandResult, RangeQuery, RequestIdentity, StateTransaction } from '../state/command.js';
 import { encodeCommand } from '../state/command-codec.js';
 import type { LeaseId } from '../state/record-codec.js';
 import { abortable } from './abortable.js';
+import { checkCallOptions, toSelector } from './call-arguments.js';
 import {
   accepted,
   type RequestLimits,
@@ -29,9 +31,10 @@ import type {
   KeyValue,
   Lease,
   MetaClient,
+  PutOptions,
   RangeOptions,
   RangeResult,
-  Transaction,
+  TransactionInput,
   TransactionResult,
   WatchBatch,
   WatchOptions,
@@ -74,7 +77,7 @@ interface WriteAttempt {
  * A MetaClient over the etcd gRPC API. It fails over between endpoints, waits out elections, and retries only when that
  * is safe.
  */
-export class GrpcMetaClient implements MetaClient {
+export class GrpcMetaClient implements MetaClient, AsyncDisposable {
   readonly #init: GrpcMetaClientInit;
   readonly #requests: RequestSequence;
   readonly #calls: GrpcRetryFailover;
@@ -92,7 +95,7 @@ export class GrpcMetaClient implements MetaClient {
   }
 
   async get(key: string, options: RangeOptions = {}): Promise<KeyValue | undefined> {
-    const { kvs } = await this.range({ key }, options);
+    const { kvs } = await this.range({ key: check.string('key', key) }, options);
     return kvs[0];
   }
 
@@ -112,28 +115,24 @@ export class GrpcMetaClient implements MetaClient {
     );
   }
 
-  async put(
-    key: string,
-    value: Uint8Array,
-    options: CallOptions & { readonly lease?: LeaseId } = {},
-  ): Promise<{ readonly revision: number }> {
-    const { lease } = options;
+  async put(key: string, value: BytesLike, options: PutOptions = {}): Promise<{ readonly revision: number }> {
+    const { lease } = check.object('options', options);
     const transaction = toPut({ key, value, ...(lease === undefined ? {} : { lease }) }, this.#init.limits);
     const { revision } = await this.#transact(transaction, options);
     return { revision };
   }
 
   async delete(
-    selector: KeySelector,
+    selector: KeySelector | string,
     options: CallOptions = {},
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    const transaction = toTransaction({ when: [], then: [{ delete: selector }] }, this.#init.limits);
+    const transaction = toTransaction({ when: [], then: [{ delete: toSelector(selector) }] }, this.#init.limits);
     const { revision, answers } = await this.#transact(transaction, options);
     const [answer] = answers;
     return { revision, deleted: answer?.op === 'delete' ? answer.deleted : 0 };
   }
 
-  async transact(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
+  async transact(transaction: TransactionInput, options: CallOptions = {}): Promise<TransactionResult> {
     return toTransactionResult(await this.#transact(toTransaction(transaction, this.#init.limits), options));
   }
 
@@ -147,6 +146,7 @@ export class GrpcMetaClient implements MetaClient {
   }
 
   async keepLeaseAlive(id: LeaseId, options: CallOptions = {}): Promise<{ readonly ttlMs: number }> {
+    checkCallOptions(options);
     toLeaseId(id);
     const ttlMs = await this.#calls.attempts(
       options,
@@ -173,18 +173,19 @@ export class GrpcMetaClient implements MetaClient {
     }
   }
 
-  watch(selector: KeySelector, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
+  watch(selector: KeySelector | string, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
+    checkCallOptions(options);
     this.#checkOpen();
     const { endpoints, limits, clock, prng, logger } = this.#init;
     const watch = new GrpcWatch({
       endpoints,
-      range: toRange(selector, limits),
+      range: toRange(toSelector(selector), limits),
       fromRevision: toFromRevision(options.fromRevision),
       signal: options.signal,
       clock,
       prng,
       logger,
-      newestRevision: async () => (await this.range(selector, { limit: 1 })).revision,
+      newestRevision: async () => (await this.range(toSelector(selector), { limit: 1 })).revision,
       onClose: (closed) => this.#watches.delete(closed),
     });
     this.#watches.add(watch);
@@ -201,6 +202,10 @@ export class GrpcMetaClient implements MetaClient {
     this.#keepAlives.close();
     this.#proposals.close(closedError());
     this.#init.endpoints.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   async #transact(transaction: StateTransaction, options: CallOptions): Promise<Transacted> {
@@ -267,6 +272,7 @@ export class GrpcMetaClient implements MetaClient {
     { options, twice, tally }: Write,
     call: (attempt: Attempt, identity: RequestIdentity) => Promise<Result>,
   ): Promise<Result> {
+    checkCallOptions(options);
     const repeats = !this.#lacksDeduplication;
     if (repeats)
       await abortable(

@@ -1,8 +1,10 @@
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import type { Prng } from '@robustmq/stdx/prng';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
 import type { CommandBody, CommandResult, RequestIdentity } from '../state/command.js';
 import type { LeaseId } from '../state/record-codec.js';
 import { abortable } from './abortable.js';
+import { checkCallOptions, toSelector } from './call-arguments.js';
 import {
   accepted,
   type RequestLimits,
@@ -23,9 +25,10 @@ import type {
   KeyValue,
   Lease,
   MetaClient,
+  PutOptions,
   RangeOptions,
   RangeResult,
-  Transaction,
+  TransactionInput,
   TransactionResult,
   WatchBatch,
   WatchOptions,
@@ -43,7 +46,7 @@ export interface LocalMetaClientDeps {
 }
 
 /** An in-process MetaClient for the local node. Closing it does not close the node. */
-export class LocalMetaClient implements MetaClient {
+export class LocalMetaClient implements MetaClient, AsyncDisposable {
   readonly #deps: LocalMetaClientDeps;
   readonly #requests: RequestSequence;
   readonly #watches = new Set<LocalWatch>();
@@ -55,7 +58,7 @@ export class LocalMetaClient implements MetaClient {
   }
 
   async get(key: string, options: RangeOptions = {}): Promise<KeyValue | undefined> {
-    const { kvs } = await this.range({ key }, options);
+    const { kvs } = await this.range({ key: check.string('key', key) }, options);
     return kvs[0];
   }
 
@@ -69,28 +72,24 @@ export class LocalMetaClient implements MetaClient {
     return toRangeResult(answer, access.state.versions.revision);
   }
 
-  async put(
-    key: string,
-    value: Uint8Array,
-    options: CallOptions & { readonly lease?: LeaseId } = {},
-  ): Promise<{ readonly revision: number }> {
-    const { lease } = options;
+  async put(key: string, value: BytesLike, options: PutOptions = {}): Promise<{ readonly revision: number }> {
+    const { lease } = check.object('options', options);
     const transaction = toPut({ key, value, ...(lease === undefined ? {} : { lease }) }, this.#deps.limits);
     const result = await this.#propose({ kind: 'transact', ...transaction }, options);
     return { revision: accepted(result, 'transacted').revision };
   }
 
   async delete(
-    selector: KeySelector,
+    selector: KeySelector | string,
     options: CallOptions = {},
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    const transaction = toTransaction({ when: [], then: [{ delete: selector }] }, this.#deps.limits);
+    const transaction = toTransaction({ when: [], then: [{ delete: toSelector(selector) }] }, this.#deps.limits);
     const result = accepted(await this.#propose({ kind: 'transact', ...transaction }, options), 'transacted');
     const answer = result.answers[0];
     return { revision: result.revision, deleted: answer?.op === 'delete' ? answer.deleted : 0 };
   }
 
-  async transact(transaction: Transaction, options: CallOptions = {}): Promise<TransactionResult> {
+  async transact(transaction: TransactionInput, options: CallOptions = {}): Promise<TransactionResult> {
     const wanted = toTransaction(transaction, this.#deps.limits);
     return toTransactionResult(accepted(await this.#propose({ kind: 'transact', ...wanted }, options), 'transacted'));
   }
@@ -105,6 +104,7 @@ export class LocalMetaClient implements MetaClient {
   }
 
   async keepLeaseAlive(id: LeaseId, options: CallOptions = {}): Promise<{ readonly ttlMs: number }> {
+    checkCallOptions(options);
     this.#checkOpen();
     return abortable(this.#deps.access.keepLeaseAlive(toLeaseId(id), options), options.signal);
   }
@@ -113,11 +113,12 @@ export class LocalMetaClient implements MetaClient {
     accepted(await this.#propose({ kind: 'revoke-lease', id: toLeaseId(id) }, options), 'lease-revoked');
   }
 
-  watch(selector: KeySelector, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
+  watch(selector: KeySelector | string, options: WatchOptions = {}): AsyncIterable<WatchBatch> {
+    checkCallOptions(options);
     this.#checkOpen();
     const watch = new LocalWatch({
       hub: this.#deps.access.watches,
-      range: toRange(selector, this.#deps.limits),
+      range: toRange(toSelector(selector), this.#deps.limits),
       fromRevision: toFromRevision(options.fromRevision),
       signal: options.signal,
       onClose: (closed) => this.#watches.delete(closed),
@@ -133,7 +134,12 @@ export class LocalMetaClient implements MetaClient {
     for (const watch of [...this.#watches]) watch.fail(closedError());
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   async #propose(body: CommandBody, options: CallOptions): Promise<CommandResult> {
+    checkCallOptions(options);
     this.#checkOpen();
     await abortable(
       this.#requests.ensureRegistered((identity) => this.#register(identity)),

@@ -1,7 +1,16 @@
 export type { GroupName } from '../driver/group-id.js';
 export { MetaError, type MetaErrorCode } from '../errors.js';
-export type { AskedNode } from './call-member.js';
-export { keepClockSteps, loadClockSteps } from './clock-step-store.js';
+export type {
+  MemberEndpoint,
+  /** @deprecated Use MemberEndpoint. */
+  MemberEndpoint as AskedNode,
+} from './call-member.js';
+export {
+  loadClockSteps,
+  persistClockSteps,
+  /** @deprecated Use persistClockSteps. */
+  persistClockSteps as keepClockSteps,
+} from './clock-step-store.js';
 export { connectEtcd } from './connect-etcd.js';
 export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
 export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';
@@ -14,30 +23,45 @@ export { LeaseRenewer } from './lease-renewer.js';
 export type { KnownMembers } from './member-discovery.js';
 export { addLearner, removeMember, transferLeadership, updateMember } from './membership-changes.js';
 export {
-  clusterIdAt,
+  fetchClusterId,
+  /** @deprecated Use fetchClusterId. */
+  fetchClusterId as clusterIdAt,
+  fetchMemberIdentity,
+  /** @deprecated Use fetchMemberIdentity. */
+  fetchMemberIdentity as memberAt,
   fetchMembership,
   type MemberStatus,
   type MembershipStatus,
-  memberAt,
 } from './membership-status.js';
 export {
   type CallOptions,
   type Compare,
+  type Comparison,
+  type DisposableMetaClient,
   type KeySelector,
   type KeyValue,
   type Lease,
   type LeaseId,
+  type LegacyComparison,
   type MetaClient,
   type Operation,
   type OperationResult,
+  type PutOptions,
   type RangeOptions,
   type RangeResult,
   type Transaction,
+  type TransactionInput,
   type TransactionResult,
   unchanged,
   type WatchBatch,
   type WatchEvent,
   type WatchOptions,
 } from './meta-client-interface.js';
-export { reasonOf } from './rpc-status.js';
+export { requireSecret } from './rpc-secret.js';
+export {
+  rpcErrorMessage,
+  /** @deprecated Use rpcErrorMessage. */
+  rpcErrorMessage as reasonOf,
+} from './rpc-status.js';
+export { ServiceRouter } from './service-router.js';
 export { type TlsFiles, tlsCredentials } from './tls-credentials.js';

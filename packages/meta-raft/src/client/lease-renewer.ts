@@ -93,12 +93,17 @@ export class LeaseRenewer {
    * Call this with the error of a write that used lease `id`. Returns true if the error says that the lease has
    * expired. If `id` is the current lease, it is then dropped.
    */
-  noteExpiry(id: LeaseId, error: unknown): boolean {
+  handleExpiry(id: LeaseId, error: unknown): boolean {
     if (!(error instanceof CodedError) || error.code !== 'LEASE_NOT_FOUND') return false;
     if (id !== this.#id) return true;
     this.#replace(undefined, LONG_AGO);
     if (this.#timer !== undefined) this.#deps.onExpired?.(error);
     return true;
+  }
+
+  /** @deprecated Use handleExpiry(). */
+  noteExpiry(id: LeaseId, error: unknown): boolean {
+    return this.handleExpiry(id, error);
   }
 
   /** Stops renewing; the lease then expires by itself. */
@@ -161,7 +166,7 @@ export class LeaseRenewer {
       if (sent.nowMs + ttlMs >= this.#heldUntil.nowMs) this.#heldUntil = later(sent, ttlMs);
       onRenewed?.();
     } catch (error) {
-      if (isCurrent() && !this.noteExpiry(id, error)) onFailed?.(error);
+      if (isCurrent() && !this.handleExpiry(id, error)) onFailed?.(error);
     } finally {
       timeout?.cancel();
       this.#renewals.delete(renewal);

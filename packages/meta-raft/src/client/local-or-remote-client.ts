@@ -4,6 +4,7 @@
 //
 // A call in flight during the removal fails with an unknown outcome.
 
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import type {
   CallOptions,
   KeySelector,
@@ -11,9 +12,10 @@ import type {
   Lease,
   LeaseId,
   MetaClient,
+  PutOptions,
   RangeOptions,
   RangeResult,
-  Transaction,
+  TransactionInput,
   TransactionResult,
   WatchBatch,
   WatchOptions,
@@ -42,22 +44,18 @@ export class MemberClient implements MetaClient {
     return this.#client().range(selector, options);
   }
 
-  put(
-    key: string,
-    value: Uint8Array,
-    options?: CallOptions & { readonly lease?: LeaseId },
-  ): Promise<{ readonly revision: number }> {
+  put(key: string, value: BytesLike, options?: PutOptions): Promise<{ readonly revision: number }> {
     return this.#client().put(key, value, options);
   }
 
   delete(
-    selector: KeySelector,
+    selector: KeySelector | string,
     options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
     return this.#client().delete(selector, options);
   }
 
-  transact(transaction: Transaction, options?: CallOptions): Promise<TransactionResult> {
+  transact(transaction: TransactionInput, options?: CallOptions): Promise<TransactionResult> {
     return this.#client().transact(transaction, options);
   }
 
@@ -73,7 +71,7 @@ export class MemberClient implements MetaClient {
     return this.#client().revokeLease(id, options);
   }
 
-  watch(selector: KeySelector, options?: WatchOptions): AsyncIterable<WatchBatch> {
+  watch(selector: KeySelector | string, options?: WatchOptions): AsyncIterable<WatchBatch> {
     return this.#client().watch(selector, options);
   }
 

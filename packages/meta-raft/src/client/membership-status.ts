@@ -6,11 +6,11 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { GroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
 import type { Member, MemberListResponse, StatusResponse } from '../gen/etcdserverpb/rpc.js';
-import { type AskedNode, callMember } from './call-member.js';
+import { callMember, type MemberEndpoint } from './call-member.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
-import { reasonOf } from './rpc-status.js';
+import { rpcErrorMessage } from './rpc-status.js';
 
-export interface MembershipQuery extends Omit<AskedNode, 'address'> {
+export interface MembershipQuery extends Omit<MemberEndpoint, 'address'> {
   /** The host:port of some members. The first one that responds identifies the cluster. */
   readonly endpoints: readonly string[];
   /** The Raft groups whose lag is added up. Default: `metadata`. */
@@ -104,14 +104,14 @@ export async function fetchMembership(query: MembershipQuery, deps: Deps): Promi
  * Identifies the metadata node at an address, even without a quorum. Undefined if none responds, for example because
  * the node is starting or has no metadata role.
  */
-export async function memberAt(node: AskedNode, deps: Deps): Promise<MemberIdentity | undefined> {
+export async function fetchMemberIdentity(node: MemberEndpoint, deps: Deps): Promise<MemberIdentity | undefined> {
   const { header } = await statusOf(node, 'metadata', deps).catch(() => ({ header: undefined }));
   return header && { clusterId: header.clusterId, id: Number(header.memberId) };
 }
 
-/** Resolves with the cluster id of memberAt(). */
-export async function clusterIdAt(node: AskedNode, deps: Deps): Promise<string | undefined> {
-  return (await memberAt(node, deps))?.clusterId;
+/** Resolves with the cluster id of fetchMemberIdentity(). */
+export async function fetchClusterId(node: MemberEndpoint, deps: Deps): Promise<string | undefined> {
+  return (await fetchMemberIdentity(node, deps))?.clusterId;
 }
 
 async function probe(address: string, query: MembershipQuery, deps: Deps): Promise<Probe> {
@@ -136,11 +136,11 @@ async function probe(address: string, query: MembershipQuery, deps: Deps): Promi
     };
   } catch (error) {
     const failure = error as ServiceError; // callMember() rejects with nothing else
-    return { error: failure.code === status.DEADLINE_EXCEEDED ? 'no response' : reasonOf(failure) };
+    return { error: failure.code === status.DEADLINE_EXCEEDED ? 'no response' : rpcErrorMessage(failure) };
   }
 }
 
-function statusOf(node: AskedNode, group: GroupName, { clock }: Deps): Promise<StatusResponse> {
+function statusOf(node: MemberEndpoint, group: GroupName, { clock }: Deps): Promise<StatusResponse> {
   return callMember<StatusResponse>(node, { clock, timeoutMs: TIMEOUT_MS }, (call) => {
     call.metadata.set(GROUP_KEY, group);
     call.maintenance.status({}, call.metadata, call.options, call.done);

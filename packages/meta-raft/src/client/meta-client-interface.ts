@@ -3,6 +3,10 @@
 // Keys are UTF-8 strings in byte order, and values are bytes. Every change increments the revision. A transaction is
 // one change.
 
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
+import { check } from '../errors.js';
+
+/** A key with its value and revisions. */
 export interface KeyValue {
   readonly key: string;
   readonly value: Buffer;
@@ -22,7 +26,7 @@ export type LeaseId = string;
 export type KeySelector = { readonly key: string } | { readonly prefix: string };
 
 export interface CallOptions {
-  /** Aborts the call with the signal's reason. The operation may still take effect. */
+  /** Aborts the call with the signal's reason. The operation may still take effect. Default: none. */
   readonly signal?: AbortSignal;
 }
 
@@ -31,7 +35,7 @@ export interface RangeOptions extends CallOptions {
   readonly revision?: number;
   /** The maximum number of keys to return. Unlimited by default. */
   readonly limit?: number;
-  /** Returns only keys after this one, for pagination. */
+  /** Returns only keys after this one, for pagination. Default: from the first key. */
   readonly after?: string;
   /** `linearizable` (default) sees every change acknowledged before the call; `serializable` may lag. */
   readonly consistency?: 'linearizable' | 'serializable';
@@ -44,43 +48,83 @@ export interface RangeResult {
   readonly count: number;
 }
 
-export type Compare = { readonly key: string } & (
-  | {
-      readonly target: 'version' | 'createRevision' | 'modRevision';
-      readonly is: 'equal' | 'notEqual' | 'less' | 'greater';
-      readonly than: number;
-    }
-  | { readonly target: 'value'; readonly is: 'equal' | 'notEqual' | 'less' | 'greater'; readonly than: Uint8Array }
-);
+export interface PutOptions extends CallOptions {
+  /** The lease whose expiry deletes the key. Default: none. */
+  readonly lease?: LeaseId;
+}
+
+/** A condition on one attribute of a key. */
+export interface Comparison<Target, Value> {
+  readonly key: string;
+  readonly target: Target;
+  readonly operator: '==' | '!=' | '<' | '>';
+  readonly value: Value;
+  /** @deprecated Use `operator`. */
+  readonly is?: never;
+  /** @deprecated Use `value`. */
+  readonly than?: never;
+}
+
+/** @deprecated Use `operator` and `value`. */
+export interface LegacyComparison<Target, Value> {
+  readonly key: string;
+  readonly target: Target;
+  /** @deprecated Use `operator`. */
+  readonly is: 'equal' | 'notEqual' | 'less' | 'greater';
+  /** @deprecated Use `value`. */
+  readonly than: Value;
+  readonly operator?: never;
+  readonly value?: never;
+}
+
+/**
+ * A condition of a transaction, such as `{ key: 'a', target: 'version', operator: '==', value: 0 }`. For a missing key,
+ * all numbers are 0 and every comparison of the value fails.
+ */
+export type Compare =
+  | Comparison<'version' | 'createRevision' | 'modRevision', number>
+  | Comparison<'value', BytesLike>
+  | LegacyComparison<'version' | 'createRevision' | 'modRevision', number>
+  | LegacyComparison<'value', Uint8Array>;
 
 /**
  * Returns a condition that holds if the key has not changed since it was read. `found` is undefined if the key was
- * absent.
+ * absent. Errors: INVALID_ARGUMENT.
  */
 export function unchanged(key: string, found: Pick<KeyValue, 'modRevision'> | undefined): Compare {
-  return { key, target: 'modRevision', is: 'equal', than: found?.modRevision ?? 0 };
+  check.string('key', key);
+  if (found) check.integer('found.modRevision', found.modRevision);
+  return { key, target: 'modRevision', operator: '==', value: found?.modRevision ?? 0 };
 }
 
-export type Operation =
-  | { readonly put: { readonly key: string; readonly value: Uint8Array; readonly lease?: LeaseId } }
-  | { readonly delete: KeySelector }
-  | { readonly get: KeySelector };
+/** An operation of a transaction. */
+export type Operation<Value = Uint8Array, Selector = KeySelector> =
+  | { readonly put: { readonly key: string; readonly value: Value; readonly lease?: LeaseId } }
+  | { readonly delete: Selector }
+  | { readonly get: Selector };
 
 export type OperationResult =
   | { readonly put: { readonly previous: KeyValue | undefined } }
   | { readonly delete: { readonly deleted: number } }
   | { readonly get: { readonly kvs: readonly KeyValue[] } };
 
-export interface Transaction {
+export interface Transaction<Value = Uint8Array, Selector = KeySelector> {
   /** Conditions that must all hold. An empty list always holds. */
   readonly when: readonly Compare[];
-  readonly then: readonly Operation[];
-  readonly otherwise?: readonly Operation[];
+  /** The operations to apply if all conditions hold. */
+  readonly then: readonly Operation<Value, Selector>[];
+  /** The operations to apply if a condition fails. Default: none. */
+  readonly otherwise?: readonly Operation<Value, Selector>[];
 }
 
+/** A transaction whose values may be strings, and whose selectors may be plain keys. */
+export type TransactionInput = Transaction<BytesLike, KeySelector | string>;
+
 export interface TransactionResult {
+  /** Whether all conditions held. */
   readonly succeeded: boolean;
   readonly revision: number;
+  /** One result for each applied operation, in order. */
   readonly results: readonly OperationResult[];
 }
 
@@ -100,39 +144,51 @@ export interface WatchBatch {
 }
 
 export interface WatchOptions extends CallOptions {
+  /** Ends the iteration without an error. Default: none. */
+  readonly signal?: AbortSignal;
   /** The first revision to deliver. Defaults to the next revision. */
   readonly fromRevision?: number;
 }
 
 /**
- * A client of the metadata service. All calls reject with a MetaError, such as UNAVAILABLE (no reachable leader; retry
- * later), DEADLINE (unknown outcome), COMPACTED (list the keys again), LEASE_NOT_FOUND or INVALID.
+ * A client of the metadata service. Besides the errors that each method lists, any call can reject with its signal's
+ * reason, or with one of these MetaErrors:
+ *   - INVALID_ARGUMENT for a missing argument or a wrong type, and INVALID for a value out of range;
+ *   - UNAVAILABLE or OVERLOADED, which may be retried later;
+ *   - DEADLINE, OUTCOME_UNKNOWN, FORGOTTEN or FAILED, after which a write may have been applied;
+ *   - UNAUTHENTICATED or CLOSED.
  */
 export interface MetaClient {
+  /** Reads a key, and resolves with undefined if it is missing. Errors: TOO_LARGE, COMPACTED, FUTURE_REVISION. */
   get(key: string, options?: RangeOptions): Promise<KeyValue | undefined>;
+  /** Reads the selected keys in byte order. Errors: TOO_LARGE, COMPACTED, FUTURE_REVISION. */
   range(selector: KeySelector, options?: RangeOptions): Promise<RangeResult>;
-  put(
-    key: string,
-    value: Uint8Array,
-    options?: CallOptions & { readonly lease?: LeaseId },
-  ): Promise<{ readonly revision: number }>;
+  /** Creates or replaces a key. A string is stored as UTF-8. Errors: TOO_LARGE, LEASE_NOT_FOUND, NO_SPACE. */
+  put(key: string, value: BytesLike, options?: PutOptions): Promise<{ readonly revision: number }>;
+  /** Deletes a key, or all keys with a prefix. A missing key is not an error. Errors: TOO_LARGE. */
   delete(
-    selector: KeySelector,
+    selector: KeySelector | string,
     options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }>;
-  transact(transaction: Transaction, options?: CallOptions): Promise<TransactionResult>;
-  /** Grants a lease. Its keys are deleted `ttlMs` after the last keep-alive. The service may round a small TTL up. */
-  grantLease(ttlMs: number, options?: CallOptions): Promise<Lease>;
+  /** Applies a transaction atomically. Errors: TOO_LARGE, DUPLICATE_KEY, LEASE_NOT_FOUND, NO_SPACE. */
+  transact(transaction: TransactionInput, options?: CallOptions): Promise<TransactionResult>;
   /**
-   * Renews a lease. Rejects with LEASE_NOT_FOUND if it has expired; its keys are then deleted, and a new lease is
-   * needed.
+   * Grants a lease. Its keys are deleted `ttlMs` after the last keep-alive. The TTL is rounded up to whole seconds, at
+   * least two. Errors: TTL_TOO_LARGE, NO_SPACE.
    */
+  grantLease(ttlMs: number, options?: CallOptions): Promise<Lease>;
+  /** Renews a lease. Errors: LEASE_NOT_FOUND if it has expired; its keys are then deleted. */
   keepLeaseAlive(id: LeaseId, options?: CallOptions): Promise<{ readonly ttlMs: number }>;
+  /** Deletes a lease and its keys. Errors: LEASE_NOT_FOUND. */
   revokeLease(id: LeaseId, options?: CallOptions): Promise<void>;
   /**
    * Yields every change to the selected keys exactly once and in order, across reconnects. Ends when the signal aborts
-   * or the consumer returns. Throws COMPACTED if it lags beyond the retained history.
+   * or the consumer returns. Errors, thrown during iteration: COMPACTED if it lags beyond the retained history, CLOSED.
    */
-  watch(selector: KeySelector, options?: WatchOptions): AsyncIterable<WatchBatch>;
+  watch(selector: KeySelector | string, options?: WatchOptions): AsyncIterable<WatchBatch>;
+  /** Closes the client and fails its watches with CLOSED. Never rejects. */
   close(): Promise<void>;
 }
+
+/** A client that `await using` closes. */
+export interface DisposableMetaClient extends MetaClient, AsyncDisposable {}

@@ -1,3 +1,6 @@
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
+import { check } from '../errors.js';
+import { checkRangeOptions, checkSelector, checkTransaction, toSelector } from './call-arguments.js';
 import type {
   CallOptions,
   Compare,
@@ -8,9 +11,10 @@ import type {
   MetaClient,
   Operation,
   OperationResult,
+  PutOptions,
   RangeOptions,
   RangeResult,
-  Transaction,
+  TransactionInput,
   TransactionResult,
   WatchBatch,
   WatchEvent,
@@ -18,7 +22,7 @@ import type {
 } from './meta-client-interface.js';
 
 /** A client that transparently prefixes all keys, and hides keys outside the prefix. */
-export class NamespacedMetaClient implements MetaClient {
+export class NamespacedMetaClient implements MetaClient, AsyncDisposable {
   readonly #inner: MetaClient;
   readonly #namespace: string;
 
@@ -33,31 +37,30 @@ export class NamespacedMetaClient implements MetaClient {
   }
 
   async range(selector: KeySelector, options?: RangeOptions): Promise<RangeResult> {
-    const { kvs, ...rest } = await this.#inner.range(this.#longSelector(selector), this.#longRange(options));
+    const { kvs, ...rest } = await this.#inner.range(
+      this.#longSelector(checkSelector(selector)),
+      this.#longRange(options),
+    );
     return { ...rest, kvs: kvs.map((kv) => this.#shortened(kv)) };
   }
 
-  put(
-    key: string,
-    value: Uint8Array,
-    options?: CallOptions & { readonly lease?: LeaseId },
-  ): Promise<{ readonly revision: number }> {
-    return this.#inner.put(this.#longKey(key), value, options);
+  async put(key: string, value: BytesLike, options?: PutOptions): Promise<{ readonly revision: number }> {
+    return await this.#inner.put(this.#longKey(key), value, options);
   }
 
-  delete(
-    selector: KeySelector,
+  async delete(
+    selector: KeySelector | string,
     options?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    return this.#inner.delete(this.#longSelector(selector), options);
+    return await this.#inner.delete(this.#longSelector(toSelector(selector)), options);
   }
 
-  async transact(transaction: Transaction, options?: CallOptions): Promise<TransactionResult> {
-    const { when, then, otherwise } = transaction;
-    const wanted: Transaction = {
+  async transact(transaction: TransactionInput, options?: CallOptions): Promise<TransactionResult> {
+    const { when, then, otherwise } = checkTransaction(transaction);
+    const wanted: TransactionInput = {
       when: when.map((compare): Compare => ({ ...compare, key: this.#longKey(compare.key) })),
       then: then.map((operation) => this.#longOperation(operation)),
-      ...(otherwise ? { otherwise: otherwise.map((operation) => this.#longOperation(operation)) } : {}),
+      otherwise: otherwise.map((operation) => this.#longOperation(operation)),
     };
     const { results, ...rest } = await this.#inner.transact(wanted, options);
     return { ...rest, results: results.map((result) => this.#shortResult(result)) };
@@ -75,8 +78,8 @@ export class NamespacedMetaClient implements MetaClient {
     return this.#inner.revokeLease(id, options);
   }
 
-  watch(selector: KeySelector, options?: WatchOptions): AsyncIterable<WatchBatch> {
-    const inner = this.#inner.watch(this.#longSelector(selector), options);
+  watch(selector: KeySelector | string, options?: WatchOptions): AsyncIterable<WatchBatch> {
+    const inner = this.#inner.watch(this.#longSelector(toSelector(selector)), options);
     return { [Symbol.asyncIterator]: () => this.#shortWatch(inner[Symbol.asyncIterator]()) };
   }
 
@@ -84,9 +87,13 @@ export class NamespacedMetaClient implements MetaClient {
     return this.#inner.close();
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   /** Adds the prefix. An empty key stays empty, so that it is rejected instead of addressing the namespace itself. */
   #longKey(key: string): string {
-    return key === '' ? '' : this.#namespace + key;
+    return key === '' ? '' : this.#namespace + check.string('key', key);
   }
 
   #longSelector(selector: KeySelector): KeySelector {
@@ -94,6 +101,7 @@ export class NamespacedMetaClient implements MetaClient {
   }
 
   #longRange(options: RangeOptions = {}): RangeOptions {
+    checkRangeOptions(options);
     return options.after === undefined ? options : { ...options, after: this.#namespace + options.after };
   }
 

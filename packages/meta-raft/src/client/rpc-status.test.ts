@@ -1,6 +1,6 @@
 import { Metadata, status } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
-import { fromRpcFailure, reasonOf } from './rpc-status.js';
+import { fromRpcFailure, rpcErrorMessage } from './rpc-status.js';
 
 it.each([
   ['connect ECONNREFUSED 127.0.0.1:1228', 'no connection (connect ECONNREFUSED 127.0.0.1:1228)'],
@@ -8,8 +8,8 @@ it.each([
   ['certificate has expired', expect.stringContaining('certificate of the cluster')],
 ])('reports why there is no connection: %s', (last, reason) => {
   const details = `No connection established. Last error: Error: ${last}. Resolution note: `;
-  expect(reasonOf({ details })).toEqual(reason);
-  expect(reasonOf({ details: 'starting meta' })).toBe('starting meta');
+  expect(rpcErrorMessage({ details })).toEqual(reason);
+  expect(rpcErrorMessage({ details: 'starting meta' })).toBe('starting meta');
 });
 
 it.each([

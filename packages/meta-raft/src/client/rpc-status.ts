@@ -60,6 +60,9 @@ const STATUS: Readonly<Record<MetaErrorCode, RpcStatus>> = {
   WRONG_CLUSTER: { code: status.FAILED_PRECONDITION, text: 'etcdserver: cluster ID mismatch' },
   WRONG_INCARNATION: { code: status.FAILED_PRECONDITION, text: 'etcdserver: member incarnation mismatch' },
   ALREADY_FOUNDED: { code: status.FAILED_PRECONDITION, text: 'etcdserver: cluster is founded already' },
+  INVALID_ARGUMENT: { code: status.INVALID_ARGUMENT, text: 'etcdserver: invalid argument' },
+  ADDRESS_IN_USE: { code: status.FAILED_PRECONDITION, text: 'etcdserver: address is in use' },
+  DIRECTORY_IN_USE: { code: status.FAILED_PRECONDITION, text: 'etcdserver: data directory is in use' },
   DIRECTORY_MISMATCH: { code: status.FAILED_PRECONDITION, text: 'etcdserver: data directory mismatch' },
   DAMAGED: { code: status.DATA_LOSS, text: 'etcdserver: corrupt cluster' },
   FAILED: { code: status.UNAVAILABLE, text: 'etcdserver: server stopped after a storage failure' },
@@ -187,7 +190,7 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
 }
 
 /** Returns a readable reason for a failed call, without grpc-js jargon for connection failures. */
-export function reasonOf({ details }: Pick<ServiceError, 'details'>): string {
+export function rpcErrorMessage({ details }: Pick<ServiceError, 'details'>): string {
   return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
 }
 

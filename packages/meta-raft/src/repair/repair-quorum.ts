@@ -36,7 +36,7 @@ export interface RepairDeps {
   readonly logger?: Logger;
 }
 
-export interface RepairDone extends RepairPlan {
+export interface RepairResult extends RepairPlan {
   /** The backup directory with the original files. */
   readonly backup: string;
 }
@@ -50,7 +50,7 @@ export function planRepair(options: RepairOptions, deps: RepairDeps): Promise<Re
 }
 
 /** Makes this node a single-node cluster. Rejects like planRepair(), and with FAILED on a disk error. */
-export function repairQuorum(options: RepairOptions, deps: RepairDeps): Promise<RepairDone> {
+export function repairQuorum(options: RepairOptions, deps: RepairDeps): Promise<RepairResult> {
   return underLock(options, deps, async () => {
     const plan = await inspect(options, deps);
     const backup = await backUp(options, deps);

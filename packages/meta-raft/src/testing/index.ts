@@ -23,5 +23,22 @@ export {
 export { simulateMeta } from './simulation/meta-simulation.js';
 export { type SimEvent, type SimHost, SimWorld } from './simulation/sim-event-loop.js';
 export type { MetaSimulationOptions, MetaSimulationReport } from './simulation/simulation-report.js';
-export { judgeWatches, type ObservedWatch, sightingsOf } from './watch-validators.js';
-export { acknowledgedPuts, judgeWrites, type Sighting, type WriteOracleInput } from './write-oracle.js';
+export {
+  checkWatches,
+  /** @deprecated Use checkWatches. */
+  checkWatches as judgeWatches,
+  type ObservedWatch,
+  observedValues,
+  /** @deprecated Use observedValues. */
+  observedValues as sightingsOf,
+} from './watch-validators.js';
+export {
+  acknowledgedPuts,
+  checkWrites,
+  /** @deprecated Use checkWrites. */
+  checkWrites as judgeWrites,
+  type ObservedValue,
+  /** @deprecated Use ObservedValue. */
+  type ObservedValue as Sighting,
+  type WriteOracleInput,
+} from './write-oracle.js';

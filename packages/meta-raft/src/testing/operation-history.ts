@@ -105,8 +105,8 @@ async function perform(client: MetaClient, key: string, input: RegisterInput): P
       const { expected } = input;
       const when =
         expected === undefined
-          ? ({ key, target: 'version', is: 'equal', than: 0 } as const)
-          : ({ key, target: 'value', is: 'equal', than: Buffer.from(expected) } as const);
+          ? ({ key, target: 'version', operator: '==', value: 0 } as const)
+          : ({ key, target: 'value', operator: '==', value: Buffer.from(expected) } as const);
       const put = { put: { key, value: Buffer.from(input.value) } };
       const { succeeded, revision } = await client.transact({ when: [when], then: [put] });
       return { op: 'cas', succeeded, revision };

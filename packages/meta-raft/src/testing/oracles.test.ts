@@ -4,8 +4,8 @@ import { createMemoryMeta } from '../memory/memory-meta.js';
 import { checkLinearizability } from './linearizability.js';
 import { type RegisterInput, type RegisterOutput, registerModel } from './linearizability-key-model.js';
 import { History, type RegisterHistory, recordOperation } from './operation-history.js';
-import { judgeWatches, type ObservedWatch, sightingsOf } from './watch-validators.js';
-import { acknowledgedPuts, judgeWrites } from './write-oracle.js';
+import { checkWatches, type ObservedWatch, observedValues } from './watch-validators.js';
+import { acknowledgedPuts, checkWrites } from './write-oracle.js';
 
 const kv = (key: string, value: string, modRevision: number, version = 1): KeyValue => ({
   key,
@@ -24,11 +24,11 @@ describe('the write oracle', () => {
   };
   const judge = (
     tell: (history: RegisterHistory) => void,
-    { atTheEnd = [], sightings = [] }: Partial<Parameters<typeof judgeWrites>[0]>,
+    { atTheEnd = [], sightings = [] }: Partial<Parameters<typeof checkWrites>[0]>,
   ) => {
     const history = new History<RegisterInput, RegisterOutput>();
     tell(history);
-    return judgeWrites({ records: history.records, atTheEnd, sightings }).map((fault) => fault.split(':')[0]);
+    return checkWrites({ records: history.records, atTheEnd, sightings }).map((fault) => fault.split(':')[0]);
   };
   const seen = (value: string, modRevision: number) => [{ key: 'k', value, modRevision }];
 
@@ -101,7 +101,7 @@ describe('the watch validators', () => {
     batches,
     ...more,
   });
-  const faults = (...watches: readonly ObservedWatch[]) => judgeWatches(watches).map((fault) => fault.split(':')[0]);
+  const faults = (...watches: readonly ObservedWatch[]) => checkWatches(watches).map((fault) => fault.split(':')[0]);
   const all = [batch(['a', 1]), batch(['a', 2], ['b', 2]), batch(['c', 4])];
 
   it('accepts a valid history', () => {
@@ -122,7 +122,7 @@ describe('the watch validators', () => {
 
   it('finds a missing acknowledged write', () => {
     const acknowledged = [{ key: 'x', value: 'v', modRevision: 3 }];
-    expect(judgeWatches([watch(all)], acknowledged)).toEqual(['reliable: w: x@3 is missing']);
+    expect(checkWatches([watch(all)], acknowledged)).toEqual(['reliable: w: x@3 is missing']);
   });
 });
 
@@ -156,7 +156,7 @@ it('checks a real history of an in-memory store', async () => {
   expect(refused).toEqual({ end: 'failed' });
   expect(history.count('returned')).toBe(inputs.length);
   expect(checkLinearizability(registerModel, history.operations)).toMatchObject({ verdict: 'linearizable' });
-  expect(judgeWrites({ records: history.records, atTheEnd: kvs, sightings: sightingsOf(batches) })).toEqual([]);
+  expect(checkWrites({ records: history.records, atTheEnd: kvs, sightings: observedValues(batches) })).toEqual([]);
   const watch = { name: 'w', fromRevision: 1, selects: () => true, batches, completeTo: meta.revision };
-  expect(judgeWatches([watch], acknowledgedPuts(history.records))).toEqual([]);
+  expect(checkWatches([watch], acknowledgedPuts(history.records))).toEqual([]);
 });

@@ -8,7 +8,7 @@
 //   bookmarkable  a batch reports the revision of its last event, so that a client can resume after it
 
 import type { WatchBatch, WatchEvent } from '../client/meta-client-interface.js';
-import type { Sighting } from './write-oracle.js';
+import type { ObservedValue } from './write-oracle.js';
 
 export interface ObservedWatch {
   readonly name: string;
@@ -25,7 +25,7 @@ export interface ObservedWatch {
  * Returns one sentence per violation. Each watch must include the changes that other watches saw, and all acknowledged
  * writes.
  */
-export function judgeWatches(watches: readonly ObservedWatch[], acknowledged: readonly Sighting[] = []): string[] {
+export function checkWatches(watches: readonly ObservedWatch[], acknowledged: readonly ObservedValue[] = []): string[] {
   const faults = watches.flatMap((watch) => [...judgeOrder(watch), ...judgeBatches(watch)]);
   const reference = new Map<string, WatchEvent>();
   const expected: Change[] = acknowledged.map(({ key, modRevision }) => ({ key, revision: modRevision }));
@@ -100,7 +100,7 @@ function judgeCompleteness(watch: ObservedWatch, expected: readonly Change[]): s
 }
 
 /** Returns the values that a watch observed, for the write oracle. */
-export function sightingsOf(batches: readonly WatchBatch[]) {
+export function observedValues(batches: readonly WatchBatch[]) {
   return batches.flatMap(({ events }) =>
     events.flatMap((event) =>
       event.type === 'put'

@@ -19,17 +19,17 @@ export interface WriteOracleInput {
   /** All keys of the history, read after the cluster has healed. */
   readonly atTheEnd: readonly KeyValue[];
   /** Further observations of values and revisions, for example from watches. */
-  readonly sightings?: readonly Sighting[];
+  readonly sightings?: readonly ObservedValue[];
 }
 
-export interface Sighting {
+export interface ObservedValue {
   readonly key: string;
   readonly value: string;
   readonly modRevision: number;
 }
 
 /** Returns one sentence per violation. */
-export function judgeWrites(input: WriteOracleInput): string[] {
+export function checkWrites(input: WriteOracleInput): string[] {
   return [
     ...judgeSightings(input),
     ...judgeDurability(input),
@@ -39,7 +39,7 @@ export function judgeWrites(input: WriteOracleInput): string[] {
 }
 
 /** Returns the acknowledged puts, which every watch on those keys must deliver. */
-export function acknowledgedPuts(records: readonly WriteRecord[]): Sighting[] {
+export function acknowledgedPuts(records: readonly WriteRecord[]): ObservedValue[] {
   return records.flatMap((record) => {
     const value = valueWritten(record.input);
     const modRevision = changedAt(record);
@@ -61,7 +61,7 @@ function judgeSightings({ records, atTheEnd, sightings = [] }: WriteOracleInput)
     const revision = changedAt(record);
     if (revision !== undefined) revisions.set(id, revision);
   }
-  const see = ({ key, value, modRevision }: Sighting, returnedAt: number) => {
+  const see = ({ key, value, modRevision }: ObservedValue, returnedAt: number) => {
     const id = `${key}=${value}`;
     const writer = writers.get(id);
     if (!writer) faults.push(`phantom: ${id} was seen and never written`);

@@ -5,7 +5,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Prng } from '@robustmq/stdx/prng';
 import { CHANNEL_OPTIONS } from '../client/endpoint-connections.js';
-import { reasonOf } from '../client/rpc-status.js';
+import { rpcErrorMessage } from '../client/rpc-status.js';
 import type { NodeId } from '../core/types.js';
 import type { GroupMessage } from '../driver/peer-transport.js';
 import { type DeliverRequest, type DeliverResponse, RaftPeerServiceClient } from '../gen/robustmq/raft/v1/raft.js';
@@ -254,7 +254,7 @@ export class PeerStream {
 
   /** Logs each reason once, because a peer that is down is retried every second. */
   #report(failure: StreamFailure | undefined): void {
-    const reason = failure === undefined ? 'the peer ended the stream' : reasonOf(failure);
+    const reason = failure === undefined ? 'the peer ended the stream' : rpcErrorMessage(failure);
     if (reason === this.#lastFailures.get(this.#dialled)) return;
     this.#lastFailures.set(this.#dialled, reason);
     const { peer, logger } = this.#init;

@@ -94,7 +94,7 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   async #replace(username: string, { record, value, what }: Replacement): Promise<void> {
     const { meta, tenant, logger } = this.#deps;
     const key = usersPrefix(tenant) + username;
-    const unchanged = { key, target: 'value', is: 'equal', than: record } as const;
+    const unchanged = { key, target: 'value', operator: '==', value: record } as const;
     try {
       await meta.transact({ when: [unchanged], then: [{ put: { key, value } }] });
       logger.info({ username, what }, 'the stored credentials of a user were upgraded');

@@ -21,7 +21,7 @@ async function join(node: number, late?: { readonly prefix: string; readonly unt
   const client = meta.connect();
   const watch: MetaClient['watch'] = async function* (selector, options) {
     for await (const batch of client.watch(selector, options)) {
-      if (late !== undefined && 'prefix' in selector && selector.prefix === late.prefix) await late.until;
+      if (late !== undefined && Object(selector).prefix === late.prefix) await late.until;
       yield batch;
     }
   };

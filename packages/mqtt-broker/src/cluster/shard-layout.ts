@@ -47,7 +47,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
 
   /** The condition that no broker has assigned a slot or removed shards since agree() and agreeOnSpread(). */
   get isUnchanged(): Compare {
-    return { key: this.#key, target: 'modRevision', is: 'equal', than: this.#revision };
+    return { key: this.#key, target: 'modRevision', operator: '==', value: this.#revision };
   }
 
   /** Errors: MetaError. */

@@ -13,7 +13,7 @@
 // it. A shutdown disconnects a session, and ends it only if its expiry interval is 0 or its first CONNACK is unsent.
 
 import { randomBytes } from 'node:crypto';
-import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
+import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -100,7 +100,7 @@ export interface StartBrokerDeps {
    * metadata is replicated. Default: false.
    */
   readonly batchSessionWrites?: boolean;
-  /** Whether the caller logs and stores the steps of `clock`, with keepClockSteps(). Default: the broker does. */
+  /** Whether the caller logs and stores the steps of `clock`, with persistClockSteps(). Default: the broker does. */
   readonly callerTracksClockSteps?: boolean;
   /** Called with a startup progress message after each page of stored data is read. */
   readonly onProgress?: ((text: string) => void) | undefined;
@@ -206,7 +206,7 @@ async function openBroker(
 
   // Logs and stores the steps of the system time.
   if (!(deps.callerTracksClockSteps ?? deps.keepsClockSteps))
-    opened.clockSteps = await keepClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
+    opened.clockSteps = await persistClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
   // These clocks are corrected if the system time is implausible. The engine gets `stored`; this file uses `access`.
   const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, timestampSource });
   const clock = clocks.access;

@@ -15,7 +15,7 @@ async function batches(arrivalsMs: readonly number[], { lingers } = { lingers: t
   const batcher = new MetaWriteBatcher({ clock, lingers }, transact, () => false);
   for (const [i, ms] of arrivalsMs.entries()) {
     const key = `client${i}`;
-    const when = { key, target: 'version', is: 'equal', than: 0 } as const;
+    const when = { key, target: 'version', operator: '==', value: 0 } as const;
     clock.setTimer(ms, () => void batcher.write({ clientId: key, when, then: [{ delete: { key } }] }));
   }
   await clock.advanceAndSettle(100);

@@ -269,7 +269,7 @@ export class SessionStore {
     const nowMs = clock.wallTime();
     const aside = this.#lossesPrefix + lossKey({ kind: 'session', clientId, why, atMs: nowMs });
     await this.#meta.transact({
-      when: [{ key, target: 'modRevision', is: 'equal', than: modRevision }],
+      when: [{ key, target: 'modRevision', operator: '==', value: modRevision }],
       then: [{ put: { key: aside, value: encodeSessionLoss(why, nowMs, value) } }, { delete: { key } }],
     });
     logger.error(
@@ -457,7 +457,7 @@ export class SessionStore {
   }
 
   #hasRevision(clientId: string, revision: number) {
-    return { key: this.#prefix + clientId, target: 'modRevision', is: 'equal', than: revision } as const;
+    return { key: this.#prefix + clientId, target: 'modRevision', operator: '==', value: revision } as const;
   }
 
   async #replace(clientId: string, change: Pick<SessionWrite, 'then' | 'isWanted'>, revision: number): Promise<number> {

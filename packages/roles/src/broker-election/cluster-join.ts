@@ -177,7 +177,7 @@ export class ClusterJoin implements AsyncDisposable {
         this.#status = status;
         return revision;
       } catch (error) {
-        if (!this.#lease.noteExpiry(lease, error) || this.#isComplete) throw error;
+        if (!this.#lease.handleExpiry(lease, error) || this.#isComplete) throw error;
       } finally {
         if (this.#isComplete) await this.complete(); // complete() ran during the lease grant
       }

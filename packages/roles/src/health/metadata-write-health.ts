@@ -17,7 +17,7 @@ const PROBE_KEY = 'health/probe';
  * During an alarm, etcd rejects it because it contains a put.
  */
 export const WRITE_PROBE: Transaction = {
-  when: [{ key: PROBE_KEY, target: 'version', is: 'less', than: 0 }],
+  when: [{ key: PROBE_KEY, target: 'version', operator: '<', value: 0 }],
   then: [{ put: { key: PROBE_KEY, value: Buffer.alloc(0) } }],
 };
 

@@ -127,7 +127,7 @@ function noSpace({ config }: Node, meta: MetaService): MetaError {
 
 /** A full disk does not make a node unready, because it still serves reads and another node could do no better. */
 async function metadataHealth(meta: MetaService, writes: MetadataWriteHealth): Promise<CheckResult> {
-  if (!meta.isReady()) return { ok: false, reason: meta.whyLeaderless() ?? NO_QUORUM };
+  if (!meta.isReady()) return { ok: false, reason: meta.noLeaderReason() ?? NO_QUORUM };
   const warnings = meta.warnings();
   if (warnings.length === 0) return await writes.check('after a failure');
   const detail = `${warnings.join(' ')} Free disk space there`;

@@ -2,7 +2,7 @@
 
 import { JOURNAL_SERVICES, REPLICA_SERVICES } from '@robustmq/journal-engine';
 import { META_OPEN_METHODS, META_SERVICES } from '@robustmq/meta-raft';
-import { keepClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
+import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import {
   formatAddress,
   listNodes,
@@ -126,7 +126,7 @@ export async function startRegistration(
     },
   );
   try {
-    const open = () => keepClockSteps({ meta, clock, node: config.node_id }, log);
+    const open = () => persistClockSteps({ meta, clock, node: config.node_id }, log);
     clockSteps = await retryUntilReady(node, 'the metadata', { signal, open });
   } catch (error) {
     await registration[Symbol.asyncDispose]();

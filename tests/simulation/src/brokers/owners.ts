@@ -2,7 +2,7 @@
 // new generation (`turn`), or after the session was returned to it. Without this check, a write by a stale owner would
 // be detected only if its successor failed too.
 
-import type { Transaction } from '@robustmq/meta-raft/client';
+import type { TransactionInput } from '@robustmq/meta-raft/client';
 
 interface Owner {
   readonly turn: number;
@@ -40,9 +40,11 @@ export class Owners {
   }
 
   /** Records a successful transaction. */
-  committed({ then }: Transaction): void {
+  committed({ then }: TransactionInput): void {
     for (const operation of then) {
-      if ('delete' in operation && 'key' in operation.delete) this.#removed(operation.delete.key);
+      const deleted = 'delete' in operation ? operation.delete : undefined;
+      if (typeof deleted === 'string') this.#removed(deleted);
+      else if (deleted && 'key' in deleted) this.#removed(deleted.key);
       if (!('put' in operation)) continue;
       const { key, value } = operation.put;
       if (!SESSION.test(key)) continue;

@@ -3,8 +3,8 @@ import type { KeyValue } from '../../client/meta-client-interface.js';
 import type { MetaStateMachine } from '../../storage/persistent-state-machine.js';
 import { checkLinearizability } from '../linearizability.js';
 import { registerModel } from '../linearizability-key-model.js';
-import { judgeWatches, sightingsOf } from '../watch-validators.js';
-import { acknowledgedPuts, judgeWrites } from '../write-oracle.js';
+import { checkWatches, observedValues } from '../watch-validators.js';
+import { acknowledgedPuts, checkWrites } from '../write-oracle.js';
 import { KEY_PREFIX, type SimClients } from './sim-clients.js';
 import type { GroupInstance, SimNode } from './sim-node.js';
 
@@ -32,14 +32,14 @@ export function judge({ clients, machine, atTheEnd, leasesEndByMs }: Evidence): 
   const { history, watches, promises } = clients;
   const { records } = history;
   for (const watch of clients.openWatches) watch.completeTo = machine.state.versions.revision;
-  const sightings = sightingsOf(watches.flatMap(({ batches }) => batches));
+  const sightings = observedValues(watches.flatMap(({ batches }) => batches));
   // A lease whose grant was never acknowledged has no guarantee. It was granted before the clients stopped, so it is
   // overdue.
   const overdue = machine.state.leases.all().filter(({ id }) => (promises.get(id) ?? 0) < leasesEndByMs);
   const faults = [
     ...overdue.map(({ id }) => `the lease ${id} ran out and is still there`),
-    ...judgeWatches(watches, acknowledgedPuts(records)),
-    ...judgeWrites({ records, atTheEnd, sightings: sightings.filter(({ key }) => key.startsWith(KEY_PREFIX)) }),
+    ...checkWatches(watches, acknowledgedPuts(records)),
+    ...checkWrites({ records, atTheEnd, sightings: sightings.filter(({ key }) => key.startsWith(KEY_PREFIX)) }),
   ];
   const found = checkLinearizability(registerModel, history.operations, { stepsMax: STEPS_MAX });
   if (found.verdict === 'violated') {

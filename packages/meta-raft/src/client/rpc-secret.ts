@@ -11,6 +11,8 @@ import {
  * Returns an interceptor that requires the shared secret, except for calls to open paths. A call sends it as
  * `authorization: Bearer <secret>`, or as `token: <secret>` like etcd clients. A call without it fails with
  * UNAUTHENTICATED before any message is read, and is reported to `onRefused`.
+ *
+ * @internal
  */
 export function requireSecret(
   secret: string,
