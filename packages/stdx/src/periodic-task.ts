@@ -1,4 +1,5 @@
 import type { Clock, Timer } from './clock.js';
+import { SerialQueue } from './serial-queue.js';
 
 /** A periodic task with a fixed delay between the end of one round and the start of the next. */
 export class PeriodicTask {
@@ -6,7 +7,7 @@ export class PeriodicTask {
   readonly #intervalMs: number;
   readonly #work: () => Promise<void>;
   #timer: Timer | undefined;
-  #last: Promise<void> = Promise.resolve();
+  readonly #runs = new SerialQueue();
   #state: 'running' | 'stopped' = 'running';
 
   /** `work` must not reject, and should return early once `isStopped` is true. */
@@ -32,15 +33,14 @@ export class PeriodicTask {
 
   /** Runs a round, or the given `work` instead, as soon as the current round has finished. */
   runOnce(work: () => Promise<void> = this.#work): Promise<void> {
-    this.#last = this.#last.then(work);
-    return this.#last;
+    return this.#runs.run(work);
   }
 
   /** Stops scheduling rounds and waits for the current one. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();
-    await this.#last;
+    await this.#runs.settled();
   }
 }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from './clock.js';
 import { pause } from './pause.js';
-import { retry } from './retry.js';
+import { retry, retryUntilAborted } from './retry.js';
 
 const delays = { nextDelayMs: () => 10 };
 
@@ -69,3 +69,14 @@ function controller() {
   const source = new AbortController();
   return { signal: source.signal, abort: (reason: Error) => source.abort(reason) };
 }
+
+it('retryUntilAborted reports each failure, and stops during a delay', async () => {
+  const clock = new ManualClock();
+  const { signal, abort } = controller();
+  const failures: number[] = [];
+  const onRetry = () => void failures.push(clock.now());
+  const result = retryUntilAborted(() => Promise.reject(new Error('down')), { clock, delays: 10, signal, onRetry });
+  await clock.advanceAndSettle(25);
+  abort(new Error('closing'));
+  expect([await result, failures, clock.pendingTimers]).toEqual([undefined, [0, 10, 20], 0]);
+});

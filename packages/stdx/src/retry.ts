@@ -3,10 +3,12 @@ import { pause } from './pause.js';
 
 export interface RetryOptions {
   readonly clock: Clock;
-  /** The source of retry delays: a `Backoff`, or an object that returns a constant. */
-  readonly delays: { nextDelayMs(): number };
-  /** Called after each failure to decide whether to retry. May also count or log the failure. */
+  /** A constant delay in milliseconds, or a `Backoff`. */
+  readonly delays: number | { nextDelayMs(): number };
+  /** Called after each failure to decide whether to retry. */
   readonly isRetryable: (error: unknown) => boolean;
+  /** Called before the delay that precedes a retry. */
+  readonly onRetry?: (error: unknown) => void;
   /** The monotonic time from which no further attempt starts. */
   readonly deadlineMs?: number;
   /** No further attempt starts once this signal is aborted. */
@@ -18,16 +20,30 @@ export interface RetryOptions {
  * leaves no time for another attempt. If the signal aborts before an attempt, rejects with the signal's reason.
  */
 export async function retry<Result>(attempt: () => Promise<Result>, options: RetryOptions): Promise<Result> {
-  const { clock, delays, isRetryable, deadlineMs = Number.POSITIVE_INFINITY, signal } = options;
+  const { clock, delays, isRetryable, onRetry, deadlineMs = Number.POSITIVE_INFINITY, signal } = options;
   for (;;) {
     signal?.throwIfAborted();
     try {
       return await attempt();
     } catch (error) {
       if (signal?.aborted || !isRetryable(error)) throw error;
-      const delayMs = delays.nextDelayMs();
+      const delayMs = typeof delays === 'number' ? delays : delays.nextDelayMs();
       if (clock.now() + delayMs >= deadlineMs) throw error;
+      onRetry?.(error);
       await pause(clock, delayMs, signal);
     }
+  }
+}
+
+/** Retries after any error, for work that must not be given up. Resolves with undefined if the signal ends it. */
+export async function retryUntilAborted<Result>(
+  attempt: () => Promise<Result>,
+  options: Pick<RetryOptions, 'clock' | 'delays' | 'onRetry'> & { readonly signal: AbortSignal },
+): Promise<Result | undefined> {
+  try {
+    return await retry(attempt, { ...options, isRetryable: () => true });
+  } catch (error) {
+    if (options.signal.aborted) return undefined;
+    throw error;
   }
 }

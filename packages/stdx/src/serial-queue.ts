@@ -4,12 +4,13 @@ const ignore = (): void => {};
 export class SerialQueue {
   #tail: Promise<void> = Promise.resolve();
 
-  /** Returns the task's result. The task never starts synchronously. */
-  async run<Result>(task: () => Result | Promise<Result>): Promise<Result> {
-    const result = this.#tail.then(task);
-    this.#tail = result.then(ignore, ignore);
-    // The caller gets a separate promise, so that a failure that it ignores is still an unhandled rejection.
-    return await result;
+  /** Returns the task's result, whose handlers run before the next task. The task never starts synchronously. */
+  run<Result>(task: () => Result | Promise<Result>): Promise<Result> {
+    const running = this.#tail.then(task);
+    // A separate promise, so that a failure that the caller ignores is still an unhandled rejection.
+    const result = running.then();
+    this.#tail = running.then(ignore, ignore);
+    return result;
   }
 
   /** Resolves when the tasks queued so far have succeeded or failed. */

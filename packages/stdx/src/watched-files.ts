@@ -8,6 +8,7 @@ import { assert } from './assert.js';
 import type { Clock, Timer } from './clock.js';
 import { errorMessage } from './coded-error.js';
 import type { Logger } from './logger.js';
+import { SerialQueue } from './serial-queue.js';
 
 /** Short enough that a failure reaches monitoring within 30 seconds. */
 const POLL_INTERVAL_MS = 10_000;
@@ -43,7 +44,7 @@ export class WatchedFiles<Value> implements FileStatus {
   readonly #options: WatchedFilesOptions<Value>;
   readonly #reloaded = new Set<string>();
   #contents: FileContents;
-  #reloading: Promise<unknown> = Promise.resolve();
+  readonly #reloads = new SerialQueue();
   #timer: Timer | undefined;
   #isClosed = false;
   value: Value;
@@ -83,14 +84,12 @@ export class WatchedFiles<Value> implements FileStatus {
 
   /** Reloads the files. Never rejects. Reloads are serialized, so that older content cannot replace newer content. */
   reload(): Promise<ReloadOutcome> {
-    const reloading = this.#reloading.then(async () => {
+    return this.#reloads.run(async () => {
       const before = this.value;
       const outcome = await this.#replace();
       this.onReload?.(outcome, before);
       return outcome;
     });
-    this.#reloading = reloading;
-    return reloading;
   }
 
   takeReloaded(): string[] {
