@@ -1,4 +1,5 @@
 import { assert } from '@robustmq/stdx/assert';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type Checkpoint, type NewestFile, storeCheckpoint } from './checkpoint-file.js';
 import type { Disk, DiskFile } from './disk/disk.js';
 import { datasyncOnce, syncDirectoryOnce } from './disk/sync-failure.js';
@@ -56,7 +57,7 @@ export class LogFiles {
   #lastNumber: number;
   #checkpoint: Checkpoint;
   /** Serializes checkpoint writes, which share one temporary file. */
-  #storing: Promise<void> = Promise.resolve();
+  readonly #checkpointWrites = new SerialQueue();
 
   constructor(
     disk: Disk,
@@ -176,13 +177,11 @@ export class LogFiles {
   }
 
   #store(change: Partial<Checkpoint>): Promise<void> {
-    const stored = this.#storing.then(async () => {
+    return this.#checkpointWrites.run(async () => {
       const checkpoint = { ...this.#checkpoint, ...change };
       await storeCheckpoint(this.#disk, this.#options.directory, checkpoint);
       this.#checkpoint = checkpoint;
     });
-    this.#storing = stored.catch(() => {});
-    return stored;
   }
 
   /**

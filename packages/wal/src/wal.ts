@@ -9,6 +9,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { Disk, DiskLock } from './disk/disk.js';
 import { DiskSpaceMonitor } from './disk-space-monitor.js';
 import { isForNow, shortageOf, WalError } from './errors.js';
@@ -63,7 +64,7 @@ export class Wal {
   #bytesSinceCheckpoint: number;
   #flushing = false;
   #idleWaiters: (() => void)[] = [];
-  #checkpointing: Promise<void> = Promise.resolve();
+  readonly #checkpoints = new SerialQueue();
   #closing: Promise<void> | undefined;
 
   /**
@@ -180,9 +181,7 @@ export class Wal {
    */
   checkpoint(firstNeeded: number): Promise<void> {
     if (this.#closing) return Promise.reject(this.#refusal());
-    const run = this.#checkpointing.then(() => this.#writeCheckpoint(firstNeeded));
-    this.#checkpointing = run.catch(() => {});
-    return run;
+    return this.#checkpoints.run(() => this.#writeCheckpoint(firstNeeded));
   }
 
   /** Makes the accepted frames durable, rejects further appends and closes the log. Idempotent. */
@@ -192,7 +191,7 @@ export class Wal {
   }
 
   async #close(): Promise<void> {
-    await this.#checkpointing;
+    await this.#checkpoints.settled();
     if (this.#flushing) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
     assert(this.#pending.isEmpty, 'every accepted frame is settled before the files are closed');
     try {

@@ -25,6 +25,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { assert } from '@robustmq/stdx/assert';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { WalError } from '../errors.js';
 import type { DiskLock } from './disk.js';
 
@@ -39,13 +40,11 @@ const NAME = /^LOCK-(\d+)-(\d+)-([0-9a-f]+)-\d+$/;
 const ATTEMPTS = 3;
 /** Threads share a pid, so each numbers its locks in a range of its own. */
 let count = threadId * 2 ** 24;
-let queue: Promise<unknown> = Promise.resolve();
+const queue = new SerialQueue();
 
 /** Locks the directory for this process. Calls within a process are serialized, so that one of them wins. */
 export function takeDirectoryLock(directory: string): Promise<DiskLock> {
-  const mine = queue.then(() => attemptSeveralTimes(directory));
-  queue = mine.catch(() => {});
-  return mine;
+  return queue.run(() => attemptSeveralTimes(directory));
 }
 
 async function attemptSeveralTimes(directory: string): Promise<DiskLock> {
