@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache';
 import type { S3Bucket } from './s3-bucket-client.js';
 import { decodeLogObject, type LogObject } from './s3-log-object.js';
 
@@ -7,9 +8,7 @@ const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 /** An LRU cache of log objects. */
 export class S3ObjectCache {
   readonly #bucket: S3Bucket;
-  /** Least recently used first. */
-  readonly #objects = new Map<string, { readonly object: LogObject; readonly bytes: number }>();
-  #bytes = 0;
+  readonly #objects = new LRUCache<string, LogObject>({ maxSize: CACHE_BYTES_MAX });
 
   constructor(bucket: S3Bucket) {
     this.#bucket = bucket;
@@ -21,11 +20,7 @@ export class S3ObjectCache {
    */
   async get(key: string): Promise<LogObject | undefined> {
     const found = this.#objects.get(key);
-    if (found !== undefined) {
-      this.#objects.delete(key);
-      this.#objects.set(key, found);
-      return found.object;
-    }
+    if (found !== undefined) return found;
     const bytes = await this.#bucket.get(key);
     if (bytes === undefined) return undefined;
     const object = decodeLogObject(bytes, key);
@@ -34,17 +29,10 @@ export class S3ObjectCache {
   }
 
   keep(key: string, object: LogObject, bytes: number): void {
-    this.drop(key);
-    this.#objects.set(key, { object, bytes });
-    this.#bytes += bytes;
-    for (const oldest of this.#objects.keys()) {
-      if (this.#bytes <= CACHE_BYTES_MAX) return;
-      this.drop(oldest);
-    }
+    this.#objects.set(key, object, { size: bytes });
   }
 
   drop(key: string): void {
-    this.#bytes -= this.#objects.get(key)?.bytes ?? 0;
     this.#objects.delete(key);
   }
 }

@@ -9,6 +9,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { isOver, LONG_AGO, later, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { StorageError } from '../contract/errors.js';
 import { PRODUCERS_KEPT, ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { Offset, ShardId } from '../contract/record.js';
@@ -59,7 +60,8 @@ export class S3ShardLog {
   #producersSnapshotAt: number;
   #seenAt = LONG_AGO;
   #own: { readonly writer: string; readonly sequence: number; readonly outcomes: readonly AppendOutcome[] } | undefined;
-  #tail: Promise<unknown> = Promise.resolve();
+  /** Each operation advances the known log end. */
+  readonly #operations = new SerialQueue();
 
   constructor(
     shard: ShardId,
@@ -77,7 +79,7 @@ export class S3ShardLog {
 
   /** Fetches the current log end from the store. */
   end(): Promise<Offset> {
-    return this.#serialized(async () => {
+    return this.#operations.run(async () => {
       await this.#catchUp();
       return this.#end as Offset; // a valid offset
     });
@@ -90,7 +92,7 @@ export class S3ShardLog {
   }
 
   append(group: readonly GroupedAppend[], attempt: Attempt): Promise<readonly AppendOutcome[]> {
-    return this.#serialized(async () => {
+    return this.#operations.run(async () => {
       this.#own ??= { writer: attempt.writer, sequence: 0, outcomes: [] };
       if (this.#isOld()) await this.#catchUp();
       for (;;) {
@@ -108,7 +110,7 @@ export class S3ShardLog {
    * read the epoch and stop. Rejects with CLAIM_FENCED.
    */
   takeOver(): Promise<void> {
-    return this.#serialized(async () => {
+    return this.#operations.run(async () => {
       const { claim, clock } = this.#deps;
       do {
         await this.#catchUp();
@@ -210,7 +212,7 @@ export class S3ShardLog {
 
   /** Stores a producer snapshot, so that the objects up to the log end can be merged and deleted. */
   snapshotProducers(): Promise<void> {
-    return this.#serialized(async () => {
+    return this.#operations.run(async () => {
       const { bucket } = this.#deps;
       if (this.#producersSnapshotAt === this.#end) return;
       const key = `${this.#producersPrefix}${descending(this.#end)}`;
@@ -280,12 +282,5 @@ export class S3ShardLog {
       this.#summaries.set(base, summary);
     }
     return { ...summary, listed };
-  }
-
-  /** Serializes operations, because each one advances the known log end. */
-  #serialized<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#tail.then(work);
-    this.#tail = done.catch(() => {});
-    return done;
   }
 }
