@@ -8,6 +8,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { retry } from '@robustmq/stdx/retry';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { MetaClient } from './meta-client-interface.js';
 
 const PREFIX = 'clock-steps/';
@@ -37,16 +38,16 @@ export async function persistClockSteps(deps: ClockStepDeps, logger: Logger): Pr
   const stored = await loadClockSteps(deps);
   const closed = new AbortController();
   const write = () => meta.put(PREFIX + node, Buffer.from(JSON.stringify(steps?.own)));
-  let writing: Promise<unknown> = Promise.resolve();
+  const writes = new SerialQueue();
   const onStep = ({ atMs, byMs }: ClockStep) => {
     const [from, to] = [atMs - byMs, atMs].map((ms) => new Date(ms).toISOString());
     logger.warn(
       { from, to, seconds: Math.round(byMs / 1000) },
       `the system clock was set ${byMs > 0 ? 'forward' : 'back'}: the step does not count toward retention, expiry or delays`,
     );
-    const options = { clock, delays: { nextDelayMs: () => RETRY_MS }, isRetryable: () => true, signal: closed.signal };
-    writing = writing
-      .then(() => retry(write, options))
+    const options = { clock, delays: RETRY_MS, isRetryable: () => true, signal: closed.signal };
+    writes
+      .run(() => retry(write, options))
       .catch((error: unknown) =>
         logger.warn({ error: errorMessage(error) }, 'a clock step was not stored, and counts as age after a restart'),
       );
@@ -57,7 +58,7 @@ export async function persistClockSteps(deps: ClockStepDeps, logger: Logger): Pr
     close: async () => {
       steps?.check();
       stopListening?.();
-      await waitAtMost(clock, CLOSE_MS_MAX, writing);
+      await waitAtMost(clock, CLOSE_MS_MAX, writes.settled());
       closed.abort();
     },
   };

@@ -1,7 +1,7 @@
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
+import { retry } from '@robustmq/stdx/retry';
 import { MetaError } from '../errors.js';
 
 /** Retry delays: long enough to avoid overload, short enough to retry promptly after an election. */
@@ -30,22 +30,22 @@ export interface Attempt {
 export async function retrying<T>(options: RetryOptions, call: (attempt: Attempt) => Promise<T>): Promise<T> {
   const { clock, signal } = options;
   const deadlineMs = clock.now() + options.timeoutMs;
-  const backoff = new Backoff(RETRY_BACKOFF, options.prng);
+  const delays = new Backoff(RETRY_BACKOFF, options.prng);
   let ambiguousError: MetaError | undefined;
-  for (let ambiguous = 0; ; ) {
-    signal?.throwIfAborted();
-    try {
-      return await call({ ambiguous, remainingMs: Math.max(1, deadlineMs - clock.now()) });
-    } catch (error) {
-      if (!(error instanceof MetaError) || signal?.aborted) throw error;
-      if (error.next === 'unknown') {
-        ambiguousError = error;
-        ambiguous++;
-      }
-      const delayMs = backoff.nextDelayMs();
-      if (!options.isRetryable(error) || clock.now() + delayMs >= deadlineMs) throw outcome(error, ambiguousError);
-      await pause(clock, delayMs, signal);
+  let ambiguous = 0;
+  const attempt = () => call({ ambiguous, remainingMs: Math.max(1, deadlineMs - clock.now()) });
+  const isRetryable = (error: unknown): boolean => {
+    if (!(error instanceof MetaError)) return false;
+    if (error.next === 'unknown') {
+      ambiguousError = error;
+      ambiguous++;
     }
+    return options.isRetryable(error);
+  };
+  try {
+    return await retry(attempt, { clock, delays, isRetryable, deadlineMs, signal });
+  } catch (error) {
+    throw error instanceof MetaError && !signal?.aborted ? outcome(error, ambiguousError) : error;
   }
 }
 

@@ -1,10 +1,12 @@
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
+
 /**
  * Serializes the jobs of one group's state machine: applying entries, installing snapshots and flushing. The first
  * failure stops the queue.
  */
 export class ApplyQueue {
   readonly #onFailure: (error: unknown) => void;
-  #tail: Promise<void> = Promise.resolve();
+  readonly #jobs = new SerialQueue();
   #state: 'open' | 'ended' = 'open';
 
   constructor(onFailure: (error: unknown) => void) {
@@ -13,7 +15,7 @@ export class ApplyQueue {
 
   /** Adds a job. The job is dropped if the queue has stopped. */
   add(job: () => Promise<void>): void {
-    this.#tail = this.#tail.then(async () => {
+    void this.#jobs.run(async () => {
       if (this.#state === 'ended') return;
       try {
         await job();
@@ -26,7 +28,7 @@ export class ApplyQueue {
 
   /** Resolves when all jobs added so far have finished or been dropped. Never rejects. */
   drained(): Promise<void> {
-    return this.#tail;
+    return this.#jobs.settled();
   }
 
   end(): void {

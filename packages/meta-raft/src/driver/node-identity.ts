@@ -19,6 +19,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Prng } from '@robustmq/stdx/prng';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { Disk } from '@robustmq/wal';
 import type { Incarnation, NodeId } from '../core/types.js';
 import { MetaError } from '../errors.js';
@@ -44,7 +45,7 @@ export class IdentityFile {
   readonly #disk: Disk;
   readonly #directory: string;
   #identity: NodeIdentity;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes = new SerialQueue();
 
   /**
    * Rejects with DIRECTORY_MISMATCH if the directory has another cluster, node or format, and with DAMAGED if the file
@@ -79,15 +80,13 @@ export class IdentityFile {
    * durable.
    */
   change(change: (identity: NodeIdentity) => Partial<NodeIdentity> | undefined): Promise<void> {
-    const run = this.#writing.then(async () => {
+    return this.#writes.run(async () => {
       const changes = change(this.#identity);
       if (!changes) return;
       const next = { ...this.#identity, ...changes };
       await this.#write(next);
       this.#identity = next;
     });
-    this.#writing = run.catch(() => {});
-    return run;
   }
 
   async #write(identity: NodeIdentity): Promise<void> {

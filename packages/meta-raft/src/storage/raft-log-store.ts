@@ -6,6 +6,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type Disk, Wal, WalError, type WalFrame } from '@robustmq/wal';
 import type { LogPosition } from '../core/types.js';
 import type { GroupId } from '../driver/group-id.js';
@@ -79,7 +80,7 @@ export class RaftLogStore implements LogStore {
   /** The retry timer while the disk is full. */
   #spaceCheck: Timer | undefined;
   #failure: MetaError | undefined;
-  #compacting: Promise<void> = Promise.resolve();
+  readonly #compactions = new SerialQueue();
 
   /**
    * Rejects with DAMAGED for any damage other than a torn tail, and with DIRECTORY_MISMATCH if the log is in use or has
@@ -136,9 +137,7 @@ export class RaftLogStore implements LogStore {
 
   /** Compacts a group's log. Calls are serialized. */
   compact(group: GroupId, through: LogPosition): Promise<void> {
-    const run = this.#compacting.then(() => this.#compact(group, through));
-    this.#compacting = run.catch(() => {});
-    return run;
+    return this.#compactions.run(() => this.#compact(group, through));
   }
 
   /** True while writes wait for disk space. */
@@ -158,7 +157,7 @@ export class RaftLogStore implements LogStore {
       this.#failure ??= closed;
       for (const { onDurable } of this.#waiting.splice(0)) onDurable(closed);
     }
-    await this.#compacting;
+    await this.#compactions.settled();
     await this.#wal.close();
   }
 
