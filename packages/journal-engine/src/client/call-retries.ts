@@ -2,8 +2,8 @@
 
 import { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
+import { retry } from '@robustmq/stdx/retry';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { FailedCall } from '../transport/rpc-error-mapping.js';
 import type { NodeConnection } from './node-connection.js';
@@ -46,7 +46,7 @@ export class RetryingCaller {
   }
 
   /**
-   * Retries an idempotent call until it succeeds, fails permanently or exceeds requestTimeoutMs. Calls `missed` before
+   * Retries an idempotent call until it succeeds, fails permanently or exceeds requestTimeoutMs. Calls `onRetry` before
    * each retry. Throws StorageError.
    */
   async retry<Response>(
@@ -56,24 +56,25 @@ export class RetryingCaller {
   ): Promise<Response> {
     const { requestTimeoutMs, attemptTimeoutMs } = this.#limits;
     const endMs = this.#clock.now() + requestTimeoutMs;
-    const backoff = new Backoff(RETRY, this.#prng);
-    for (let attempt = 0; ; attempt++) {
-      try {
-        const connection = await find(attempt);
-        const timeoutMs = Math.min(attemptTimeoutMs, Math.max(ATTEMPT_MS_MIN, endMs - this.#clock.now()));
-        const response = await call(connection, timeoutMs);
-        if (attempt > 0) this.#onWaiting?.(undefined);
-        return response;
-      } catch (thrown) {
-        const error = errorOf(thrown);
-        const delayMs = backoff.nextDelayMs();
-        if (!isRetriable(error) || this.#clock.now() + delayMs + ATTEMPT_MS_MIN > endMs) throw error;
+    let retries = 0;
+    const attempt = async (): Promise<Response> => {
+      const connection = await find(retries);
+      return await call(connection, Math.min(attemptTimeoutMs, Math.max(ATTEMPT_MS_MIN, endMs - this.#clock.now())));
+    };
+    const response = await retry(() => this.once(attempt), {
+      clock: this.#clock,
+      delays: new Backoff(RETRY, this.#prng),
+      deadlineMs: endMs - ATTEMPT_MS_MIN,
+      isRetryable: (error) => isRetriable(errorOf(error)),
+      onRetry: (error) => {
         onRetry();
-        this.#onWaiting?.(error);
+        this.#onWaiting?.(errorOf(error));
         this.repeated++;
-        await pause(this.#clock, delayMs);
-      }
-    }
+        retries++;
+      },
+    });
+    if (retries > 0) this.#onWaiting?.(undefined);
+    return response;
   }
 }
 

@@ -12,6 +12,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { isForNow, type Wal, WalError } from '@robustmq/wal';
 import type { StoredProducers } from '../batch/producer-table.js';
 import type { DiskState } from '../model/disk-state.js';
@@ -60,7 +61,7 @@ export class SegmentFlusher {
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
   #dirty = new Set<Segment>();
-  #running: Promise<void> = Promise.resolve();
+  readonly #tasks = new SerialQueue();
   #timer: Timer | undefined;
   #scheduled = false;
   #checkpointedAtMs: number;
@@ -119,11 +120,10 @@ export class SegmentFlusher {
   }
 
   #exclusively(act: () => Promise<void>): Promise<void> {
-    const turn = this.#running.then(async () => {
+    const turn = this.#tasks.run(async () => {
       if (!this.#deps.state.failed) await act();
     });
-    this.#running = turn.catch((error: unknown) => this.#onError(error));
-    return this.#running;
+    return turn.catch((error: unknown) => this.#onError(error));
   }
 
   #onError(error: unknown): void {

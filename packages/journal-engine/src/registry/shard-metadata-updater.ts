@@ -6,6 +6,7 @@
 //     record. A caller that retries a change must check in the record whether it was already applied.
 
 import { assert } from '@robustmq/stdx/assert';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { JournalError } from '../model/errors.js';
 import { isSameRecord, type ShardRecord } from '../model/meta-records.js';
 import type { JournalMetadataStore, RegisteredShard, ShardChange } from './journal-metadata-store.js';
@@ -18,7 +19,7 @@ export class ShardMetadataUpdater {
   #current: RegisteredShard;
   /** The distinct records that changes with an unknown outcome may have written. */
   #unconfirmed: ShardRecord[] = [];
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
 
   constructor(registry: JournalMetadataStore, registered: RegisteredShard) {
     this.#registry = registry;
@@ -41,9 +42,7 @@ export class ShardMetadataUpdater {
 
   /** Runs `act` serialized with the other changes to this shard. */
   exclusively<T>(act: () => Promise<T>): Promise<T> {
-    const turn = this.#queue.then(act);
-    this.#queue = turn.catch(() => {});
-    return turn;
+    return this.#queue.run(act);
   }
 
   /** Attempts a change. Returns false if it conflicted with an earlier change of this node and must be recomputed. */

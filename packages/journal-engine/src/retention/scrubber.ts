@@ -12,6 +12,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { extendDigest } from '../batch/batch-format.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { Segment } from '../segment/segment.js';
@@ -41,9 +42,9 @@ export class Scrubber {
   readonly #deps: ScrubberDeps;
   #timer: Timer | undefined;
   #pass: Promise<void> | undefined;
-  /** The segments queued for a check outside the regular passes. `#lastSuspect` is the most recent of these checks. */
+  /** The segments queued for a check outside the regular passes. */
   readonly #suspects = new Set<Segment>();
-  #lastSuspect: Promise<void> = Promise.resolve();
+  readonly #suspectChecks = new SerialQueue();
   readonly #ended = new AbortController();
   readonly #failures: RateLimitedLog;
   #unpaced = 0;
@@ -67,7 +68,7 @@ export class Scrubber {
   async stop(): Promise<void> {
     this.#ended.abort();
     this.#timer?.cancel();
-    await Promise.all([this.#pass, this.#lastSuspect]);
+    await Promise.all([this.#pass, this.#suspectChecks.settled()]);
     this.#timer?.cancel();
   }
 
@@ -92,7 +93,7 @@ export class Scrubber {
   suspect(segment: Segment): void {
     if (this.#suspects.has(segment)) return;
     this.#suspects.add(segment);
-    this.#lastSuspect = this.#lastSuspect.then(async () => {
+    void this.#suspectChecks.run(async () => {
       if (!this.#ended.signal.aborted) await this.#check(segment);
       this.#suspects.delete(segment);
     });

@@ -7,6 +7,7 @@ import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { Offset } from '@robustmq/storage-adapter';
 import { labelFileName, type Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
@@ -28,14 +29,13 @@ interface CachedIndex {
   index: KeyTagIndex | undefined;
   /** Whether the index file needs no write, because it was loaded from disk or a write was already attempted. */
   isWritten: boolean;
-  /** Serializes the work on this index. */
-  lock: Promise<void>;
+  readonly updates: SerialQueue;
 }
 
 export class KeyTagIndexCache {
   readonly #deps: LabelIndexesDeps;
   readonly #bytesMax: number;
-  /** Least recently used first. */
+  /** Least recently used first. Not an LRUCache: an index grows while cached, and one that is loading must stay. */
   readonly #cache = new Map<Segment, CachedIndex>();
 
   constructor(bytesMax: number, deps: LabelIndexesDeps) {
@@ -45,20 +45,15 @@ export class KeyTagIndexCache {
 
   /** Returns the segment's index, updated to cover the records below the committed offset `to`. */
   async of(log: ShardLog, segment: Segment, to: number): Promise<KeyTagIndex> {
-    const kept = this.#cache.get(segment) ?? { index: undefined, isWritten: false, lock: Promise.resolve() };
+    const kept = this.#cache.get(segment) ?? { index: undefined, isWritten: false, updates: new SerialQueue() };
     this.#cache.delete(segment);
     this.#cache.set(segment, kept);
-    const found = kept.lock.then(async () => {
+    const index = await kept.updates.run(async () => {
       kept.index ??= await this.#load(segment, kept);
       await this.#cover(log, kept.index, to);
       await this.#saveFile(log, segment, kept);
       return kept.index;
     });
-    kept.lock = found.then(
-      () => {},
-      () => {}, // the caller receives the error
-    );
-    const index = await found;
     this.#evict(segment);
     return index;
   }

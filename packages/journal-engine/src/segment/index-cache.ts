@@ -1,6 +1,6 @@
 // An LRU cache of the sparse indexes of closed segments, loaded on demand.
 
-import { assert } from '@robustmq/stdx/assert';
+import { LRUCache } from 'lru-cache';
 import { JournalError } from '../model/errors.js';
 import { decodeSidecar, matchesSegment } from './index-sidecar.js';
 import { type Segment, sidecarFileName } from './segment.js';
@@ -16,8 +16,7 @@ export class IndexCache {
   readonly #files: SegmentFiles;
   readonly #intervalBytes: number;
   readonly #tier: TieredSegmentReader;
-  /** Least recently used first. */
-  readonly #loaded = new Map<Segment, Promise<SparseIndex>>();
+  readonly #loaded = new LRUCache<Segment, Promise<SparseIndex>>({ max: LOADED_MAX });
 
   constructor(files: SegmentFiles, intervalBytes: number, tier: TieredSegmentReader) {
     this.#files = files;
@@ -28,11 +27,8 @@ export class IndexCache {
   async of(segment: Segment): Promise<SparseIndex> {
     if (segment.index) return segment.index;
     const loading = this.#loaded.get(segment) ?? this.#load(segment);
-    this.#loaded.delete(segment);
     this.#loaded.set(segment, loading);
     loading.catch(() => this.#loaded.delete(segment));
-    if (this.#loaded.size > LOADED_MAX) this.#forgetOldest();
-    assert(this.#loaded.size <= LOADED_MAX, 'the index cache is within its limit');
     return await loading;
   }
 
@@ -58,12 +54,5 @@ export class IndexCache {
     for await (const step of scanSegment(from, segment, { from: 0, to: segment.bytes }))
       if (step.kind === 'batch') index.add(step.header.baseOffset, step.position, step.header.timestampMs);
     return index;
-  }
-
-  #forgetOldest(): void {
-    for (const segment of this.#loaded.keys()) {
-      this.#loaded.delete(segment);
-      return;
-    }
   }
 }

@@ -5,6 +5,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
+import { LRUCache } from 'lru-cache';
 import { JournalError } from '../model/errors.js';
 import type { TierLocation } from '../model/meta-records.js';
 import type { ObjectStore } from './object-store.js';
@@ -19,16 +20,14 @@ export interface ObjectBlockCacheOptions {
 export class ObjectBlockCache {
   readonly #store: ObjectStore;
   readonly #blockBytes: number;
-  readonly #blocksMax: number;
-  /** Least recently used first. */
-  readonly #blocks = new Map<string, Promise<Buffer>>();
+  readonly #blocks: LRUCache<string, Promise<Buffer>>;
   fetchedBytes = 0;
 
   constructor(store: ObjectStore, { blockBytes, cacheBytes }: ObjectBlockCacheOptions) {
     assert(blockBytes > 0, 'a block is not empty');
     this.#store = store;
     this.#blockBytes = blockBytes;
-    this.#blocksMax = Math.max(1, Math.floor(cacheBytes / blockBytes));
+    this.#blocks = new LRUCache({ max: Math.max(1, Math.floor(cacheBytes / blockBytes)) });
   }
 
   /**
@@ -54,20 +53,15 @@ export class ObjectBlockCache {
 
   /** Evicts the blocks of objects that are corrupt or deleted. */
   forget(objects: string): void {
-    for (const key of this.#blocks.keys()) if (key.startsWith(`${objects}/`)) this.#blocks.delete(key);
+    for (const key of [...this.#blocks.keys()]) if (key.startsWith(`${objects}/`)) this.#blocks.delete(key);
   }
 
   async #block(key: string, from: number, bytes: number): Promise<Buffer> {
     assert(bytes > 0, 'a block is not empty');
     const name = `${key}@${from}`;
     const block = this.#blocks.get(name) ?? this.#fetch(key, from, bytes);
-    this.#blocks.delete(name);
     this.#blocks.set(name, block);
     block.catch(() => this.#blocks.delete(name));
-    for (const oldest of this.#blocks.keys()) {
-      if (this.#blocks.size <= this.#blocksMax) break;
-      this.#blocks.delete(oldest);
-    }
     return await block;
   }
 

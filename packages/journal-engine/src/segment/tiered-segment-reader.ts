@@ -2,6 +2,7 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { TierLocation } from '../model/meta-records.js';
 import { ObjectBlockCache } from './object-block-cache.js';
@@ -21,7 +22,7 @@ export class TieredSegmentReader {
   readonly #logger: Logger;
   readonly #blocks: ObjectBlockCache | undefined;
   #removals = 0;
-  #removing: Promise<void> = Promise.resolve();
+  readonly #deletions = new SerialQueue();
 
   constructor(store: ObjectStore | undefined, { cacheBytes, logger }: { cacheBytes: number; logger: Logger }) {
     this.#store = store;
@@ -72,12 +73,12 @@ export class TieredSegmentReader {
     }
     this.#removals++;
     const keys = tiered.flatMap((segment) => keysOf(this.#locationOf(segment), segment.bytes));
-    this.#removing = this.#removing.then(() => this.#delete(store, keys)).finally(() => this.#removals--);
+    void this.#deletions.run(() => this.#delete(store, keys)).finally(() => this.#removals--);
   }
 
   /** Resolves when the queued deletions have completed or failed. */
   async idle(): Promise<void> {
-    await this.#removing;
+    await this.#deletions.settled();
   }
 
   async #delete(store: ObjectStore, keys: readonly string[]): Promise<void> {

@@ -13,8 +13,9 @@ import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
@@ -38,7 +39,7 @@ export class SegmentRoller {
   readonly #deps: RollerDeps;
   readonly #preparing = new Set<ShardLog>();
   /** Each shard's most recent close, to serialize the closes. */
-  readonly #closes = new WeakMap<ShardLog, Promise<void>>();
+  readonly #closes = new WeakMap<ShardLog, SerialQueue>();
   readonly #ended = new AbortController();
   readonly #failures: RateLimitedLog;
   rolls = 0;
@@ -76,9 +77,9 @@ export class SegmentRoller {
 
   /** Closes a sealed segment in the metadata and opens its successor. */
   async close(log: ShardLog, segment: Segment): Promise<void> {
-    const turn = (this.#closes.get(log) ?? Promise.resolve()).then(() => this.#close(log, segment));
-    this.#closes.set(log, turn);
-    await turn;
+    const closes = this.#closes.get(log) ?? new SerialQueue();
+    this.#closes.set(log, closes);
+    await closes.run(() => this.#close(log, segment));
   }
 
   async #close(log: ShardLog, segment: Segment): Promise<void> {
@@ -99,26 +100,26 @@ export class SegmentRoller {
 
   /** Retries a change until it succeeds, the shard is deleted or fenced, the disk fails, or the engine stops. */
   async untilDone({ log, disk }: ShardHandle, act: () => Promise<void>): Promise<'done' | 'abandoned'> {
-    const { signal } = this.#ended;
-    const backoff = this.#deps.newBackoff();
-    while (!signal.aborted && !log.isDeleted && !log.isFenced && !disk.state.failed) {
+    const { clock, logger } = this.#deps;
+    const attempt = async (): Promise<boolean> => {
+      if (log.isDeleted || log.isFenced || disk.state.failed) return false;
       try {
         await act();
-        return 'done';
+        return true;
       } catch (error) {
-        if (error instanceof JournalError && error.code === 'FENCED') {
-          this.#deps.logger.error({ shard: log.id }, errorMessage(error));
-          log.fence(error);
-          return 'abandoned';
-        }
-        this.#failures.log(
-          { shard: log.id },
-          `a segment change is waiting for the metadata service: ${errorMessage(error)}`,
-        );
+        if (!(error instanceof JournalError && error.code === 'FENCED')) throw error;
+        logger.error({ shard: log.id }, errorMessage(error));
+        log.fence(error);
+        return false;
       }
-      await pause(this.#deps.clock, backoff.nextDelayMs(), signal);
-    }
-    return 'abandoned';
+    };
+    const onRetry = (error: unknown): void =>
+      this.#failures.log(
+        { shard: log.id },
+        `a segment change is waiting for the metadata service: ${errorMessage(error)}`,
+      );
+    const options = { clock, delays: this.#deps.newBackoff(), signal: this.#ended.signal, onRetry };
+    return (await retryUntilAborted(attempt, options)) ? 'done' : 'abandoned';
   }
 }
 
