@@ -9,8 +9,8 @@ import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { later } from '@robustmq/stdx/dual-clock-timestamp';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
 import { createPrng } from '@robustmq/stdx/prng';
+import { retry } from '@robustmq/stdx/retry';
 import { RuntimeError } from './errors.js';
 import type { CheckResult } from './health.js';
 import { NodeIdClaim } from './node-id-claim.js';
@@ -130,22 +130,18 @@ class Registration implements NodeRegistration {
 
   async start(signal: AbortSignal | undefined): Promise<void> {
     const backoff = new Backoff({ firstMs: 100, longestMs: 2000 }, createPrng(this.record.incarnation));
-    for (;;) {
-      try {
-        await this.#register({ waitMs: this.#ttlMs + this.#heartbeatMs, signal });
-        return;
-      } catch (error) {
-        // Retrying is safe. If the failed attempt did write the record, the record has this process's incarnation and
-        // may be overwritten.
-        const mayRetry = error instanceof CodedError && (error.next === 'later' || error.next === 'unknown');
-        if (!mayRetry || signal?.aborted) throw error;
+    await retry(() => this.#register({ waitMs: this.#ttlMs + this.#heartbeatMs, signal }), {
+      clock: this.#clock,
+      delays: backoff,
+      signal,
+      // If the failed attempt did write the record, the record has this process's incarnation and may be overwritten.
+      isRetryable: (error) => error instanceof CodedError && (error.next === 'later' || error.next === 'unknown'),
+      onRetry: (error) => {
         this.#note(errorMessage(error));
-        if (backoff.attempts === 0)
+        if (backoff.attempts === 1)
           this.#log.warn({ why: errorMessage(error) }, 'the metadata service is not ready; waiting');
-        await pause(this.#clock, backoff.nextDelayMs(), signal);
-        signal?.throwIfAborted();
-      }
-    }
+      },
+    });
   }
 
   check(): CheckResult {

@@ -12,6 +12,7 @@ import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { RuntimeError } from './errors.js';
 import { translateKnownError } from './fatal-error-report.js';
 
@@ -60,7 +61,7 @@ export class StartupShutdownSequence implements AsyncDisposable {
   /** The names of unfinished steps, including abandoned ones, by their promise. */
   readonly #unfinished = new Map<Promise<void>, string>();
   readonly #startedAtMs: number;
-  #closing: Promise<void> = Promise.resolve();
+  readonly #closes = new SerialQueue();
   #activity: string | undefined;
   #waitingFor: string | undefined;
   /** The last progress report of the running step. */
@@ -192,9 +193,7 @@ export class StartupShutdownSequence implements AsyncDisposable {
 
   /** Closes steps sequentially in reverse order, because later steps depend on earlier ones. */
   #closeDownTo(length: number): Promise<void> {
-    const closed = this.#closing.then(() => this.#close(length));
-    this.#closing = closed.catch(() => {}); // the caller receives the error
-    return closed;
+    return this.#closes.run(() => this.#close(length));
   }
 
   async #close(length: number): Promise<void> {
