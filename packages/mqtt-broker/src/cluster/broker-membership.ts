@@ -24,6 +24,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { isOver, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
 import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import { PrefixWatcher } from '../metadata/prefix-watcher.js';
 import {
@@ -104,7 +105,7 @@ export class BrokerMembership {
   #unreachable: ReadonlyMap<number, Unreachability> = new Map();
   /** The last list entry written. */
   #written = '';
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes = new SerialQueue();
   /** The write that is queued after the write in flight. */
   #nextWrite: Promise<void> | undefined;
   #closed: 'no' | 'yes' = 'no';
@@ -277,7 +278,7 @@ export class BrokerMembership {
     this.#renewer.stop();
     for (const watch of this.#watches) watch.close();
     const timer = this.#deps.clock.setTimer(LEAVE_MS_MAX, () => this.#leaving.abort());
-    await this.#writing;
+    await this.#writes.settled();
     await this.#renewer.revoke({ signal: this.#leaving.signal }).catch(() => {}); // the lease expires anyway
     timer.cancel();
   }
@@ -439,7 +440,7 @@ export class BrokerMembership {
    */
   #write(): Promise<void> {
     if (this.#nextWrite !== undefined) return this.#nextWrite;
-    const write = this.#writing.then(async () => {
+    const write = this.#writes.run(async () => {
       this.#nextWrite = undefined;
       const text = this.#text();
       const { signal } = this.#leaving;
@@ -450,7 +451,7 @@ export class BrokerMembership {
       this.#written = text;
     });
     this.#nextWrite = write;
-    this.#writing = write.catch((error: unknown) => {
+    write.catch((error: unknown) => {
       this.#written = ''; // the write may still be applied
       this.#onFailed(error);
     });

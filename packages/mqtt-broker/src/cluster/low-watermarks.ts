@@ -11,6 +11,7 @@
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { CommonLog } from '../session/cursor-committer.js';
 import { list, wholeNumber } from '../session/json-field-validators.js';
 import type { ClusterFacade } from './cluster-facade.js';
@@ -35,7 +36,7 @@ export class LowWatermarks implements CommonLog {
    */
   #lowered: readonly number[] = [];
   #loweredBefore: readonly number[] = [];
-  #writing: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialQueue();
   /** The write in flight that lowers the watermark. */
   #lowering: Promise<void> | undefined;
 
@@ -47,9 +48,7 @@ export class LowWatermarks implements CommonLog {
 
   /** Errors: MetaError. */
   async publish(lowWatermark: readonly number[]): Promise<void> {
-    const write = this.#writing.then(() => this.#write(lowWatermark));
-    this.#writing = write.catch(() => {});
-    await write;
+    await this.#writes.run(() => this.#write(lowWatermark));
   }
 
   /**
@@ -76,7 +75,7 @@ export class LowWatermarks implements CommonLog {
   /** Lowers the watermark to the cursors of an arriving session. Errors: MetaError. */
   async lowerTo(positions: readonly number[]): Promise<void> {
     this.#lowered = lowest(this.#lowered, positions);
-    await this.#writing;
+    await this.#writes.settled();
     while (positions.length > 0 && this.#published.some((floor, shard) => (positions[shard] ?? 0) < floor)) {
       this.#lowered = lowest(this.#lowered, positions); // a trim may have started meanwhile
       this.#lowering ??= this.#lower().finally(() => {

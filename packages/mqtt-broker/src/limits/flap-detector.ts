@@ -1,4 +1,4 @@
-import { assert } from '@robustmq/stdx/assert';
+import { LRUCache } from 'lru-cache';
 import { FLAPPING_OPTIONS, type OptionsOf, resolveOptions } from './option-tables.js';
 
 export type FlappingOptions = OptionsOf<typeof FLAPPING_OPTIONS>;
@@ -15,7 +15,11 @@ const WATCHED_MAX = 65_536;
 /** Counts disconnects per client id, in fixed windows that start at the first disconnect. */
 export class FlapDetector {
   readonly #options: ResolvedFlappingOptions;
-  readonly #watched = new Map<string, { readonly sinceMs: number; ends: number }>();
+  /** Bounded by `maxSize`, because `max` would allocate all entries in advance. */
+  readonly #watched = new LRUCache<string, { readonly sinceMs: number; ends: number }>({
+    maxSize: WATCHED_MAX,
+    sizeCalculation: () => 1,
+  });
 
   constructor(options: ResolvedFlappingOptions) {
     this.#options = options;
@@ -26,17 +30,13 @@ export class FlapDetector {
     const { disconnectsMax, windowMs } = this.#options;
     if (disconnectsMax === 0) return 'calm';
     const known = this.#watched.get(clientId);
-    this.#watched.delete(clientId); // reinserted below to keep LRU order
     if (known === undefined || nowMs - known.sinceMs >= windowMs) {
-      const { done, value: oldest } = this.#watched.keys().next();
-      if (this.#watched.size >= WATCHED_MAX && done !== true) this.#watched.delete(oldest);
       this.#watched.set(clientId, { sinceMs: nowMs, ends: 1 });
-      assert(this.#watched.size <= WATCHED_MAX, 'tracked client ids must stay bounded');
       return 'calm';
     }
     known.ends++;
-    if (known.ends > disconnectsMax) return 'flapping'; // not reinserted: counting restarts after the ban
-    this.#watched.set(clientId, known);
-    return 'calm';
+    if (known.ends <= disconnectsMax) return 'calm';
+    this.#watched.delete(clientId); // counting restarts after the ban
+    return 'flapping';
   }
 }

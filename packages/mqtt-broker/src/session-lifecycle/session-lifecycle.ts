@@ -17,9 +17,8 @@
 // [MQTT-3.1.4-3] A method expects its caller to hold the lock, unless it says that it takes the lock. `connecting` and
 // `migrating` never outlast the lock.
 //
-// After close() no will, expiry or deferred-write timer runs or is set, because a peer may own the sessions by then. A
-// 500 ms retry pause in resolveOwner() or #saveWithRetries() is not cancelled, so one last write attempt may follow.
-// The WillPublisher must be closed first.
+// After close() no will, expiry or deferred-write timer runs or is set, because a peer may own the sessions by then.
+// Retries stop too. The WillPublisher must be closed first.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
@@ -27,6 +26,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { retry } from '@robustmq/stdx/retry';
 import { SERVE_GRACE_MS } from '../cluster/broker-membership.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
 import type { MigrationKnowledge } from '../cluster/filter-announcer.js';
@@ -123,7 +123,7 @@ export class SessionLifecycle {
   readonly #failures: RateLimitedLog;
   readonly #offlineWrites: DeferredOfflineWrites<Session>;
   readonly #expiries: ExpiryTimers<Session>;
-  #isClosed = false;
+  readonly #closed = new AbortController();
   online = 0;
   onlineMost = 0;
   expired = 0;
@@ -143,7 +143,7 @@ export class SessionLifecycle {
   }
 
   get isClosed(): boolean {
-    return this.#isClosed;
+    return this.#closed.signal.aborted;
   }
 
   #move(session: Session, transition: keyof typeof TRANSITIONS): void {
@@ -196,7 +196,7 @@ export class SessionLifecycle {
 
   /** Closes all connections and stops all timers, which resume after the next start. Takes the client locks. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closed.abort();
     this.#expiries.close();
     for (const session of this.#registry.values()) {
       session.delivery.detach(); // first, so that wills published below are queued in the log
@@ -322,7 +322,7 @@ export class SessionLifecycle {
     const { will, expirySeconds } = session;
     await this.#unlink(link, reason);
     const isOnlyOffline = session.phase !== 'ended' && will === undefined && session.expirySeconds === expirySeconds;
-    if (isOnlyOffline && !this.#isClosed) this.#deferOfflineWrite(session);
+    if (isOnlyOffline && !this.isClosed) this.#deferOfflineWrite(session);
     else await this.#writeRecord(session);
   }
 
@@ -386,15 +386,13 @@ export class SessionLifecycle {
 
   /** A write whose response was lost may have made this broker the owner, and then no peer would adopt the session. */
   async #saveWithRetries({ writer }: Session): Promise<void> {
-    for (;;) {
-      try {
-        await writer.save();
-        return;
-      } catch (error) {
-        if (!isTransient(error) || this.#isClosed) throw error;
-        await pause(this.#deps.clock, CLAIM_RETRY_MS);
-      }
-    }
+    const { signal } = this.#closed;
+    await retry(() => writer.save(), {
+      clock: this.#deps.clock,
+      delays: CLAIM_RETRY_MS,
+      isRetryable: isTransient,
+      signal,
+    });
   }
 
   /** Hands a session to the broker with the epoch `requester`. `transfer` sends it, and must not reject. */
@@ -450,7 +448,8 @@ export class SessionLifecycle {
     for (;;) {
       const outcome = await this.#registry.withLock(session.clientId, () => this.#tryToClaim(session));
       if (outcome !== 'unknown') return outcome;
-      await pause(this.#deps.clock, CLAIM_RETRY_MS);
+      await pause(this.#deps.clock, CLAIM_RETRY_MS, this.#closed.signal);
+      if (this.isClosed) return 'not owned';
     }
   }
 
@@ -463,7 +462,7 @@ export class SessionLifecycle {
       await session.writer.save();
     } catch (error) {
       if (!isTransient(error)) this.release(session);
-      else if (!this.#isClosed) return 'unknown';
+      else if (!this.isClosed) return 'unknown';
       // At shutdown the record may name this broker, so the messages are kept until a peer adopts the session.
       return 'not owned';
     }
@@ -527,7 +526,7 @@ export class SessionLifecycle {
 
   /** Called when a pending will has been published or dropped. */
   #onWillDone(session: Session): void {
-    if (this.#isClosed) return; // left to the next start; the producer id deduplicates the will
+    if (this.isClosed) return; // left to the next start; the producer id deduplicates the will
     void this.#registry.withLock(session.clientId, () =>
       canExpire(session) && isOver(session) && session.will === undefined && session.lateWills === undefined
         ? this.#expire(session, undefined)
@@ -646,7 +645,7 @@ export class SessionLifecycle {
 
   /** Schedules the write that marks the client as offline. */
   #deferOfflineWrite(session: Session): void {
-    if (session.phase !== 'ended' && !this.#isClosed)
+    if (session.phase !== 'ended' && !this.isClosed)
       this.#offlineWrites.add(session, writeDelayFor(session.expirySeconds));
   }
 

@@ -21,6 +21,7 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import type { GroupOffset, Offset, ShardId, ShardStorage } from '@robustmq/storage-adapter';
 import { SESSION_OPTIONS } from '../limits/option-tables.js';
@@ -110,8 +111,8 @@ export class CursorCommitter {
   /** Each owner's in-flight commit. Commits are serialized per owner, so that a cursor never moves backwards. */
   readonly #writing = new Map<CursorOwner, Promise<void>>();
   /** Serializes commit rounds and trims. */
-  #running: Promise<void> = Promise.resolve();
-  /** The periodic commit round. It runs independently of `#running`, because with many sessions it takes minutes. */
+  readonly #tasks = new SerialQueue();
+  /** The periodic commit round. It runs independently of `#tasks`, because with many sessions it takes minutes. */
   #onInterval: Promise<void> = Promise.resolve();
   #state: 'new' | 'open' | 'closed' = 'new';
   /** `busy` during a commit round and the pause after it. */
@@ -330,7 +331,7 @@ export class CursorCommitter {
   async close(): Promise<void> {
     this.#state = 'closed';
     for (const timer of [this.#pauseTimer, this.#intervalTimer, this.#trimTimer]) timer?.cancel();
-    await Promise.all([this.#running, this.#onInterval]);
+    await Promise.all([this.#tasks.settled(), this.#onInterval]);
     await this.#inBatches([...this.#moved.keys()], (owner) => this.commit(owner));
     // QoS 0 deliveries also advance group cursors.
     await this.#inBatches([...this.#owners.groups()], (group) => this.commitAllShards(group));
@@ -379,7 +380,7 @@ export class CursorCommitter {
   }
 
   #run(task: () => Promise<void>): void {
-    this.#running = this.#running.then(task);
+    void this.#tasks.run(task);
   }
 
   async #inBatches(owners: readonly CursorOwner[], commit: (owner: CursorOwner) => Promise<void>): Promise<void> {

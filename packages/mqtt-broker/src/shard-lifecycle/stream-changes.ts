@@ -7,6 +7,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { ListedBroker } from '../cluster/broker-list.js';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
@@ -63,7 +64,7 @@ export class StreamChanges implements StreamControl {
   #obstacle: string | undefined;
   #loggedReason: string | undefined;
   #state: 'new' | 'open' | 'closed' = 'new';
-  #running: Promise<void> = Promise.resolve();
+  readonly #checks = new SerialQueue();
   #isQueued = false;
   #retry: Timer | undefined;
   #watch: PrefixWatcher | undefined;
@@ -97,14 +98,14 @@ export class StreamChanges implements StreamControl {
     checkStorages(holdersOf(wanted, options), otherStorages);
     this.#wanted = wanted;
     this.check();
-    if (!cluster.admitsPeers) await waitAtMost(clock, SET_MS_MAX, this.#running);
+    if (!cluster.admitsPeers) await waitAtMost(clock, SET_MS_MAX, this.#checks.settled());
   }
 
   /** Takes the steps that are due. Called whenever the plan, the broker list or the configuration changes. */
   check(): void {
     if (this.#isQueued || this.#state !== 'open') return;
     this.#isQueued = true;
-    this.#running = this.#running.then(async () => {
+    void this.#checks.run(async () => {
       this.#isQueued = false;
       this.#retry?.cancel();
       for (let plan: StreamPlan | undefined; plan !== this.#plan && this.#state === 'open'; ) {

@@ -6,7 +6,7 @@
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { FrameType } from '../cluster/inter-broker-wire-format.js';
 import type { LowWatermarks } from '../cluster/low-watermarks.js';
 import type { PeerConnection } from '../cluster/peer-connection.js';
@@ -130,13 +130,11 @@ export class ForwardedMessageDelivery {
    */
   async #pinLowWatermark(durable: PersistentSessionDelivery, answer: Forwarded['answer']): Promise<void> {
     const { clock, lowWatermarks } = this.#deps;
-    while (!this.#ended.signal.aborted)
-      try {
-        await lowWatermarks.lowerTo(durable.needed());
-        answer('done');
-        return;
-      } catch {
-        await pause(clock, RETRY_MS, this.#ended.signal); // the metadata is unavailable, so nothing is trimmed
-      }
+    const pin = async (): Promise<void> => {
+      await lowWatermarks.lowerTo(durable.needed());
+      answer('done');
+    };
+    // While the metadata is unavailable, nothing is trimmed.
+    await retryUntilAborted(pin, { clock, delays: RETRY_MS, signal: this.#ended.signal });
   }
 }

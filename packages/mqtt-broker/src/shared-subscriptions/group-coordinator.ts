@@ -19,6 +19,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { StorageError } from '@robustmq/storage-adapter';
 import type { ClusterFacade } from '../cluster/cluster-facade.js';
@@ -299,18 +300,15 @@ export class GroupCoordinator {
   async #takeOver(): Promise<void> {
     const { clock, logger, cluster, shares, catchUp } = this.#deps;
     const { signal } = this.#ended;
-    while (!signal.aborted)
-      try {
-        if (!cluster.isSettling) {
-          await catchUp(); // advance past all group cursors
-          await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
-          break;
-        }
-        await pause(clock, RETRY_MS, signal);
-      } catch (error) {
-        logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
-        await pause(clock, RETRY_MS, signal);
-      }
+    const load = async (): Promise<void> => {
+      while (cluster.isSettling && !signal.aborted) await pause(clock, RETRY_MS, signal);
+      signal.throwIfAborted();
+      await catchUp(); // advance past all group cursors
+      await Promise.all([this.#readHandover(), this.#deps.checkpoints.loadStopped()]);
+    };
+    const onRetry = (error: unknown): void =>
+      logger.debug({ error: errorMessage(error) }, 'share group messages cannot be dispatched yet');
+    await retryUntilAborted(load, { clock, delays: RETRY_MS, signal, onRetry });
     if (signal.aborted) return;
     shares.isCoordinator = 'here';
     this.#begin();
@@ -378,23 +376,21 @@ export class GroupCoordinator {
     } = this.#deps;
     const { signal } = this.#ended;
     const since = age === 'new' ? knownEnds() : ends();
-    while (!signal.aborted)
-      try {
-        const places = (await cursors.find(consumer)) ?? since;
-        await lowWatermarks.lowerTo(places);
-        const group = index.groupOf(name); // the members may have changed
-        if (group === undefined) return;
-        const backlog = shares.backlogOf(group);
-        checkpoints.restoreGroup(backlog, places);
-        backlog.becomeDurable(places, handoverRecord.of(name, ends()));
-        await this.#commitCursor(backlog);
-        shares.wake(backlog);
-        onTaken();
-        return;
-      } catch (error) {
-        logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot be resumed yet; retrying');
-        await pause(clock, RETRY_MS, signal);
-      }
+    const resume = async (): Promise<void> => {
+      const places = (await cursors.find(consumer)) ?? since;
+      await lowWatermarks.lowerTo(places);
+      const group = index.groupOf(name); // the members may have changed
+      if (group === undefined) return;
+      const backlog = shares.backlogOf(group);
+      checkpoints.restoreGroup(backlog, places);
+      backlog.becomeDurable(places, handoverRecord.of(name, ends()));
+      await this.#commitCursor(backlog);
+      shares.wake(backlog);
+      onTaken();
+    };
+    const onRetry = (error: unknown): void =>
+      logger.warn({ ...name, error: errorMessage(error) }, 'a share group cannot be resumed yet; retrying');
+    await retryUntilAborted(resume, { clock, delays: RETRY_MS, signal, onRetry });
   }
 
   /**

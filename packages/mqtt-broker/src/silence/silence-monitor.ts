@@ -3,6 +3,7 @@
 import { ageOf, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { waitAtMost } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { type Activity, type Peer, type Poll, sendPoll } from './activity-polls.js';
 import type { AlarmStore, AlarmStoreDeps } from './alarm-store.js';
@@ -44,8 +45,7 @@ export class SilenceMonitor {
   #timer: Timer | undefined;
   #uptimeMs = 0;
   #tickedAt: { readonly nowMs: number; readonly wallMs: number };
-  /** The last queued load or save. */
-  #saving = Promise.resolve();
+  readonly #saves = new SerialQueue();
 
   constructor(deps: SilenceMonitorDeps, rules: readonly WatchRule[]) {
     this.#deps = deps;
@@ -161,7 +161,7 @@ export class SilenceMonitor {
   #save(): Promise<void> {
     const { store, logger } = this.#deps;
     this.#due.save = Number.POSITIVE_INFINITY; // until this one has finished
-    const saved = this.#saving.then(async () => {
+    const saved = this.#saves.run(async () => {
       if (!this.isLoaded) await store.load(this.table, () => this.#now);
       this.isLoaded ||= this.#timer !== undefined; // unless it was stopped meanwhile
       if (this.isLoaded && this.table.isChanged) {
@@ -170,7 +170,7 @@ export class SilenceMonitor {
       }
       this.#due.save = this.#ticks + Math.min(this.table.size / 2000, TIMES.retry); // a large table is saved less often
     });
-    this.#saving = saved.catch((error: unknown) => {
+    saved.catch((error: unknown) => {
       this.table.isChanged = true;
       this.#due.save = this.#ticks + TIMES.retry;
       logger.warn({ error: errorMessage(error) }, 'the topic history cannot be read or stored; retrying');

@@ -14,6 +14,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
 import type { ClusterFacade } from '../../cluster/cluster-facade.js';
 import type { LowWatermarks } from '../../cluster/low-watermarks.js';
 import { capOffsets, refersToLostMessages } from '../../session/load-sessions.js';
@@ -186,23 +187,20 @@ export class OrphanSessionAdoption {
     const { clock, logger } = this.#deps;
     const { signal } = this.#ended;
     const beganMs = clock.now();
-    while (!signal.aborted) {
-      try {
-        await this.#takeOffline(epoch);
-        await this.#awaitClients(epoch, beganMs);
-        await this.#takeRemaining(epoch, beganMs);
-        if (!signal.aborted) await this.#forget(epoch);
-        return;
-      } catch (error) {
-        if (signal.aborted) return;
-        this.#orphaned.delete(epoch); // reload on retry
-        logger.warn(
-          { epoch, error: errorMessage(error) },
-          'sessions of a stopped broker could not be taken over; retrying',
-        );
-      }
-      await pause(clock, RETRY_MS.longest, signal);
-    }
+    const adopt = async (): Promise<void> => {
+      await this.#takeOffline(epoch);
+      await this.#awaitClients(epoch, beganMs);
+      await this.#takeRemaining(epoch, beganMs);
+      if (!signal.aborted) await this.#forget(epoch);
+    };
+    const onRetry = (error: unknown): void => {
+      this.#orphaned.delete(epoch); // reload on retry
+      logger.warn(
+        { epoch, error: errorMessage(error) },
+        'sessions of a stopped broker could not be taken over; retrying',
+      );
+    };
+    await retryUntilAborted(adopt, { clock, delays: RETRY_MS.longest, signal, onRetry });
   }
 
   /** Adopts the sessions that need no grace period: the client was already offline, or a will is due. */
