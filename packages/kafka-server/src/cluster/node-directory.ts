@@ -9,8 +9,9 @@
 import { type Compare, type LeaseRenewer, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { hash32 } from '@robustmq/stdx/hash32';
-import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import { chosenFor } from '@robustmq/stdx/rendezvous-hash';
+import { retryUntilAborted } from '@robustmq/stdx/retry';
 import { type Address, distinct, type Endpoint } from '../api/handler.js';
 import { METADATA_PREFIX, type Runtime } from '../api/runtime.js';
 
@@ -159,15 +160,13 @@ export class NodeDirectory {
   async #follow(onAttempt: () => void): Promise<void> {
     const { meta, clock } = this.#deps;
     const { signal } = this.#closing;
-    while (!signal.aborted) {
-      try {
-        const revision = await this.#synchronize(signal).finally(onAttempt);
-        for await (const _ of meta.watch({ prefix: PREFIX }, { fromRevision: revision + 1, signal })) break;
-      } catch (error) {
-        if (!signal.aborted) this.#warn(`the Kafka listener cannot update the metadata: ${errorMessage(error)}`);
-        await pause(clock, RETRY_MS, signal);
-      }
-    }
+    const untilChanged = async (): Promise<void> => {
+      const revision = await this.#synchronize(signal).finally(onAttempt);
+      for await (const _ of meta.watch({ prefix: PREFIX }, { fromRevision: revision + 1, signal })) break;
+    };
+    const onRetry = (error: unknown): void =>
+      this.#warn(`the Kafka listener cannot update the metadata: ${errorMessage(error)}`);
+    while (!signal.aborted) await retryUntilAborted(untilChanged, { clock, delays: RETRY_MS, signal, onRetry });
   }
 
   /** Reads the directory and writes what is due, until nothing is. Returns the revision of the last read. */

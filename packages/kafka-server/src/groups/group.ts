@@ -10,6 +10,7 @@ import type { Compare, MetaClient } from '@robustmq/meta-raft/client';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Timer } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { TopicDeps } from '../topics/topic-directory.js';
 import type { TopicOffsets } from './committed-offsets.js';
 import { type StoredGroup, writeGroup } from './group-store.js';
@@ -43,7 +44,7 @@ export class Group {
   #draft: StoredGroup;
   #state: 'open' | 'deleted' | 'closed' = 'open';
   #timer: Timer | undefined;
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialQueue();
   #nextWrite: Promise<boolean> | undefined;
   #writtenMs = Number.NEGATIVE_INFINITY;
 
@@ -119,13 +120,12 @@ export class Group {
   /** Resolves with true when the current state is stored and this node is known to be the coordinator still. */
   save(): Promise<boolean> {
     const { clock } = this.#deps;
-    this.#nextWrite ??= this.#lastWrite.then(async () => {
+    this.#nextWrite ??= this.#writes.run(async () => {
       const waitMs = this.#writtenMs + WRITE_INTERVAL_MS - clock.now();
       if (waitMs > 0 && this.stored.offsets !== this.offsets) await pause(clock, waitMs);
       this.#nextWrite = undefined;
       return this.#state !== 'closed' && (await this.#write());
     });
-    this.#lastWrite = this.#nextWrite;
     return this.#nextWrite;
   }
 

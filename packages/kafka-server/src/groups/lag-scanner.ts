@@ -3,6 +3,7 @@
 
 import type { StreamBounds } from '@robustmq/mqtt-broker';
 import { nextTurn } from '@robustmq/stdx/pause';
+import { LRUCache } from 'lru-cache';
 import { partitionOf, type Topic, type TopicDeps } from '../topics/topic-directory.js';
 
 /** About 16 MiB. The next scan continues where this one ended. */
@@ -16,8 +17,8 @@ type Unread = { readonly offset: number; readonly appendedAtMs: number } | 'none
 
 export class LagScanner {
   readonly #deps: TopicDeps;
-  /** For a partition and a committed offset, the offset below which nothing is unread. Least recently used first. */
-  readonly #scanned = new Map<string, number>();
+  /** For a partition and a committed offset, the offset below which nothing is unread. */
+  readonly #scanned = new LRUCache<string, number>({ max: REMEMBERED_MAX });
 
   constructor(deps: TopicDeps) {
     this.#deps = deps;
@@ -45,9 +46,7 @@ export class LagScanner {
     }
     return cursors.map((cursor) => {
       if (cursor === undefined) return 'unknown';
-      this.#scanned.delete(cursor.key);
       this.#scanned.set(cursor.key, cursor.next);
-      if (this.#scanned.size > REMEMBERED_MAX) this.#scanned.delete(this.#scanned.keys().next().value ?? '');
       return cursor.found ?? (cursor.next >= bounds.end ? 'none' : 'unknown');
     });
   }
