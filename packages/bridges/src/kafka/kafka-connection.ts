@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { FrameSplitter } from '@robustmq/kafka-wire';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { BridgeError } from '../errors.js';
 import type { KafkaRequest } from './requests.js';
 
@@ -25,7 +26,7 @@ export class KafkaConnection {
   #hasResponded = false;
   #pending: { readonly resolve: (response: Buffer) => void; readonly reject: (error: Error) => void } | undefined;
   #closedBecause: BridgeError | undefined;
-  #previous: Promise<unknown> = Promise.resolve();
+  readonly #requests = new SerialQueue();
 
   constructor(stream: Duplex, clock: Clock) {
     this.#stream = stream;
@@ -45,9 +46,7 @@ export class KafkaConnection {
 
   /** Errors: UNREACHED. */
   request<Answer>(request: KafkaRequest<Answer>): Promise<Answer> {
-    const response = this.#previous.then(() => this.#send(request));
-    this.#previous = response.catch(() => {}); // the caller receives the error
-    return response;
+    return this.#requests.run(() => this.#send(request));
   }
 
   async #send<Answer>({ frame, read }: KafkaRequest<Answer>): Promise<Answer> {
