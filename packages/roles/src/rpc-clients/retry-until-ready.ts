@@ -2,9 +2,8 @@ import { MetaError } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { pause } from '@robustmq/stdx/pause';
+import { retry } from '@robustmq/stdx/retry';
 
-/** The retry delay. */
 const RETRY_DELAY_MS = 500;
 
 export interface WaitingNode {
@@ -20,19 +19,14 @@ export async function retryUntilReady<Result>(
   what: string,
   { signal, open }: { readonly signal: AbortSignal; readonly open: () => Promise<Result> },
 ): Promise<Result> {
-  for (let logged = ''; ; ) {
-    try {
-      return await open();
-    } catch (error) {
-      if (!isRetryable(error) || signal.aborted) throw error;
-      const why = errorMessage(error);
-      const waiting = `waiting for ${what}: ${why}`;
-      if (why !== logged) log.warn(waiting);
-      steps.note(waiting);
-      logged = why;
-    }
-    await pause(clock, RETRY_DELAY_MS, signal);
-  }
+  let logged = '';
+  const onRetry = (error: unknown): void => {
+    const waiting = `waiting for ${what}: ${errorMessage(error)}`;
+    if (waiting !== logged) log.warn(waiting);
+    steps.note(waiting);
+    logged = waiting;
+  };
+  return await retry(open, { clock, delays: RETRY_DELAY_MS, isRetryable, onRetry, signal });
 }
 
 /**
