@@ -4,6 +4,7 @@ import type { Bridge } from '@robustmq/bridges';
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import { RuntimeError } from '@robustmq/node-runtime';
 import { nextTurn } from '@robustmq/stdx/pause';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { EarlierEventKind } from '../api-schemas/index.js';
 import { closestMatch } from './closest-match.js';
 import { inspectionHandlers } from './inspection-query-handlers.js';
@@ -34,14 +35,12 @@ type QueryHandlers = {
  */
 export function createQueryHandler(node: NodeWithHistory): (query: string, input: unknown) => Promise<object> {
   const handlers = handlersOf(node);
-  let previous = Promise.resolve();
+  const starts = new SerialQueue();
   return async (query, input) => {
     if (!(query in handlers)) throw new RuntimeError('USAGE', 'its version does not support this query');
     const name = query as keyof QueryHandlers; // checked above
     // Start each query in its own event-loop iteration, so that a burst of queries does not delay MQTT clients.
-    const current = previous.then(() => nextTurn(node.clock));
-    previous = current;
-    await current;
+    await starts.run(() => nextTurn(node.clock));
     return await handlers[name](QUERIES[name].input.parse(input) as never); // the same query's schema
   };
 }

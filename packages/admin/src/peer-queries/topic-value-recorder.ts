@@ -3,6 +3,7 @@
 import type { RunningBroker } from '@robustmq/mqtt-broker';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { NonDecreasingClock } from '@robustmq/stdx/non-decreasing-clock';
+import { LRUCache } from 'lru-cache';
 import { numberIn } from './extract-payload-number.js';
 import type { QueryResult } from './peer-query-schemas.js';
 import { TimeSeries } from './time-series.js';
@@ -33,8 +34,7 @@ interface RecordedSeries {
 export class TopicValueRecorder {
   readonly #clock: Clock;
   readonly #time: NonDecreasingClock;
-  /** The series in LRU order, most recently requested last. */
-  readonly #series = new Map<string, RecordedSeries>();
+  readonly #series = new LRUCache<string, RecordedSeries>({ max: SERIES_MAX });
 
   constructor(clock: Clock, time: NonDecreasingClock) {
     this.#clock = clock;
@@ -57,9 +57,7 @@ export class TopicValueRecorder {
       periodMs: Number.NEGATIVE_INFINITY,
       readBytes: 0,
     };
-    this.#series.delete(key);
     this.#series.set(key, known);
-    for (const oldest of this.#series.keys()) if (this.#series.size > SERIES_MAX) this.#series.delete(oldest);
     const topics = new Set(Array.from(this.#series.values(), (one) => one.topic));
     admin.follow(topics, (message) => this.#read(message));
     const steps = known.number.allSteps(nowMs).map((step) => ({ ...step, atMs: step.atMs - lagMs }));
