@@ -20,6 +20,7 @@
 // After close() no will, expiry or deferred-write timer runs or is set, because a peer may own the sessions by then.
 // Retries stop too. The WillPublisher must be closed first.
 
+import { MetaError } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { ageOf, type Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -196,7 +197,7 @@ export class SessionLifecycle {
 
   /** Closes all connections and stops all timers, which resume after the next start. Takes the client locks. */
   async close(): Promise<void> {
-    this.#closed.abort();
+    this.#closed.abort(new MetaError('UNAVAILABLE', 'the broker stopped before it could write the session record'));
     this.#expiries.close();
     for (const session of this.#registry.values()) {
       session.delivery.detach(); // first, so that wills published below are queued in the log
