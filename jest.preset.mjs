@@ -28,7 +28,7 @@ export default {
   coverageProvider: 'v8',
   collectCoverageFrom: ['src/**/*.ts', '!src/gen/**', '!src/**/*.test.ts'],
   maxWorkers: 2,
-  ...(process.env.TESTED_SOURCES ? { runtime: require.resolve('./scripts/test-runtime.mjs') } : {}),
+  globalSetup: require.resolve('./scripts/test-global-setup.mjs'),
   testSequencer: require.resolve('./scripts/test-sequencer.mjs'),
   // Long enough for a machine that is busy with something else: tests are about what holds, not about how fast.
   testTimeout: 120_000,

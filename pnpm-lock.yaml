@@ -137,6 +137,9 @@ importers:
       '@jest/globals':
         specifier: 30.5.2
         version: 30.5.2
+      '@jest/test-sequencer':
+        specifier: 30.5.2
+        version: 30.5.2
       '@stryker-mutator/core':
         specifier: 9.6.1
         version: 9.6.1(@types/node@20.19.43)
@@ -164,6 +167,9 @@ importers:
       jest:
         specifier: 30.5.2
         version: 30.5.2(@types/node@20.19.43)
+      jest-environment-node:
+        specifier: 30.5.2
+        version: 30.5.2
       knip:
         specifier: 6.44.2
         version: 6.44.2

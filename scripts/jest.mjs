@@ -9,7 +9,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import preset from '../jest.preset.mjs';
 import { longTestsIn, POOLED } from './long-tests.mjs';
-import { testedSources } from './tested-sources.mjs';
+import { ESM_FLAGS } from './test-global-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const current = relative(root, process.cwd()).replaceAll(sep, '/');
@@ -32,16 +32,9 @@ const V8_FLAGS = {
   // By default V8 marks the whole heap after every 64 MiB of buffers.
   24: [...FEWER_COLLECTIONS, '--external-memory-accounted-in-global-limit'],
 };
-const flags = [
-  '--experimental-vm-modules',
-  '--disable-warning=ExperimentalWarning',
-  ...(V8_FLAGS[process.versions.node.split('.')[0]] ?? []),
-];
+const flags = [...ESM_FLAGS, ...(V8_FLAGS[process.versions.node.split('.')[0]] ?? [])];
 /** The long subset includes a second run with this configuration, if a package has one. */
 const PEERS = 'jest.peers.config.mjs';
-/** The sources are bundled if many tests import them. Otherwise Jest loads each file separately. */
-const isBundled = (folder) => part !== undefined && folder.startsWith('packages/');
-const bundle = folders.some(isBundled) ? await testedSources() : '';
 
 const results = part === 'long' ? '.test-results.long.json' : '.test-results.json';
 const statuses = [run(current, results, current === '' ? ['--config', JSON.stringify(pool())] : selection())];
@@ -65,7 +58,6 @@ function pool() {
       rootDir: join(root, folder),
       testMatch: part === 'long' ? long.map((path) => `<rootDir>/${path}`) : preset.testMatch,
       testPathIgnorePatterns: part === 'short' ? long.map((path) => `/${path}$`) : [],
-      runtime: isBundled(folder) ? join(root, 'scripts/test-runtime.mjs') : undefined,
       testEnvironment: preset.testEnvironment,
       testEnvironmentOptions: preset.testEnvironmentOptions,
       extensionsToTreatAsEsm: preset.extensionsToTreatAsEsm,
@@ -83,7 +75,7 @@ function run(folder, resultsFile, args) {
   const { status } = spawnSync(process.execPath, [...flags, jest, ...reporting, ...args, ...process.argv.slice(2)], {
     cwd: join(root, folder),
     stdio: ['ignore', 'ignore', 'inherit'],
-    env: { ...process.env, TESTED_SOURCES: bundle, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
+    env: { ...process.env, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
   });
   return status ?? 1;
 }

@@ -10,8 +10,9 @@ import { dirname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Stryker } from '@stryker-mutator/core';
+import preset from '../jest.preset.mjs';
 import { longTestsIn } from './long-tests.mjs';
-import { BUNDLE } from './tested-sources.mjs';
+import { ESM_FLAGS } from './test-global-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const { values, positionals } = parseArgs({
@@ -36,24 +37,16 @@ const tests = values.tests
   : { testPathIgnorePatterns: longTestsIn(folder).map((long) => `/${long}$`) };
 const output = join(root, 'node_modules/.cache/mutation');
 
-// Jest would otherwise link every imported module again for each mutant. The preset reads this when it is loaded.
-const isBundled = folder !== 'packages/stdx'; // as in jest.mjs
-if (isBundled) process.env.TESTED_SOURCES = BUNDLE;
-const { default: preset } = await import('../jest.preset.mjs');
-const bundler = new URL('tested-sources.mjs', import.meta.url);
-
 process.chdir(join(root, folder));
 const results = await new Stryker({
   mutate: sources,
   // A sandbox copy of one package cannot resolve the other workspace packages. Stryker restores the files.
   inPlace: true,
   disableTypeChecks: false,
-  // Runs after the mutants are inserted. Stryker splits the command at every space, and uses no shell.
-  buildCommand: isBundled ? `node -e import('${bundler}').then((bundler)=>bundler.testedSources())` : undefined,
   tempDirName: join(output, 'backup'),
   plugins: [import.meta.resolve('@stryker-mutator/jest-runner')],
   testRunner: 'jest',
-  testRunnerNodeArgs: ['--experimental-vm-modules', '--disable-warning=ExperimentalWarning'],
+  testRunnerNodeArgs: ESM_FLAGS,
   // To find the related tests, Jest resolves the imports of the whole package again for each mutant.
   jest: { config: { ...preset, ...tests, testSequencer: undefined }, enableFindRelatedTests: !values.tests },
   concurrency: values.workers && Number(values.workers),

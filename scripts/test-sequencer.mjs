@@ -1,11 +1,7 @@
 // Starts the longest tests first, so that no worker runs a long test while the others are idle. Jest orders tests by
 // their previous duration, but in a fresh clone it would fall back to file size.
-import { createRequire } from 'node:module';
+import Sequencer from '@jest/test-sequencer';
 import { FOLDERS, longTestsIn } from './long-tests.mjs';
-
-const require = createRequire(import.meta.url);
-const core = createRequire(require.resolve('jest')).resolve('@jest/core'); // pnpm hides transitive dependencies
-const { default: Sequencer } = createRequire(core)('@jest/test-sequencer');
 
 /** The longest test of each package, then the second longest of each, and so on. */
 const LONGEST = FOLDERS.flatMap((folder) => longTestsIn(folder).map((path, rank) => ({ folder, path, rank })))

@@ -1,5 +1,3 @@
-/** @cached-scrypt */
-
 import { expect, it } from '@jest/globals';
 import { DashboardFixture } from './dashboard-fixture.js';
 

@@ -1,5 +1,3 @@
-/** @cached-scrypt */
-
 // Runs the same clients against a real Mosquitto and against the imported server, for seeded configurations. The import
 // may allow more only after the operator's decision, and its report must explain everything that it allows less.
 // IMPORT_SEEDS sets the number of seeds, and MOSQUITTO_DYNSEC the path of the dynamic security plugin.
