@@ -48,6 +48,7 @@ const LONG_TESTS = {
     'test/bootstrap',
     'test/etcd',
     'test/etcd-differences',
+    'test/public-arguments',
     'test/replicated-clients',
     'test/repair',
     'test/groups',

@@ -1,21 +1,19 @@
 // One process of an application. It embeds a Raft node, and does its work only while it is the elected leader.
 
 import { once } from 'node:events';
-import { META_SERVICES, startMeta } from 'robustmq/meta-raft';
+import { startMeta } from 'robustmq/meta-raft';
 import { campaign } from 'robustmq/meta-raft/client';
-import { startRpcServer } from 'robustmq/node-runtime';
 
 const peers = { 1: '127.0.0.1:7001', 2: '127.0.0.1:7002', 3: '127.0.0.1:7003' };
 const nodeId = Number(process.argv[2]);
 process.on('disconnect', () => process.exit()); // main.mjs has exited
 
-const rpc = await startRpcServer({ bind: peers[nodeId], services: META_SERVICES });
-const meta = await startMeta({ clusterName: 'election', nodeId, peers, dataDirectory: `./data/${nodeId}` }, { rpc });
+const meta = await startMeta({ clusterName: 'election', nodeId, peers, directory: `./data/${nodeId}` });
 
 for (;;) {
   const { token, signal } = await campaign(meta.client, {
     key: 'scheduler/leader',
-    value: Buffer.from(`node ${nodeId}`),
+    value: `node ${nodeId}`,
     ttlMs: 3_000,
   });
   console.log(`node ${nodeId} is the leader, with fencing token ${token}`);

@@ -9,7 +9,7 @@ const nodeId = Number(process.argv[2]);
 process.on('disconnect', () => process.exit()); // main.mjs has exited
 
 const rpc = await startRpcServer({ bind: peers[nodeId], services: [...META_SERVICES, ...JOURNAL_NODE_SERVICES] });
-const meta = await startMeta({ clusterName, nodeId, peers, dataDirectory: `./data/${nodeId}/meta` }, { rpc });
+const meta = await startMeta({ clusterName, nodeId, peers, directory: `./data/${nodeId}/meta` }, { rpc });
 await startJournalNode(
   { clusterName, nodeId, peers, directory: `./data/${nodeId}/journal`, replicationFactor: 3 },
   { meta: meta.client, rpc },

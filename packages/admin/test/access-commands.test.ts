@@ -22,7 +22,7 @@ beforeAll(async () => {
   const health = new Health({ checks: [] });
   rpc = await startRpcServer({ bind, secret: SECRET, services: META_SERVICES }, { health, activity: () => undefined });
   const dataDirectory = join(await mkdtemp(join(tmpdir(), 'robustmq-roles-')), 'meta');
-  meta = await startMeta({ nodeId: 1, clusterName: 'test', dataDirectory, secret: SECRET }, { rpc });
+  meta = await startMeta({ nodeId: 1, clusterName: 'test', directory: dataDirectory, secret: SECRET }, { rpc });
   broker = await TestBroker.start({ meta: meta.client });
   flags = ['--set', `grpc.bind=127.0.0.1:${rpc.address.port}`, '--set', `grpc.secret=${SECRET}`];
 });

@@ -30,7 +30,7 @@ beforeAll(async () => {
   opened.push(() => rpc.close());
   address = `127.0.0.1:${rpc.address.port}`;
   loaded = loadConfig({ set: [`data_path=${directory}`, `grpc.bind=${address}`, `meta.peers.1=${address}`] });
-  const options = { nodeId: 1, clusterName: loaded.config.cluster_name, dataDirectory: join(directory, 'meta') };
+  const options = { nodeId: 1, clusterName: loaded.config.cluster_name, directory: join(directory, 'meta') };
   meta = await startMeta({ ...options, peers: { 1: address } }, { rpc });
   opened.push(() => meta.close());
 }, 60_000);

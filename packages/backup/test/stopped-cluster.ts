@@ -65,6 +65,6 @@ export class StoppedCluster implements AsyncDisposable {
 
   #optionsOf(nodeId: number) {
     const peers = Object.fromEntries([...this.addresses.keys()].map((peer) => [peer, this.addressOf(peer)]));
-    return { nodeId, clusterName: 'ours', dataDirectory: join(this.#directory, String(nodeId), 'meta'), peers };
+    return { nodeId, clusterName: 'ours', directory: join(this.#directory, String(nodeId), 'meta'), peers };
   }
 }

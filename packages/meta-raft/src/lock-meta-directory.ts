@@ -1,6 +1,5 @@
 // Locks the metadata directory and verifies its identity. With a fresh directory, bootstraps or joins a cluster.
 
-import { errorMessage } from '@robustmq/stdx/coded-error';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { Disk } from '@robustmq/wal';
 import { bootstrapCluster } from './bootstrap-cluster.js';
@@ -16,6 +15,7 @@ import { joinAsLearner } from './node-membership.js';
 import type { ResolvedMetaOptions } from './options.js';
 import type { ResourceCleanupStack } from './resource-cleanup-stack.js';
 import { logDirectoryIn } from './storage/directory-layout.js';
+import { lockDirectory } from './storage/directory-lock.js';
 import { introduceOverGrpc, PeerService } from './transport/bootstrap-rpc.js';
 
 const LATE_FOUNDER =
@@ -42,8 +42,8 @@ export async function claimNode(
 ): Promise<ClaimedNode> {
   const { directory, cluster, node } = options;
   const { disk, prng } = deps;
-  await disk.makeDirectory(directory);
-  await lockDirectory(disk, directory, closing);
+  const lock = await lockDirectory(disk, directory);
+  closing.push('directory lock', () => lock.release());
   const file = await IdentityFile.open(disk, { directory, cluster, node, prng: prng.fork('incarnation') });
   await checkLogExists(disk, directory, file);
   const founders = options.bootstrap ? [node] : options.founders;
@@ -70,15 +70,6 @@ export async function claimNode(
   const { clusterId } = file.identity;
   if (clusterId === undefined) throw new MetaError('FAILED', `${directory} did not store the cluster id.`);
   return { file, clusterId, learned, peerService };
-}
-
-async function lockDirectory(disk: Disk, directory: string, closing: ResourceCleanupStack): Promise<void> {
-  const lock = await disk.lock(directory).catch((error: unknown) => {
-    throw new MetaError('DIRECTORY_MISMATCH', `The metadata directory is in use: ${errorMessage(error)}`, {
-      cause: error,
-    });
-  });
-  closing.push('directory lock', () => lock.release());
 }
 
 /** Throws if the log is missing. A node that has voted or acknowledged entries must not restart with an empty log. */

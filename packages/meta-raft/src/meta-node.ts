@@ -6,7 +6,7 @@ import { allMembers, isVoter } from './core/membership.js';
 import type { NodeId } from './core/types.js';
 import { type GroupName, isGroupName } from './driver/group-id.js';
 import type { GroupStatus } from './driver/raft-group-interface.js';
-import { MetaError } from './errors.js';
+import { check, MetaError } from './errors.js';
 import { MetaProposalServiceService } from './gen/robustmq/raft/v1/proposal.js';
 import { MetaForwardServiceService } from './gen/robustmq/raft/v1/raft.js';
 import type { MetaNodeDeps } from './meta-node-deps.js';
@@ -15,6 +15,7 @@ import { MetaMetrics, type MetaReadings } from './metrics.js';
 import { type NodeComponents, openNode } from './open-node.js';
 import type { ResolvedMetaOptions } from './options.js';
 import { ResourceCleanupStack } from './resource-cleanup-stack.js';
+import type { RpcMount } from './rpc-service-list.js';
 import { type OpenGroup, RunningRaftGroup } from './running-raft-group.js';
 import { createForwardService } from './service/forward-to-leader.js';
 import { mountEtcdGroups } from './service/mount-etcd-services.js';
@@ -40,8 +41,11 @@ export class MetaNode implements MetaService {
    * Recovers from disk. With a fresh directory, first bootstraps or joins a cluster. The node sends no Raft messages
    * and serves no clients until start().
    */
-  static async open(options: ResolvedMetaOptions, deps: MetaNodeDeps): Promise<MetaNode> {
-    const closing = new ResourceCleanupStack(deps.logger);
+  static async open(
+    options: ResolvedMetaOptions,
+    deps: MetaNodeDeps,
+    closing = new ResourceCleanupStack(deps.logger),
+  ): Promise<MetaNode> {
     try {
       return new MetaNode(await openNode(options, deps, closing));
     } catch (error) {
@@ -62,8 +66,12 @@ export class MetaNode implements MetaService {
     return this.#first.client;
   }
 
+  get rpc(): RpcMount | undefined {
+    return this.#components.deps.rpc;
+  }
+
   group(name: string): MetaGroupService {
-    const { client } = this.#group(name);
+    const { client } = this.#group(check.string('name', name));
     return { client, status: () => this.#group(name).status() };
   }
 
@@ -237,7 +245,7 @@ export class MetaNode implements MetaService {
 
   #view(served: RunningRaftGroup): MemberView {
     const { claimed, cluster } = this.#components;
-    const { node, term, leader, commitIndex, appliedIndex } = served.status();
+    const { nodeId, term, leader, commitIndex, appliedIndex } = served.status();
     const { membership } = this.status();
     const members = allMembers(membership).map((id) => ({
       id,
@@ -247,7 +255,7 @@ export class MetaNode implements MetaService {
     const shortMembers = this.#shortMembers();
     return {
       clusterId: claimed.clusterId,
-      memberId: node,
+      memberId: nodeId,
       term,
       leader,
       commitIndex,

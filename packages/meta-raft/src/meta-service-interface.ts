@@ -1,5 +1,6 @@
 import type { MetaClient } from './client/meta-client-interface.js';
 import type { GroupStatus } from './driver/raft-group-interface.js';
+import type { RpcMount } from './rpc-service-list.js';
 
 /** One Raft group as an independent store, with its own revisions, leases and watches. */
 export interface MetaGroupService {
@@ -8,14 +9,17 @@ export interface MetaGroupService {
   status(): GroupStatus;
 }
 
+/** A running node. Only group() can throw. */
 export interface MetaService extends AsyncDisposable {
   /** An in-process client of this node's state. */
   readonly client: MetaClient;
+  /** The node's gRPC server; undefined if it does not listen. */
+  readonly rpc?: RpcMount | undefined;
   /** Returns the status of the group `metadata`. */
   status(): GroupStatus;
   /**
    * Returns a group's store. `client` belongs to the group `metadata`. Throws NOT_SUPPORTED for a group that this node
-   * does not run (MetaOptions.groups).
+   * does not run (the `groups` option).
    */
   group(name: string): MetaGroupService;
   /** Returns whether this node is serving and knows a leader with a quorum. */

@@ -1,29 +1,40 @@
 // The options of this package, with their defaults and the reasons for them.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { LoggerOption } from '@robustmq/stdx/logger';
 import type { RequestLimits } from './client/call-to-command-mapping.js';
 import { DEFAULT_REQUEST_LIMITS, milliseconds, REQUEST_TIMEOUT_MS } from './client/connect-options.js';
+import { checkOptions } from './client/option-types.js';
 import { idleHeartbeatTicksOf, type RaftConfig } from './core/config.js';
 import type { NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupName, isGroupName } from './driver/group-id.js';
+import { DEFAULT_CLUSTER_NAME } from './driver/node-identity-codec.js';
 import type { GroupLimits } from './driver/raft-group.js';
-import { MetaError } from './errors.js';
+import { check, MetaError } from './errors.js';
 import type { RpcCredentials } from './rpc-credentials.js';
 import type { HistoryOptions } from './service/history-compactor.js';
 import type { ProposalWindow } from './service/proposal-handler-interface.js';
 
-export interface MetaOptions {
-  /** This node's id: a positive integer that is never reused in the cluster. */
-  readonly nodeId: number;
-  /** The cluster name, identical on all nodes. A directory from another cluster is rejected. */
-  readonly clusterName: string;
-  /** The data directory, exclusive to this node. It is created if missing. */
-  readonly dataDirectory: string;
+export interface StartMetaOptions {
+  /** The data directory, exclusive to this node. It is created if missing. Required. */
+  readonly directory?: string;
+  /** @deprecated Use `directory`. */
+  readonly dataDirectory?: string;
+  /** This node's id: a positive integer that is never reused in the cluster. Required with `peers`; default 1. */
+  readonly nodeId?: number;
+  /** The cluster name, identical on all nodes. A directory from another cluster is rejected. Default `robustmq`. */
+  readonly clusterName?: string;
   /**
    * The gRPC address (host:port) of every founder by node id, including this node. Must be identical on all nodes.
-   * Without peers, the node bootstraps a single-node cluster immediately.
+   * Default: none, so the node bootstraps a single-node cluster immediately.
    */
   readonly peers?: Readonly<Record<string, string>>;
+  /**
+   * The host:port on which the node listens for peers and clients. Default: its address in `peers`. A node without
+   * other peers listens only if it has `bind` or `secret`.
+   */
+  readonly bind?: string | undefined;
   /**
    * Makes a fresh node join the cluster of the other `peers` instead of bootstrapping one. It is added as a learner,
    * catches up and is promoted. Ignored once the directory is initialized. Default false.
@@ -40,9 +51,9 @@ export interface MetaOptions {
    * independent store. Default: only `metadata`, which is required. DESIGN.md describes when more groups help.
    */
   readonly groups?: readonly GroupName[];
-  /** The shared secret, sent with every call to peers and verified by their gRPC servers. */
+  /** The shared secret that peers and clients must send. Default: none, which requires a loopback address. */
   readonly secret?: string | undefined;
-  /** The grpc-js channel credentials for TLS between nodes. Default: plaintext. */
+  /** The grpc-js channel credentials for TLS between nodes, with your own server as `rpc`. Default: plaintext. */
   readonly credentials?: RpcCredentials | undefined;
   /** Default: 50 ms ticks, a heartbeat every 2 ticks, and an election after 12 to 24 ticks without a heartbeat. */
   readonly timing?: { readonly tickMs?: number; readonly heartbeatTicks?: number; readonly electionTicks?: number };
@@ -64,6 +75,24 @@ export interface MetaOptions {
    * up. Default 30,000; range 1 to 600,000.
    */
   readonly startTimeoutMs?: number;
+  /** A pino logger or `console`. Default: nothing is logged. */
+  readonly logger?: LoggerOption | undefined;
+  /** Default: the system clock. */
+  readonly clock?: Clock | undefined;
+  /** Aborts the startup, or closes the running node. Default: none. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Called if the node stops serving, for example after a failed fsync or its removal from the cluster. Close the node
+   * then. Default: the error is only logged.
+   */
+  readonly onError?: ((error: MetaError) => void) | undefined;
+}
+
+/** @deprecated Use StartMetaOptions. */
+export interface MetaOptions extends StartMetaOptions {
+  readonly nodeId: number;
+  readonly clusterName: string;
+  readonly dataDirectory: string;
 }
 
 /**
@@ -149,14 +178,40 @@ export interface ResolvedMetaOptions {
   readonly proposalWindow: ProposalWindow;
 }
 
-/** Applies the defaults. Throws MetaError INVALID for an option out of range. */
-export function resolveMetaOptions(given: MetaOptions): ResolvedMetaOptions {
-  const node = nodeId('nodeId', given.nodeId);
-  const { clusterName, dataDirectory, secret, credentials } = given;
+const OPTION_NAMES = [
+  'nodeId',
+  'clusterName',
+  'peers',
+  'bind',
+  'join',
+  'bootstrap',
+  'groups',
+  'secret',
+  'credentials',
+  'timing',
+  'requestTimeoutMs',
+  'diskReserveBytes',
+  'historyBytesMax',
+  'startTimeoutMs',
+  'logger',
+  'clock',
+  'signal',
+  'onError',
+] as const;
+
+/** Applies the defaults. Errors: INVALID_ARGUMENT, INVALID. */
+export function resolveMetaOptions(options: StartMetaOptions): ResolvedMetaOptions {
+  const given = checkOptions('options', options, {
+    required: options?.peers ? ['nodeId'] : [],
+    optional: OPTION_NAMES,
+  });
+  const node = nodeId('nodeId', given.nodeId ?? 1);
+  const { clusterName = DEFAULT_CLUSTER_NAME, secret, credentials } = given;
+  const directory = check.string('directory', given.directory ?? given.dataDirectory);
   if (clusterName === '')
     throw new MetaError('INVALID', 'clusterName is empty. Name the cluster: its nodes must agree on it.');
-  if (dataDirectory === '')
-    throw new MetaError('INVALID', 'dataDirectory is empty. Set the directory in which the node stores its data.');
+  if (directory === '')
+    throw new MetaError('INVALID', 'directory is empty. Set the directory in which the node stores its data.');
   const addresses = new Map(
     Object.entries(given.peers ?? {}).map(([id, address]) => [nodeId('peers', Number(id)), address]),
   );
@@ -184,7 +239,7 @@ export function resolveMetaOptions(given: MetaOptions): ResolvedMetaOptions {
   return {
     node,
     cluster: clusterName,
-    directory: dataDirectory,
+    directory,
     founders: addresses.size > 0 ? [...addresses.keys()].sort((a, b) => a - b) : [node],
     addresses,
     join: given.join ?? false,

@@ -8,12 +8,15 @@
 import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type Disk, nodeDisk } from '@robustmq/wal';
+import type { Disk } from '@robustmq/wal';
+import { checkOptions } from './client/option-types.js';
 import type { LogPosition, Membership, NodeId } from './core/types.js';
 import { GROUP_IDS, type GroupId, groupNameOf } from './driver/group-id.js';
 import { clusterIdOf, IdentityFile } from './driver/node-identity.js';
 import { MetaError } from './errors.js';
+import { resolveRepairDeps, resolveStoppedNode } from './repair/repair-options.js';
 import { logDirectoryIn, stateDirectoryIn } from './storage/directory-layout.js';
+import { lockDirectory } from './storage/directory-lock.js';
 import { type LevelDatabase, openLevelDatabase } from './storage/level-database.js';
 import { MetaStateMachine } from './storage/persistent-state-machine.js';
 import { RaftLogStore } from './storage/raft-log-store.js';
@@ -25,16 +28,19 @@ export interface RestoreOptions {
   readonly file: string;
   /** The new node's metadata directory. It must be empty or missing. */
   readonly directory: string;
+  /** The name to pass to startMeta(), whose default is `robustmq`. */
   readonly clusterName: string;
   readonly nodeId: number;
-  /** The groups that the node will run. If given, a snapshot with other groups is rejected with INVALID. */
+  /** The groups that the node will run. A snapshot with other groups is INVALID. Default: any. */
   readonly groups?: readonly string[];
 }
 
 export interface RestoreDeps {
-  /** Generates the directory's incarnation, which must be unique. */
+  /** Generates the directory's incarnation, which must be unique. Default: randomly seeded. */
   readonly prng: Prng;
+  /** Default: the file system. */
   readonly disk?: Disk;
+  /** @internal Replaces LevelDB in simulations. */
   readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;
 }
 
@@ -53,12 +59,19 @@ export interface RestoredState {
  * Restores a snapshot into a directory. Rejects with DAMAGED if the file is corrupt or incomplete, and with
  * DIRECTORY_MISMATCH if the directory is not empty. After any other error, empty the directory before retrying.
  */
-export async function restoreSnapshot(options: RestoreOptions, deps: RestoreDeps): Promise<RestoredState> {
+export async function restoreSnapshot(
+  given: RestoreOptions,
+  overrides: Partial<RestoreDeps> = {},
+): Promise<RestoredState> {
+  const options = {
+    ...checkOptions('options', given, { required: ['file'], optional: ['groups'] }),
+    ...resolveStoppedNode(given),
+  };
+  const { disk, prng } = resolveRepairDeps(overrides);
+  const deps = { ...overrides, prng };
   const { directory, file: path, nodeId } = options;
-  const { disk = nodeDisk() } = deps;
-  await disk.makeDirectory(directory);
-  await checkEmpty(disk, directory);
-  const lock = await disk.lock(directory);
+  if (await disk.exists(directory)) await checkEmpty(disk, directory);
+  const lock = await lockDirectory(disk, directory);
   try {
     const file = await disk.open(path, 'read').catch((error: unknown) => {
       throw new MetaError('INVALID', `The snapshot ${path} cannot be read: ${errorMessage(error)}.`, { cause: error });

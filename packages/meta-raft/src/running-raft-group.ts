@@ -137,7 +137,7 @@ export class RunningRaftGroup {
 }
 
 function lagsOf(group: RaftGroup<CommandResult>): ReadonlyMap<NodeId, number> {
-  const { node, membership, lastLog } = group.status();
+  const { nodeId: node, membership, lastLog } = group.status();
   const lags = new Map<NodeId, number>();
   for (const peer of allMembers(membership)) {
     const match = peer === node ? undefined : group.matchOf(peer);

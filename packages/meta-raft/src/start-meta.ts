@@ -6,62 +6,105 @@
 // Shutdown reverses these steps.
 
 import { randomBytes } from 'node:crypto';
+import type { ServiceDefinition } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { type LoggerOption, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
+import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import { type Disk, nodeDisk } from '@robustmq/wal';
+import { checkOptions } from './client/option-types.js';
 import type { Introductions } from './driver/bootstrap-handshake.js';
 import type { PeerTransport } from './driver/peer-transport.js';
 import type { MetaError } from './errors.js';
 import { MetaNode } from './meta-node.js';
 import type { MetaService } from './meta-service-interface.js';
-import { type MetaOptions, resolveMetaOptions } from './options.js';
+import { resolveMetaOptions, type StartMetaOptions } from './options.js';
+import { ResourceCleanupStack } from './resource-cleanup-stack.js';
+import { startMemberServer } from './rpc-member-server.js';
 import type { RpcMount } from './rpc-service-list.js';
 import type { LevelDatabase } from './storage/level-database.js';
 
+/** Replaceable dependencies of a node. Most applications need none of them. */
 export interface MetaDeps {
+  /** Default: the file system. */
   readonly disk?: Disk;
+  /** Default: the `clock` option. */
   readonly clock?: Clock;
+  /** Default: randomly seeded. */
   readonly prng?: Prng;
-  readonly logger?: Logger;
+  /** Default: the `logger` option. */
+  readonly logger?: LoggerOption;
+  /** Default: no metrics are recorded. */
   readonly metrics?: MetricsRegistry;
-  /** The gRPC server for peers and clients. Without it, the node is standalone and reachable only through `client`. */
+  /** Your gRPC server for peers and clients, which must authenticate them. Default: the node opens its own. */
   readonly rpc?: RpcMount;
-  /** Aborts the wait for a leader. */
+  /** Further services of the node's own gRPC server, to mount on `MetaService.rpc`. Default: none. */
+  readonly services?: readonly ServiceDefinition[];
+  /** Aborts only the startup. Default: none. */
   readonly signal?: AbortSignal;
-  /** Receives progress messages during a long startup, and undefined when there is nothing to report. */
+  /** Receives progress messages during a long startup, and undefined when there is nothing to report. Default: none. */
   readonly onProgress?: (text: string | undefined) => void;
-  /**
-   * Called at most once, on a fatal error such as a failed fsync or a violated invariant. The process should then exit.
-   */
+  /** @deprecated Use the `onError` option. */
   readonly failed?: (error: MetaError) => void;
-  /** Simulations use these to replace gRPC and LevelDB. */
+  /** @internal Replaces gRPC in simulations. */
   readonly transport?: PeerTransport;
+  /** @internal Replaces the bootstrap calls in simulations. */
   readonly introductions?: Introductions;
+  /** @internal Replaces LevelDB in simulations. */
   readonly openDatabase?: (directory: string) => Promise<LevelDatabase>;
 }
 
 /**
- * Starts a node, and resolves when it is serving. Rejects with the signal's reason or a MetaError: INVALID (options),
- * DIRECTORY_MISMATCH, DAMAGED, FAILED, or UNAVAILABLE (no leader or no progress for startTimeoutMs). After a rejection
- * nothing is left running.
+ * Starts a node, alone or as a member of a cluster, and resolves when it is serving.
+ *
+ * ```js
+ * const meta = await startMeta({ directory: './meta-data', nodeId, peers, secret });
+ * ```
+ *
+ * Errors: INVALID_ARGUMENT, INVALID, ADDRESS_IN_USE, DIRECTORY_IN_USE, DIRECTORY_MISMATCH, DAMAGED, FAILED, UNAVAILABLE
+ * (no leader or no progress for `startTimeoutMs`), the signal's reason, and a refusal by the peers (UNAUTHENTICATED,
+ * WRONG_CLUSTER, WRONG_INCARNATION, ALREADY_FOUNDED, REMOVED). Nothing is left running after an error.
  */
-export async function startMeta(given: MetaOptions, deps: MetaDeps = {}): Promise<MetaService> {
-  const options = resolveMetaOptions(given);
-  const node = await MetaNode.open(options, {
-    disk: nodeDisk(),
-    clock: systemClock,
-    prng: createPrng(randomBytes(16).toString('hex')),
-    logger: nullLogger,
-    metrics: nullMetrics,
-    ...deps,
+export async function startMeta(options: StartMetaOptions, deps: MetaDeps = {}): Promise<MetaService> {
+  const resolved = resolveMetaOptions(options);
+  const { services = [], ...given } = checkOptions('deps', deps, {
+    optional: ['disk', 'clock', 'prng', 'logger', 'metrics', 'rpc', 'services', 'signal', 'onProgress'],
   });
+  const clock = given.clock ?? options.clock ?? systemClock;
+  const logger = toLogger(given.logger ?? options.logger ?? undefined);
+  const { signal: lifetime, onError } = options;
+  const signal = lifetime && given.signal ? AbortSignal.any([lifetime, given.signal]) : (lifetime ?? given.signal);
+  signal?.throwIfAborted();
+
+  const closing = new ResourceCleanupStack(logger);
+  const server =
+    given.rpc || given.transport
+      ? undefined
+      : await startMemberServer(options.bind, resolved, { services, clock, logger });
+  if (server) closing.push('gRPC server', () => server.close());
+  const nodeDeps = {
+    disk: nodeDisk(),
+    prng: createPrng(randomBytes(16).toString('hex')),
+    metrics: nullMetrics,
+    ...given,
+    clock,
+    logger,
+    ...(server && { rpc: server }),
+    ...(signal && { signal }),
+    ...(onError && { failed: onError }),
+  };
+  const node = await MetaNode.open(resolved, nodeDeps, closing);
   try {
-    await node.start(deps.signal);
+    await node.start(signal);
   } catch (error) {
     await node.close();
     throw error;
+  }
+  if (lifetime) {
+    const close = () => void node.close();
+    closing.push('abort listener', () => lifetime.removeEventListener('abort', close));
+    onAbort(lifetime, close);
   }
   return node;
 }

@@ -53,7 +53,7 @@ describe('a node whose Raft log is damaged in the middle', () => {
       });
       damaged = await nodes.again(damaged);
     }
-    const options = { nodeId: 3, clusterName: 'sockets', dataDirectory: three.directory };
+    const options = { nodeId: 3, clusterName: 'sockets', directory: three.directory };
     await expect(
       planRepair(options, { disk: nodeDisk(), clock: systemClock, prng: createPrng('repair') }),
     ).rejects.toMatchObject({ code: 'DAMAGED' });

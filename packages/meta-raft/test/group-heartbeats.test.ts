@@ -54,7 +54,7 @@ it('the heartbeats of all groups share one frame per peer, and the ticks between
     const peers = { 1: 'node-1:1', 2: 'node-2:1' };
     const disk = new SimDisk(createPrng(nodeId));
     const service = await startMeta(
-      { nodeId, clusterName: 'beats', dataDirectory: '/data', peers, groups: GROUPS },
+      { nodeId, clusterName: 'beats', directory: '/data', peers, groups: GROUPS },
       {
         clock: clockOf(nodeId),
         disk,

@@ -49,8 +49,16 @@ async function start(node: Node, among: readonly Node[], more: object = {}): Pro
     failed = resolve;
   });
   node.service = await startMeta(
-    { nodeId: node.id, clusterName: 'groups', dataDirectory, peers, groups: GROUPS, ...more },
-    { rpc: { mount: (definition, implementation) => node.server.addService(definition, implementation) }, failed },
+    {
+      nodeId: node.id,
+      clusterName: 'groups',
+      directory: dataDirectory,
+      peers,
+      groups: GROUPS,
+      onError: failed,
+      ...more,
+    },
+    { rpc: { mount: (definition, implementation) => node.server.addService(definition, implementation) } },
   );
 }
 
@@ -226,7 +234,7 @@ describe('three groups on three nodes', () => {
     const all = (await founded(3)) as [Node, Node, Node];
     for (const name of GROUPS) await all[1].service?.group(name).client.put('kept', bytes(name));
     for (const node of all) await stop(node);
-    const options = { nodeId: 2, clusterName: 'groups', dataDirectory: join(directory, '2') };
+    const options = { nodeId: 2, clusterName: 'groups', directory: join(directory, '2') };
     await repairQuorum(options, { disk: nodeDisk(), clock: systemClock, prng: createPrng('repair') });
     const survivor = await newNode(2, all[1].port);
     await start(survivor, all);

@@ -62,7 +62,7 @@ describe('kill -9 under a load of puts', () => {
     const acknowledged = new Map<string, number>();
     for (let life = 0; life < CYCLES; life++) await loadAndKill(life, acknowledged, 300 + 1501 * life);
     expect(new Set(acknowledged.values()).size).toBe(acknowledged.size);
-    await using meta = await startMeta({ nodeId: 1, clusterName: 'kill', dataDirectory: join(directory, 'data') });
+    await using meta = await startMeta({ nodeId: 1, clusterName: 'kill', directory: join(directory, 'data') });
     const { kvs } = await meta.client.range({ prefix: '' });
     const found = new Map(kvs.map(({ key, modRevision }) => [key, modRevision]));
     const lost = [...acknowledged].filter(([key, revision]) => found.get(key) !== revision);

@@ -56,7 +56,7 @@ beforeEach(async () => {
   const dataDirectory = join(directory, 'node');
   await mkdir(dataDirectory);
   const rpc = { mount: server.addService.bind(server) };
-  node = await startMeta({ nodeId: 1, clusterName: 'test', dataDirectory }, { disk, rpc });
+  node = await startMeta({ nodeId: 1, clusterName: 'test', directory: dataDirectory }, { disk, rpc });
   const at = [`127.0.0.1:${port}`, credentials.createInsecure()] as const;
   kv = new KVClient(...at);
   lease = new LeaseClient(...at);
@@ -108,7 +108,7 @@ it('streams a snapshot that etcdctl accepts and that restores the state', async 
   const { revision } = await node.client.range({ prefix: 'k' });
   expect(await restoreSnapshot(to('restored'), { prng })).toEqual({ keys: 40, revision });
   await expect(restoreSnapshot(to('restored'), { prng })).rejects.toMatchObject({ code: 'DIRECTORY_MISMATCH' });
-  const again = await startMeta({ ...restored, dataDirectory: join(directory, 'restored') });
+  const again = await startMeta({ ...restored, directory: join(directory, 'restored') });
   expect(again.status()).toMatchObject({ role: 'leader', membership: { voters: [7] } });
   expect(await again.client.get('k39')).toMatchObject({ value: Buffer.alloc(20_000, 39) });
   expect((await again.client.put('after', Buffer.from('1'))).revision).toBe(revision + 1);
@@ -143,7 +143,7 @@ it('restores the states of all groups from one snapshot', async () => {
     ),
   );
   const rpc = { mount: served.addService.bind(served) };
-  const founded = await startMeta({ ...identity, dataDirectory: join(directory, 'groups') }, { rpc });
+  const founded = await startMeta({ ...identity, directory: join(directory, 'groups') }, { rpc });
   for (const name of groups) await founded.group(name).client.put(`in ${name}`, Buffer.from(name));
   const client = new MaintenanceClient(`127.0.0.1:${port}`, credentials.createInsecure());
   const file = join(directory, 'groups.db');
@@ -158,7 +158,7 @@ it('restores the states of all groups from one snapshot', async () => {
     { prng: createPrng('groups') },
   );
   expect(keys).toBe(3);
-  const again = await startMeta({ ...identity, dataDirectory });
+  const again = await startMeta({ ...identity, directory: dataDirectory });
   for (const name of groups) expect((await again.group(name).client.get(`in ${name}`))?.value.toString()).toBe(name);
   await again.close();
 });

@@ -61,10 +61,9 @@ async function start(node: Node, among: readonly Node[], options: StartOptions =
     failed = resolve;
   });
   node.service = await startMeta(
-    { nodeId: node.id, clusterName: 'members', dataDirectory, peers, ...options },
+    { nodeId: node.id, clusterName: 'members', directory: dataDirectory, peers, onError: failed, ...options },
     {
       rpc: { mount: (definition, implementation) => node.server.addService(definition, refusing(implementation)) },
-      failed,
       logger: { ...nullLogger, warn: (...words: readonly unknown[]) => void warnings.push(JSON.stringify(words)) },
     },
   );

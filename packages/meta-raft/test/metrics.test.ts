@@ -39,7 +39,7 @@ class ReadRegistry implements MetricsRegistry {
 it('the metrics of a node match docs/reference/metrics.md exactly', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'meta-metrics-'));
   const metrics = new ReadRegistry();
-  const node = await startMeta({ nodeId: 1, clusterName: 'test', dataDirectory: directory }, { metrics });
+  const node = await startMeta({ nodeId: 1, clusterName: 'test', directory }, { metrics });
   try {
     await node.client.put('a', Buffer.from('1'));
     await node.client.get('a');

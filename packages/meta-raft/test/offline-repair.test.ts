@@ -28,7 +28,7 @@ beforeEach(async () => {
 });
 afterEach(() => fs.rm(directory, { recursive: true }));
 
-const options = () => ({ nodeId: 1, clusterName: 'test', dataDirectory: directory, stamp: 'now' });
+const options = () => ({ nodeId: 1, clusterName: 'test', directory, backupSuffix: 'now' });
 const openLog = () => RaftLogStore.open({ directory: join(directory, 'raft-log') }, deps);
 const entry = (index: number, term: number): Entry => ({
   index,

@@ -3,8 +3,8 @@
 
 import { startMeta } from '../src/index.js';
 
-const [, , dataDirectory = '', life = ''] = process.argv;
-const meta = await startMeta({ nodeId: 1, clusterName: 'kill', dataDirectory });
+const [, , directory = '', life = ''] = process.argv;
+const meta = await startMeta({ nodeId: 1, clusterName: 'kill', directory });
 process.stdout.write('ready . .\n');
 let next = 0;
 

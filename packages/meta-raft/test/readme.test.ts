@@ -17,7 +17,6 @@ const DOORS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   '@robustmq/meta-raft/client': { ...client },
   '@robustmq/meta-raft/testing': { ...testing },
   '@robustmq/stdx/clock': { ...clock },
-  '@grpc/grpc-js': { ...grpc },
 };
 
 const AsyncFunction = Object.getPrototypeOf(async () => {}).constructor as new (
@@ -78,10 +77,11 @@ describe('README.md', () => {
     const alone = node
       .replace(/const peers = .*;/, `const peers = { 1: '127.0.0.1:${port}' };`)
       .replace('./meta-data-', `${directory}/meta-`)
-      .concat('globals.stop = async () => { await meta.close(); server.forceShutdown(); };');
+      .concat('globals.stop = () => meta.close();');
     const globals: { stop?: () => Promise<void> } = {};
-    expect(await run(alone, { Buffer, process: { argv: ['', '', '1'] }, globals })).toEqual([['ready', 'leader']]);
-    await run(outside.replace(/endpoints: \[.*\]/, `endpoints: ['127.0.0.1:${port}']`), { Buffer });
+    const process = { argv: ['', '', '1'], env: { CLUSTER_SECRET: 'shared' } };
+    expect(await run(alone, { process, globals })).toEqual([['ready', 'leader']]);
+    await run(outside.replace(/endpoints: \[.*\]/, `endpoints: ['127.0.0.1:${port}']`), { process });
     await globals.stop?.();
     await rm(directory, { recursive: true, force: true });
   });

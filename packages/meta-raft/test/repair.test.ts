@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { nodeDisk } from '@robustmq/wal';
-import { planRepair, type RepairOptions, repairQuorum } from '../src/index.js';
+import { planRepair, repairQuorum, type StoppedNodeOptions } from '../src/index.js';
 import { type SocketNode, SocketNodes, until, voters } from './socket-nodes.js';
 
 let nodes: SocketNodes;
@@ -20,10 +20,10 @@ afterEach(async () => {
   await nodes.close();
 });
 
-const repairOf = ({ id, directory }: SocketNode): RepairOptions => ({
+const repairOf = ({ id, directory }: SocketNode): StoppedNodeOptions => ({
   nodeId: id,
   clusterName: 'sockets',
-  dataDirectory: directory,
+  directory,
 });
 
 async function founded(): Promise<[SocketNode, SocketNode, SocketNode]> {
@@ -95,7 +95,7 @@ describe('the repair of a lost quorum', () => {
     const one = await nodes.node(1);
     await nodes.start(one, [one]);
     await expect(planRepair(repairOf(one), deps)).rejects.toMatchObject({
-      code: 'DIRECTORY_MISMATCH',
+      code: 'DIRECTORY_IN_USE',
       message: expect.stringContaining('Stop the node first'),
     });
     await nodes.stop(one);
@@ -106,7 +106,7 @@ describe('the repair of a lost quorum', () => {
     await expect(planRepair({ ...repairOf(one), nodeId: 2 }, deps)).rejects.toMatchObject({
       code: 'DIRECTORY_MISMATCH',
     });
-    await expect(planRepair({ ...repairOf(one), dataDirectory: nodes.directory }, deps)).rejects.toMatchObject({
+    await expect(planRepair({ ...repairOf(one), directory: nodes.directory }, deps)).rejects.toMatchObject({
       message: expect.stringContaining('not a metadata directory'),
     });
   }, 30_000);

@@ -34,7 +34,7 @@ async function startAlone(): Promise<Alone> {
   const server = new Server();
   const address = `127.0.0.1:${await listen(server)}`;
   const service = await startMeta(
-    { nodeId: 1, clusterName: 'alone', dataDirectory },
+    { nodeId: 1, clusterName: 'alone', directory: dataDirectory },
     { clock, rpc: { mount: (definition, implementation) => server.addService(definition, implementation) } },
   );
   return {
@@ -153,7 +153,7 @@ class Cluster {
     const dataDirectory = join(this.#directory, String(member.id));
     const { server } = member;
     member.service = await startMeta(
-      { nodeId: member.id, clusterName: 'three', dataDirectory, peers },
+      { nodeId: member.id, clusterName: 'three', directory: dataDirectory, peers },
       { rpc: { mount: (definition, implementation) => server.addService(definition, implementation) } },
     );
   }

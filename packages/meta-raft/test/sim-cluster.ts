@@ -79,7 +79,7 @@ export class SimCluster {
 
   async start(...ids: number[]): Promise<void> {
     const starting = ids.map(async (id) => {
-      const options = resolveMetaOptions({ nodeId: id, clusterName: 'sim', dataDirectory: '/data', peers: PEERS });
+      const options = resolveMetaOptions({ nodeId: id, clusterName: 'sim', directory: '/data', peers: PEERS });
       const node = await MetaNode.open(
         { ...options, group: { ...options.group, compaction: this.#compaction ?? options.group.compaction } },
         {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { credentials, Server, ServerCredentials } from '@grpc/grpc-js';
 import type { Logger } from '@robustmq/stdx/logger';
 import { ClusterClient } from '../src/gen/etcdserverpb/rpc.js';
-import { type MetaOptions, type MetaService, startMeta } from '../src/index.js';
+import { type MetaService, type StartMetaOptions, startMeta } from '../src/index.js';
 
 export interface SocketNode {
   readonly id: number;
@@ -18,7 +18,7 @@ export interface SocketNode {
   failure: Promise<Error>;
 }
 
-export interface StartOptions extends Partial<MetaOptions> {
+export interface StartOptions extends Partial<StartMetaOptions> {
   readonly logger?: Logger;
 }
 
@@ -64,10 +64,9 @@ export class SocketNodes {
       failed = resolve;
     });
     node.service = await startMeta(
-      { nodeId: node.id, clusterName: 'sockets', dataDirectory: node.directory, peers, ...rest },
+      { nodeId: node.id, clusterName: 'sockets', directory: node.directory, peers, onError: failed, ...rest },
       {
         rpc: { mount: (definition, implementation) => node.server.addService(definition, implementation) },
-        failed,
         ...(logger ? { logger } : {}),
       },
     );

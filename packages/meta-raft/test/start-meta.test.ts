@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import { SimDisk } from '@robustmq/wal/testing';
 import { MetaError } from '../src/errors.js';
-import { type MetaOptions, type MetaService, startMeta } from '../src/index.js';
+import { type MetaService, type StartMetaOptions, startMeta } from '../src/index.js';
 
 let directory = '';
 let running: MetaService[] = [];
@@ -20,11 +20,11 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-async function start(options: Partial<MetaOptions> = {}): Promise<MetaService> {
+async function start(options: Partial<StartMetaOptions> = {}): Promise<MetaService> {
   const service = await startMeta({
     nodeId: 1,
     clusterName: 'test',
-    dataDirectory: join(directory, 'node'),
+    directory: join(directory, 'node'),
     ...options,
   });
   running.push(service);
@@ -51,7 +51,7 @@ describe('a node whose disk is full', () => {
     const disk = new SimDisk(createPrng('full'));
     const dataDirectory = join(directory, 'node');
     await mkdir(dataDirectory);
-    const options = { nodeId: 1, clusterName: 'test', dataDirectory, requestTimeoutMs: 2_000 };
+    const options = { nodeId: 1, clusterName: 'test', directory: dataDirectory, requestTimeoutMs: 2_000 };
     const node = await startMeta(options, { disk });
     running.push(node);
     await node.client.put('kept', Buffer.from('1'));
@@ -101,7 +101,7 @@ async function refusal(node: MetaService): Promise<unknown> {
 
 describe('the only running node of three', () => {
   it('neither serves nor bootstraps, and reports the missing nodes', async () => {
-    const peers = { 1: '127.0.0.1:1', 2: '127.0.0.1:2', 3: '127.0.0.1:3' };
+    const peers = { 1: '127.0.0.1:0', 2: '127.0.0.1:2', 3: '127.0.0.1:3' };
     await expect(start({ peers, startTimeoutMs: 200 })).rejects.toMatchObject({
       code: 'UNAVAILABLE',
       message: expect.stringContaining('2 at 127.0.0.1:2'),
@@ -111,8 +111,8 @@ describe('the only running node of three', () => {
   });
 
   it('stops waiting when its signal aborts', async () => {
-    const peers = { 1: '127.0.0.1:1', 2: '127.0.0.1:2' };
-    const options = { nodeId: 1, clusterName: 'test', dataDirectory: join(directory, 'node'), peers };
+    const peers = { 1: '127.0.0.1:0', 2: '127.0.0.1:2' };
+    const options = { nodeId: 1, clusterName: 'test', directory: join(directory, 'node'), peers };
     await expect(startMeta(options, { signal: AbortSignal.timeout(100) })).rejects.toMatchObject({
       name: 'TimeoutError',
     });
@@ -123,7 +123,7 @@ describe('a directory', () => {
   it('in use is rejected', async () => {
     await start();
     await expect(start()).rejects.toMatchObject({
-      code: 'DIRECTORY_MISMATCH',
+      code: 'DIRECTORY_IN_USE',
       message: expect.stringContaining('in use'),
     });
   });
@@ -161,7 +161,7 @@ describe('options', () => {
     [{ timing: { electionTicks: 3, heartbeatTicks: 2 } }, 'electionTicks'],
     [{ startTimeoutMs: 0 }, 'startTimeoutMs'],
     [{ historyBytesMax: 1024 }, 'historyBytesMax'],
-  ] as [Partial<MetaOptions>, string][])('%j are rejected', async (options, what) => {
+  ] as [Partial<StartMetaOptions>, string][])('%j are rejected', async (options, what) => {
     await expect(start(options)).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining(what) });
   });
 });

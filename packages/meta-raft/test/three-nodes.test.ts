@@ -28,7 +28,7 @@ const listen = (server: Server, port: number): Promise<number> =>
 async function startNode(node: Node): Promise<void> {
   const peers = Object.fromEntries(nodes.map(({ id, port }) => [id, `127.0.0.1:${port}`]));
   node.service = await startMeta(
-    { nodeId: node.id, clusterName: 'three', dataDirectory: join(directory, String(node.id)), peers },
+    { nodeId: node.id, clusterName: 'three', directory: join(directory, String(node.id)), peers },
     { rpc: { mount: (definition, implementation) => node.server.addService(definition, implementation) } },
   );
 }

@@ -23,7 +23,7 @@ export function fillStores(config: Config, fill: (stores: ImportStores) => Promi
   const fillBoth = async ({ disk, metaDirectory, journalDirectory }: EmptyDirectories) => {
     const { node_id: nodeId, cluster_name: clusterName, meta: settings } = config;
     const meta = await startMeta(
-      { nodeId, clusterName, dataDirectory: metaDirectory, groups: settings.groups },
+      { nodeId, clusterName, directory: metaDirectory, groups: settings.groups },
       { disk, clock, prng: createPrng(randomSeed()), logger: nullLogger },
     );
     await using _meta = { [Symbol.asyncDispose]: () => meta.close() };

@@ -69,9 +69,9 @@ async function prepareDirectory(directory: string): Promise<void> {
 }
 
 /** Imports meta-raft lazily, because it loads gRPC and LevelDB, which not every application needs. */
-async function openMeta(dataDirectory: string, logger: Logger) {
+async function openMeta(directory: string, logger: Logger) {
   const { startMeta } = await import('@robustmq/meta-raft');
-  return await startMeta({ ...NODE, dataDirectory }, { logger }).catch((error: unknown) => {
+  return await startMeta({ ...NODE, directory }, { logger }).catch((error: unknown) => {
     const lock = error instanceof CodedError ? error.cause : undefined;
     const isInUse = lock instanceof CodedError && lock.code === 'DIRECTORY_IN_USE';
     throw isInUse ? new MqttError('DIRECTORY_IN_USE', lock.message, { cause: error }) : error;

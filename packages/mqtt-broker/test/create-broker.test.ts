@@ -100,7 +100,7 @@ describe('with a directory', () => {
       code: 'DIRECTORY_IN_USE',
       next: 'later',
       message: expect.stringContaining('in use'),
-      cause: { code: 'DIRECTORY_MISMATCH' },
+      cause: { code: 'DIRECTORY_IN_USE' },
     });
   });
 });

@@ -64,7 +64,7 @@ describe('a cluster with certificates on every port', () => {
         {
           nodeId: i + 1,
           clusterName: 'mtls',
-          dataDirectory: join(directory, String(i + 1)),
+          directory: join(directory, String(i + 1)),
           peers,
           credentials: tls[i]?.client,
         },

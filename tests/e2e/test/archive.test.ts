@@ -111,7 +111,7 @@ describe('the archive', () => {
         import { startMeta } from '@robustmq/meta-raft';
         import { createBroker } from '@robustmq/mqtt-broker';
         import { ShardStorage } from '@robustmq/storage-adapter';
-        const meta = await startMeta({ nodeId: 1, clusterName: 'demo', dataDirectory: 'meta' });
+        const meta = await startMeta({ nodeId: 1, clusterName: 'demo', directory: 'meta' });
         const journal = await startJournal({ directory: 'journal' }, { meta: meta.client });
         const broker = await createBroker({ storage: journal.storage, meta: meta.client });
         console.log(journal.storage instanceof ShardStorage); // false with two copies of a library

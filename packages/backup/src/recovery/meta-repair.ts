@@ -23,7 +23,7 @@ export async function repairMeta(
   const options = {
     nodeId: config.node_id,
     clusterName: config.cluster_name,
-    dataDirectory: join(config.data_path, 'meta'),
+    directory: join(config.data_path, 'meta'),
   };
   const deps = { disk: nodeDisk(), clock: systemClock, prng: createPrng(randomSeed()) };
   using _ownership = preserveOwnership(config);

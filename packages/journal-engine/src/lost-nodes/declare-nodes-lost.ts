@@ -256,7 +256,7 @@ async function transact(
   },
 ): Promise<boolean> {
   const { name, uid } = shard.record;
-  const unchanged = (key: string, than: number) => ({ key, target: 'modRevision', is: 'equal', than }) as const;
+  const unchanged = (key: string, value: number) => ({ key, target: 'modRevision', operator: '==', value }) as const;
   const when = [
     unchanged(JOURNAL_KEYS.shard(name), shard.revision),
     ...touched.map(({ record, revision }) => unchanged(JOURNAL_KEYS.segment(uid, record.epoch), revision)),

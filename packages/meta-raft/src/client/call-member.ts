@@ -5,12 +5,20 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { ClusterClient, MaintenanceClient } from '../gen/etcdserverpb/rpc.js';
 import { CHANNEL_OPTIONS } from './endpoint-connections.js';
 import { channelCredentials } from './first-byte-timeout.js';
+import { checkOptions } from './option-types.js';
 
+/** The member to which a call is sent. */
 export interface MemberEndpoint {
   /** host:port */
   readonly address: string;
+  /** The shared secret of the cluster. Default: none. */
   readonly secret?: string | undefined;
+  /** Default: plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
+}
+
+export function checkEndpoint(endpoint: MemberEndpoint): MemberEndpoint {
+  return checkOptions('endpoint', endpoint, { required: ['address'], optional: ['secret', 'credentials'] });
 }
 
 export interface MemberCall<Response> {

@@ -21,7 +21,11 @@ export interface ClockStepDeps {
   readonly node: number;
 }
 
-/** Adds the stored steps to the clock's history, and returns those of this node. Errors: MetaError. */
+/**
+ * Adds the stored steps to the clock's history, and returns those of this node. Errors: MetaError.
+ *
+ * @internal
+ */
 export async function loadClockSteps({ meta, clock, node }: ClockStepDeps): Promise<readonly ClockStep[]> {
   if (clock.steps === undefined) return [];
   const { kvs } = await meta.range({ prefix: PREFIX });
@@ -31,7 +35,11 @@ export async function loadClockSteps({ meta, clock, node }: ClockStepDeps): Prom
   return own;
 }
 
-/** Loads the stored steps, and then logs and stores each new one until it is closed. Errors: MetaError. */
+/**
+ * Loads the stored steps, and then logs and stores each new one until it is closed. Errors: MetaError.
+ *
+ * @internal
+ */
 export async function persistClockSteps(deps: ClockStepDeps, logger: Logger): Promise<{ close(): Promise<void> }> {
   const { meta, clock, node } = deps;
   const { steps } = clock;

@@ -1,22 +1,19 @@
 // Connects to an external etcd through the same MetaClient interface. `namespace` isolates clusters and other
 // applications that share the etcd. etcd-login.ts renews expired auth tokens.
 
-import { randomBytes } from 'node:crypto';
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
-import { systemClock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
-import { nullLogger } from '@robustmq/stdx/logger';
-import { createPrng } from '@robustmq/stdx/prng';
 import { MetaError } from '../errors.js';
-import type { ConnectMetaDeps } from './connect-meta.js';
+import { type ConnectMetaDeps, resolveClientDeps } from './connect-meta.js';
 import type { ConnectEtcdOptions } from './connect-options.js';
 import { resolveEtcdOptions } from './connect-options.js';
 import { EndpointConnections } from './endpoint-connections.js';
 import { EtcdLogin } from './etcd-login.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { REQUIRE_LEADER_KEY } from './grpc-metadata-keys.js';
-import type { MetaClient } from './meta-client-interface.js';
+import type { DisposableMetaClient } from './meta-client-interface.js';
 import { NamespacedMetaClient } from './namespaced-meta-client.js';
+import { checkOptions } from './option-types.js';
 import { tlsCredentials } from './tls-credentials.js';
 
 /**
@@ -30,12 +27,15 @@ const CHANNEL_OPTIONS: ChannelOptions = {
 };
 
 /**
- * Returns a client for an external etcd 3.4 or later. It connects on first use. Throws MetaError INVALID for an option
- * out of range.
+ * Returns a client for an external etcd 3.4 or later. It connects on first use. Errors: INVALID_ARGUMENT, INVALID.
  */
-export function connectEtcd(options: ConnectEtcdOptions, deps: ConnectMetaDeps = {}): MetaClient {
+export function connectEtcd(given: ConnectEtcdOptions, deps: ConnectMetaDeps = {}): DisposableMetaClient {
+  const options = checkOptions('options', given, {
+    required: ['endpoints'],
+    optional: ['namespace', 'user', 'tls', 'requestTimeoutMs', 'attemptTimeoutMs'],
+  });
   const { addresses, namespace, user, tls, limits, requestTimeoutMs, attemptTimeoutMs } = resolveEtcdOptions(options);
-  const { clock = systemClock, prng = createPrng(randomBytes(8).toString('hex')), logger = nullLogger } = deps;
+  const { clock, prng, logger } = resolveClientDeps(options, deps);
   const client = new GrpcMetaClient({
     group: 'metadata', // etcd has only one store
     endpoints: new EndpointConnections({

@@ -1,36 +1,46 @@
 import { randomBytes } from 'node:crypto';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { type Logger, type LoggerOption, toLogger } from '@robustmq/stdx/logger';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
-import type { ConnectMetaOptions } from './connect-options.js';
+import type { ClientOptions, ConnectMetaOptions } from './connect-options.js';
 import { resolveConnectOptions } from './connect-options.js';
 import { EndpointConnections } from './endpoint-connections.js';
 import { GrpcMetaClient } from './grpc-meta-client.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
 import { type KnownMembers, MemberDiscovery, type MemberIds } from './member-discovery.js';
-import type { MetaClient } from './meta-client-interface.js';
+import type { DisposableMetaClient } from './meta-client-interface.js';
+import { checkOptions } from './option-types.js';
 
 export interface ConnectMetaDeps {
+  /** Default: the `clock` option. */
   readonly clock?: Clock;
+  /** The source of retry jitter. Default: randomly seeded. */
   readonly prng?: Prng;
-  readonly logger?: Logger;
+  /** Default: the `logger` option. */
+  readonly logger?: LoggerOption;
   /**
    * Called with the cluster's members, initially and on every change. Persist them, and pass them as `members` at the
-   * next startup.
+   * next startup. Default: none.
    */
   readonly onMembers?: (members: KnownMembers) => void;
-  /** Called with the voters and learners, reachable or not, each time the client reads the member list. */
+  /** Called with the voters and learners, reachable or not, each time the client lists them. Default: none. */
   readonly onMembership?: (members: MemberIds) => void;
 }
 
 /**
- * Returns a client for a metadata cluster. It connects on first use. Throws MetaError INVALID for an option out of
- * range.
+ * Returns a client for a metadata cluster. It connects on first use. Errors: INVALID_ARGUMENT, INVALID.
  */
-export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps = {}): MetaClient {
+export function connectMeta(given: ConnectMetaOptions, deps: ConnectMetaDeps = {}): DisposableMetaClient {
+  const options = checkOptions('options', given, {
+    required: ['endpoints'],
+    optional: ['group', 'members', 'secret', 'credentials', 'requestTimeoutMs', 'attemptTimeoutMs', 'writeRetries'],
+  });
   const { requestTimeoutMs, attemptTimeoutMs, writeRetries, limits } = resolveConnectOptions(options);
   const { group } = options;
-  const { clock = systemClock, logger = nullLogger, onMembers = () => {}, onMembership } = deps;
+  const { clock, prng, logger } = resolveClientDeps(options, deps);
+  const { onMembers = () => {}, onMembership } = checkOptions('deps', deps, {
+    optional: ['onMembers', 'onMembership'],
+  });
   const endpoints = new EndpointConnections({
     addresses: options.endpoints,
     secret: options.secret,
@@ -46,9 +56,22 @@ export function connectMeta(options: ConnectMetaOptions, deps: ConnectMetaDeps =
     attemptTimeoutMs,
     writeRetries,
     clock,
-    prng: deps.prng ?? createPrng(randomBytes(8).toString('hex')),
+    prng,
     logger,
     onAnswer: () => members.start(),
     onClose: () => members.close(),
   });
+}
+
+export function resolveClientDeps(
+  options: ClientOptions,
+  deps: ConnectMetaDeps,
+): { readonly clock: Clock; readonly prng: Prng; readonly logger: Logger } {
+  const given = checkOptions('options', options, { optional: ['clock', 'logger'] });
+  const { clock, prng, logger } = checkOptions('deps', deps, { optional: ['clock', 'prng', 'logger'] });
+  return {
+    clock: clock ?? given.clock ?? systemClock,
+    prng: prng ?? createPrng(randomBytes(8).toString('hex')),
+    logger: toLogger(logger ?? given.logger),
+  };
 }

@@ -1,13 +1,23 @@
 // The metadata client's options, with their defaults and the reasons for them.
 
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { LoggerOption } from '@robustmq/stdx/logger';
 import type { GroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
 import type { RpcCredentials } from '../rpc-credentials.js';
 import type { RequestLimits } from './call-to-command-mapping.js';
 import type { KnownMembers } from './member-discovery.js';
 
-export interface ConnectMetaOptions {
+/** The options that all remote clients share. */
+export interface ClientOptions {
+  /** A pino logger or `console`. Default: nothing is logged. */
+  readonly logger?: LoggerOption | undefined;
+  /** Default: the system clock. */
+  readonly clock?: Clock | undefined;
+}
+
+export interface ConnectMetaOptions extends ClientOptions {
   /** The Raft group to use. Default `metadata`. */
   readonly group?: GroupName;
   /**
@@ -15,10 +25,10 @@ export interface ConnectMetaOptions {
    * members.
    */
   readonly endpoints: readonly string[];
-  /** Members previously reported through `onMembers`. They are used as additional endpoints. */
+  /** Members previously reported through `onMembers`. They are used as additional endpoints. Default: none. */
   readonly members?: KnownMembers | undefined;
-  /** The shared secret, sent as `authorization: Bearer <secret>`. Required if the cluster has one. */
-  readonly secret?: string;
+  /** The shared secret, sent as `authorization: Bearer <secret>`. Required if the cluster has one. Default: none. */
+  readonly secret?: string | undefined;
   /** The grpc-js channel credentials for TLS. Default: plaintext. */
   readonly credentials?: RpcCredentials;
   /**
@@ -41,12 +51,12 @@ export interface ConnectMetaOptions {
   readonly writeRetries?: 'deduplicated' | 'when-safe';
 }
 
-export interface ConnectEtcdOptions {
+export interface ConnectEtcdOptions extends ClientOptions {
   /** `host:port`, `http://host:port`, or `https://host:port` for TLS. All endpoints must use the same scheme. */
   readonly endpoints: readonly string[];
   /** A key prefix that is invisible to users of the client. At most 256 bytes; default none. */
   readonly namespace?: string;
-  /** The credentials, if etcd has authentication enabled. */
+  /** The credentials, if etcd has authentication enabled. Default: none. */
   readonly user?: { readonly name: string; readonly password: string };
   /** PEM data for https endpoints: the trusted CAs (by default the system's), and the client certificate and key. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };

@@ -1,10 +1,10 @@
 import { Metadata, type ServiceError } from '@grpc/grpc-js';
-import type { Clock } from '@robustmq/stdx/clock';
 import { MetaError } from '../errors.js';
 import { MaintenanceClient, type SnapshotResponse } from '../gen/etcdserverpb/rpc.js';
-import type { MemberEndpoint } from './call-member.js';
+import { checkEndpoint, type MemberEndpoint } from './call-member.js';
 import { CHANNEL_OPTIONS } from './endpoint-connections.js';
 import { channelCredentials } from './first-byte-timeout.js';
+import { type ClockDeps, clockOf } from './option-types.js';
 import { fromRpcFailure } from './rpc-status.js';
 
 /** The node reads its whole state once before it sends the first chunk. */
@@ -12,12 +12,11 @@ const CHUNK_TIMEOUT_MS = 120_000;
 
 /**
  * Streams a snapshot file (storage/snapshot-file.ts) from one node. It contains every change that was acknowledged
- * before the call. Throws a MetaError.
+ * before the call. Errors: INVALID_ARGUMENT, UNAUTHENTICATED, UNAVAILABLE.
  */
-export async function* fetchSnapshot(
-  { address, secret, credentials }: MemberEndpoint,
-  { clock }: { readonly clock: Clock },
-): AsyncGenerator<Buffer> {
+export async function* fetchSnapshot(endpoint: MemberEndpoint, deps: ClockDeps = {}): AsyncGenerator<Buffer> {
+  const { address, secret, credentials } = checkEndpoint(endpoint);
+  const clock = clockOf(deps);
   const client = new MaintenanceClient(address, channelCredentials(credentials), CHANNEL_OPTIONS);
   const metadata = new Metadata();
   if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);

@@ -7,7 +7,11 @@ import { type CallCredentials, ChannelCredentials, type experimental } from '@gr
 /** The timeout for the server's first bytes. */
 const FIRST_BYTE_TIMEOUT_MS = 2_000;
 
-/** Wraps the given credentials (plaintext by default) with the first-byte timeout. */
+/**
+ * Wraps the given credentials (plaintext by default) with the first-byte timeout.
+ *
+ * @internal
+ */
 export function channelCredentials(given: ChannelCredentials | undefined): ChannelCredentials {
   return new LimitedCredentials(given ?? ChannelCredentials.createInsecure());
 }

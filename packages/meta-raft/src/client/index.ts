@@ -1,10 +1,12 @@
 export type { GroupName } from '../driver/group-id.js';
-export { MetaError, type MetaErrorCode } from '../errors.js';
+export { MetaError, type MetaErrorCode, type MetaErrorOptions } from '../errors.js';
+export type { RpcCredentials } from '../rpc-credentials.js';
 export type {
   MemberEndpoint,
   /** @deprecated Use MemberEndpoint. */
   MemberEndpoint as AskedNode,
 } from './call-member.js';
+export type { RequestLimits } from './call-to-command-mapping.js';
 export {
   loadClockSteps,
   persistClockSteps,
@@ -13,15 +15,26 @@ export {
 } from './clock-step-store.js';
 export { connectEtcd } from './connect-etcd.js';
 export { type ConnectMetaDeps, connectMeta } from './connect-meta.js';
-export { type ConnectEtcdOptions, type ConnectMetaOptions, DEFAULT_REQUEST_LIMITS } from './connect-options.js';
+export {
+  type ClientOptions,
+  type ConnectEtcdOptions,
+  type ConnectMetaOptions,
+  DEFAULT_REQUEST_LIMITS,
+} from './connect-options.js';
 export { CHANNEL_OPTIONS } from './endpoint-connections.js';
 export { type Fence, FencedMetaClient, raiseFence } from './fenced-meta-client.js';
 export { fetchSnapshot } from './fetch-snapshot.js';
 export { channelCredentials } from './first-byte-timeout.js';
 export { type CampaignOptions, campaign, type Leadership } from './leader-election.js';
-export { LeaseRenewer } from './lease-renewer.js';
-export type { KnownMembers } from './member-discovery.js';
-export { addLearner, removeMember, transferLeadership, updateMember } from './membership-changes.js';
+export { LeaseRenewer, type LeaseRenewerDeps, type LeaseRenewerOptions } from './lease-renewer.js';
+export type { KnownMembers, MemberIds } from './member-discovery.js';
+export {
+  addLearner,
+  type MemberOptions,
+  removeMember,
+  transferLeadership,
+  updateMember,
+} from './membership-changes.js';
 export {
   fetchClusterId,
   /** @deprecated Use fetchClusterId. */
@@ -30,7 +43,9 @@ export {
   /** @deprecated Use fetchMemberIdentity. */
   fetchMemberIdentity as memberAt,
   fetchMembership,
+  type MemberIdentity,
   type MemberStatus,
+  type MembershipQuery,
   type MembershipStatus,
 } from './membership-status.js';
 export {
@@ -57,6 +72,7 @@ export {
   type WatchEvent,
   type WatchOptions,
 } from './meta-client-interface.js';
+export type { ClockDeps } from './option-types.js';
 export { requireSecret } from './rpc-secret.js';
 export {
   rpcErrorMessage,

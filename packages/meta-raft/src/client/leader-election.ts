@@ -5,11 +5,14 @@
 //     notices late, so external resources must check the fencing token.
 //   - Every leader has a higher token than its predecessors.
 
-import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
+import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
+import { toTtlMs } from './call-to-command-mapping.js';
 import { LeaseRenewer } from './lease-renewer.js';
 import { type CallOptions, type MetaClient, unchanged } from './meta-client-interface.js';
+import { type ClockDeps, checkOptions, clockOf } from './option-types.js';
 
 const DEFAULT_TTL_MS = 10_000;
 const RETRY_MS = 250;
@@ -18,29 +21,31 @@ export interface CampaignOptions extends CallOptions {
   /** The key that all candidates compete for. */
   readonly key: string;
   /** The value of the key while this candidate leads, such as its name or address. */
-  readonly value: Uint8Array;
+  readonly value: BytesLike;
   /** How long a crashed leader holds the key, in milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
 }
 
-export interface Leadership {
+export interface Leadership extends AsyncDisposable {
   /** The fencing token: the revision that created the key. */
   readonly token: number;
   /** Aborts when this process must stop acting as the leader. */
   readonly signal: AbortSignal;
   /** Releases the key. If the service is unreachable, the key expires with its lease. */
   resign(): Promise<void>;
+  /** Calls resign(). Neither rejects. */
+  close(): Promise<void>;
 }
 
 /**
  * Resolves when this candidate is the leader. It waits through outages of the service, until `signal` aborts. Rejects
- * with the signal's reason, or with a MetaError that no retry can resolve.
+ * with the signal's reason, or with a MetaError that no retry can resolve, such as INVALID_ARGUMENT or CLOSED.
  */
-export async function campaign(
-  meta: MetaClient,
-  options: CampaignOptions,
-  { clock = systemClock }: { readonly clock?: Clock } = {},
-): Promise<Leadership> {
+export async function campaign(meta: MetaClient, given: CampaignOptions, deps: ClockDeps = {}): Promise<Leadership> {
+  check.object('meta', meta, ['range', 'transact']);
+  const options = checkOptions('options', given, { required: ['key', 'value'], optional: ['ttlMs', 'signal'] });
+  toTtlMs(options.ttlMs ?? DEFAULT_TTL_MS); // fail now, not when the current leader resigns
+  const clock = clockOf(deps);
   const { key, signal = new AbortController().signal } = options;
   for (;;) {
     signal.throwIfAborted();
@@ -65,9 +70,9 @@ async function tryToLead(meta: MetaClient, options: CampaignOptions, clock: Cloc
   const { signal } = ended;
   const resign = async (): Promise<void> => {
     ended.abort();
-    await renewer.revoke().catch(() => {}); // the lease then expires
+    await renewer.close();
   };
-  const renewer = new LeaseRenewer({ ttlMs, renewEveryMs: ttlMs / 3 }, { meta, clock, onExpired: () => void resign() });
+  const renewer = new LeaseRenewer({ ttlMs }, { meta, clock, onExpired: () => void resign() });
   const leftMs = () => renewer.heldUntil.nowMs - clock.now();
   const expired = async (): Promise<void> => {
     while (!signal.aborted && leftMs() > 0) await pause(clock, leftMs(), signal);
@@ -78,7 +83,7 @@ async function tryToLead(meta: MetaClient, options: CampaignOptions, clock: Cloc
     const { succeeded, revision: token } = await meta.transact(create, { signal: canceled });
     if (succeeded && leftMs() > 0) {
       void Promise.race([expired(), changed(meta, { key, after: token, signal })]).then(resign, resign);
-      return { token, signal, resign };
+      return { token, signal, resign, close: resign, [Symbol.asyncDispose]: resign };
     }
   } catch (error) {
     void resign(); // the key may have been created

@@ -11,19 +11,25 @@
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { CodedError } from '@robustmq/stdx/coded-error';
 import { LONG_AGO, later, type Moment, momentOf } from '@robustmq/stdx/dual-clock-timestamp';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
+import { checkCallOptions } from './call-arguments.js';
 import type { CallOptions, LeaseId, MetaClient } from './meta-client-interface.js';
+import { checkOptions, clockOf } from './option-types.js';
 
 export interface LeaseRenewerOptions {
+  /** The TTL of each lease, in milliseconds. */
   readonly ttlMs: number;
-  readonly renewEveryMs: number;
+  /** Default: a third of `ttlMs`. */
+  readonly renewEveryMs?: number;
   /** A renewal without a response fails after this time. Default: the request timeout of the client. */
   readonly renewalTimeoutMs?: number;
 }
 
 export interface LeaseRenewerDeps {
   readonly meta: Pick<MetaClient, 'grantLease' | 'keepLeaseAlive' | 'revokeLease'>;
-  readonly clock: Clock;
+  /** Default: the system clock. */
+  readonly clock?: Clock;
+  /** A renewal succeeded. Like the other callbacks, it defaults to none. */
   readonly onRenewed?: () => void;
   /** A renewal failed. The lease may still exist, and renewals continue. */
   readonly onFailed?: (error: unknown) => void;
@@ -31,9 +37,10 @@ export interface LeaseRenewerDeps {
   readonly onExpired?: (error: unknown) => void;
 }
 
-export class LeaseRenewer {
-  readonly #options: LeaseRenewerOptions;
-  readonly #deps: LeaseRenewerDeps;
+/** Keeps a lease alive. */
+export class LeaseRenewer implements AsyncDisposable {
+  readonly #options: LeaseRenewerOptions & { readonly renewEveryMs: number };
+  readonly #deps: LeaseRenewerDeps & { readonly clock: Clock };
   /** Renewals in flight. The set stays small, because each renewal times out. */
   readonly #renewals = new Set<AbortController>();
   #id: LeaseId | undefined;
@@ -42,9 +49,19 @@ export class LeaseRenewer {
   #granting: Promise<LeaseId> | undefined;
   #timer: Timer | undefined;
 
+  /** Errors: INVALID_ARGUMENT. */
   constructor(options: LeaseRenewerOptions, deps: LeaseRenewerDeps) {
-    this.#options = options;
-    this.#deps = deps;
+    const given = checkOptions('options', options, {
+      required: ['ttlMs'],
+      optional: ['renewEveryMs', 'renewalTimeoutMs'],
+    });
+    this.#options = { renewEveryMs: given.ttlMs / 3, ...given };
+    for (const name of ['ttlMs', 'renewEveryMs'] as const) {
+      const ms = this.#options[name];
+      if (!Number.isFinite(ms) || ms <= 0) throw check.error(name, ms, 'a positive number');
+    }
+    const optional = ['onRenewed', 'onFailed', 'onExpired'] as const;
+    this.#deps = { ...checkOptions('deps', deps, { required: ['meta'], optional }), clock: clockOf(deps) };
   }
 
   /** The current lease. Undefined if none has been acquired yet, or if the last one has expired or was revoked. */
@@ -67,7 +84,7 @@ export class LeaseRenewer {
 
   /**
    * Returns the current lease, or requests a new one if there is none. The lease is renewed until stop() or revoke().
-   * Rejects with a MetaError.
+   * Errors: those of MetaClient.grantLease().
    */
   acquire(options?: CallOptions): Promise<LeaseId> {
     this.#start();
@@ -78,8 +95,10 @@ export class LeaseRenewer {
     return this.#granting;
   }
 
-  /** Replaces the current lease with one that was granted elsewhere, and keeps renewing the new one. */
+  /** Replaces the current lease with one that was granted elsewhere, and renews it. Errors: INVALID_ARGUMENT. */
   adopt(id: LeaseId, heldUntil = LONG_AGO): void {
+    check.string('id', id);
+    check.object('heldUntil', heldUntil);
     this.#start();
     if (id !== this.#id) this.#replace(id, heldUntil);
   }
@@ -118,10 +137,20 @@ export class LeaseRenewer {
    * expires by itself.
    */
   async revoke(options?: CallOptions): Promise<void> {
+    if (options !== undefined) checkCallOptions(options);
     this.stop();
     const id = this.#id;
     this.#replace(undefined, LONG_AGO);
     if (id !== undefined) await this.#deps.meta.revokeLease(id, options);
+  }
+
+  /** Calls revoke(), but never rejects. */
+  async close(): Promise<void> {
+    await this.revoke().catch(() => {}); // the lease then expires
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   async #grant(options: CallOptions | undefined): Promise<LeaseId> {

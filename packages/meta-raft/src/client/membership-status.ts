@@ -6,8 +6,9 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { GroupName } from '../driver/group-id.js';
 import { MetaError } from '../errors.js';
 import type { Member, MemberListResponse, StatusResponse } from '../gen/etcdserverpb/rpc.js';
-import { callMember, type MemberEndpoint } from './call-member.js';
+import { callMember, checkEndpoint, type MemberEndpoint } from './call-member.js';
 import { GROUP_KEY } from './grpc-metadata-keys.js';
+import { type ClockDeps, checkOptions, clockOf } from './option-types.js';
 import { rpcErrorMessage } from './rpc-status.js';
 
 export interface MembershipQuery extends Omit<MemberEndpoint, 'address'> {
@@ -68,8 +69,13 @@ interface Deps {
 /** A healthy node responds within milliseconds. */
 const TIMEOUT_MS = 2_000;
 
-/** Rejects with UNAVAILABLE if no endpoint responds. */
-export async function fetchMembership(query: MembershipQuery, deps: Deps): Promise<MembershipStatus> {
+/** Reads the members and their progress. Errors: INVALID_ARGUMENT, and UNAVAILABLE if no endpoint responds. */
+export async function fetchMembership(options: MembershipQuery, overrides: ClockDeps = {}): Promise<MembershipStatus> {
+  const query = checkOptions('options', options, {
+    required: ['endpoints'],
+    optional: ['groups', 'secret', 'credentials'],
+  });
+  const deps = { clock: clockOf(overrides) };
   const probes = new Map<string, Probe>();
   const probeAll = async (addresses: readonly string[]) => {
     const unknown = [...new Set(addresses)].filter((address) => !probes.has(address));
@@ -102,15 +108,20 @@ export async function fetchMembership(query: MembershipQuery, deps: Deps): Promi
 
 /**
  * Identifies the metadata node at an address, even without a quorum. Undefined if none responds, for example because
- * the node is starting or has no metadata role.
+ * the node is starting or has no metadata role. Errors: INVALID_ARGUMENT.
  */
-export async function fetchMemberIdentity(node: MemberEndpoint, deps: Deps): Promise<MemberIdentity | undefined> {
-  const { header } = await statusOf(node, 'metadata', deps).catch(() => ({ header: undefined }));
+export async function fetchMemberIdentity(
+  node: MemberEndpoint,
+  deps: ClockDeps = {},
+): Promise<MemberIdentity | undefined> {
+  const { header } = await statusOf(checkEndpoint(node), 'metadata', { clock: clockOf(deps) }).catch(() => ({
+    header: undefined,
+  }));
   return header && { clusterId: header.clusterId, id: Number(header.memberId) };
 }
 
-/** Resolves with the cluster id of fetchMemberIdentity(). */
-export async function fetchClusterId(node: MemberEndpoint, deps: Deps): Promise<string | undefined> {
+/** Resolves with the cluster id of fetchMemberIdentity(). Errors: INVALID_ARGUMENT. */
+export async function fetchClusterId(node: MemberEndpoint, deps: ClockDeps = {}): Promise<string | undefined> {
   return (await fetchMemberIdentity(node, deps))?.clusterId;
 }
 

@@ -189,7 +189,11 @@ function fromStatusCode(failure: ServiceError, endpoint: string, backend: Backen
   }
 }
 
-/** Returns a readable reason for a failed call, without grpc-js jargon for connection failures. */
+/**
+ * Returns a readable reason for a failed call, without grpc-js jargon for connection failures.
+ *
+ * @internal
+ */
 export function rpcErrorMessage({ details }: Pick<ServiceError, 'details'>): string {
   return details.startsWith(NEVER_SENT) ? `no connection${connectionErrorDetail(details, 'nodes')}` : details;
 }

@@ -7,17 +7,20 @@
 import { isIP } from 'node:net';
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
 import { CallCredentials, ChannelCredentials, experimental } from '@grpc/grpc-js';
+import { checkOptions } from './option-types.js';
 
 export interface TlsFiles {
   /** Trusted CA certificates in PEM format. Defaults to Node's trust store. */
   readonly ca?: Buffer | undefined;
   /** The client certificate; none by default. */
   readonly cert?: Buffer | undefined;
+  /** The private key of `cert`; none by default. */
   readonly key?: Buffer | undefined;
 }
 
-/** Creates channel credentials. Throws Node's error if a certificate is unusable. */
-export function tlsCredentials({ ca, cert, key }: TlsFiles): ChannelCredentials {
+/** Creates channel credentials. Errors: INVALID_ARGUMENT, and Node's error if a certificate is unusable. */
+export function tlsCredentials(files: TlsFiles): ChannelCredentials {
+  const { ca, cert, key } = checkOptions('files', files, { optional: ['ca', 'cert', 'key'] });
   const context = createSecureContext({ ca, cert, key });
   return new TlsCredentials(ChannelCredentials.createSsl(ca ?? null, key ?? null, cert ?? null), context);
 }

@@ -104,7 +104,7 @@ export class GroupMembershipSync {
   async change(steps: readonly MembershipStep[], timeoutMs: number): Promise<Membership> {
     const { first, others, retryMs, clock } = this.#deps;
     const untilMs = clock.now() + timeoutMs;
-    const { membership: before, node: self } = first.status();
+    const { membership: before, nodeId: self } = first.status();
     const leadsAll = () => [first, ...others].every(isLocalLeader);
     await this.#until(leadsAll, timeoutMs, () =>
       unavailable('This node is not currently the leader of all metadata groups'),
@@ -183,7 +183,7 @@ export class GroupMembershipSync {
   async #align(group: AlignedGroup): Promise<'done' | 'later'> {
     if (!isLocalLeader(group)) return 'done'; // the group's leader aligns it
     const { first, logger, clock, retryMs } = this.#deps;
-    const { leader, node } = first.status();
+    const { leader, nodeId: node } = first.status();
     try {
       if (leader === undefined) {
         const leaderlessMs = clock.now() - (this.#leaderlessSinceMs ?? clock.now());
@@ -241,7 +241,7 @@ export function hasCaughtUp(group: AlignedGroup, node: NodeId): boolean {
 
 /** Returns whether a quorum of the voters was recently active. */
 function hasLiveQuorum(group: AlignedGroup, membership: Membership): boolean {
-  const self = group.status().node;
+  const self = group.status().nodeId;
   const alive = membership.voters.map((node) => [node, node === self || group.isPeerActive(node)] as const);
   return quorumVote(membership, new Map(alive)) === 'won';
 }

@@ -22,6 +22,7 @@ export interface NodeIdentity {
 }
 
 export const IDENTITY_FILE = 'meta.json';
+export const DEFAULT_CLUSTER_NAME = 'robustmq';
 const FORMAT = 2;
 const FORMAT_WITHOUT_INCARNATION = 1;
 const BYTES_MAX = 1024 * 1024;

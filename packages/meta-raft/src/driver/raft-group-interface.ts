@@ -51,8 +51,11 @@ export type Leadership =
   | { readonly role: 'leader'; readonly term: Term }
   | { readonly role: 'follower'; readonly term: Term; readonly leader: NodeId | undefined };
 
+/** The Raft state of one group on this node. */
 export interface GroupStatus {
   readonly group: GroupId;
+  readonly nodeId: NodeId;
+  /** @deprecated Use `nodeId`. */
   readonly node: NodeId;
   readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'failed' | 'closed';
   readonly term: Term;

@@ -134,6 +134,7 @@ export class RaftGroup<Result> implements Replication<Result> {
     const { group } = this;
     return {
       group,
+      nodeId: id,
       node: id,
       role: shown,
       term,

@@ -2,8 +2,10 @@ import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
 import { DEFAULT_REQUEST_LIMITS } from '../client/connect-options.js';
 import { LocalMetaClient } from '../client/in-process-meta-client.js';
-import type { MetaClient } from '../client/meta-client-interface.js';
+import type { DisposableMetaClient, MetaClient } from '../client/meta-client-interface.js';
+import { checkOptions } from '../client/option-types.js';
 import { RequestSequence } from '../client/request-sequence.js';
+import { check } from '../errors.js';
 import type { Digest } from '../state/record-change-sink.js';
 import { MemoryStateAccess } from './memory-state-access.js';
 
@@ -14,9 +16,9 @@ export interface MemoryMetaOptions {
   readonly seed?: number | string;
 }
 
-export interface MemoryMeta extends MetaClient {
+export interface MemoryMeta extends DisposableMetaClient {
   /** Returns another client of the same state, which a test can treat as another node. */
-  connect(): MetaClient;
+  connect(): DisposableMetaClient;
   /**
    * Simulates an outage. While `unreachable`, all calls of all clients reject with UNAVAILABLE, and leases still
    * expire.
@@ -35,9 +37,10 @@ export interface MemoryMeta extends MetaClient {
 /**
  * Creates an in-memory metadata service: the real state machine without Raft, disk or network. It is meant for tests
  * and for applications that need no persistence. close() closes this client and stops lease expiry. Callers must close
- * the clients that they get from connect().
+ * the clients that they get from connect(). Errors: INVALID_ARGUMENT.
  */
 export function createMemoryMeta(options: MemoryMetaOptions = {}): MemoryMeta {
+  checkOptions('options', options, { optional: ['clock', 'seed'] });
   const access = new MemoryStateAccess(options.clock ?? systemClock);
   const prng = createPrng(options.seed ?? 'memory-meta');
   let clients = 0;
@@ -56,9 +59,9 @@ export function createMemoryMeta(options: MemoryMetaOptions = {}): MemoryMeta {
 class MemoryMetaClient implements MemoryMeta {
   readonly #access: MemoryStateAccess;
   readonly #client: MetaClient;
-  readonly connect: () => MetaClient;
+  readonly connect: () => DisposableMetaClient;
 
-  constructor(access: MemoryStateAccess, connect: () => MetaClient) {
+  constructor(access: MemoryStateAccess, connect: () => DisposableMetaClient) {
     this.#access = access;
     this.#client = connect();
     this.connect = connect;
@@ -77,11 +80,11 @@ class MemoryMetaClient implements MemoryMeta {
   }
 
   setReachability(reachability: 'reachable' | 'unreachable'): void {
-    this.#access.setReachability(reachability);
+    this.#access.setReachability(check.oneOf('reachability', reachability, ['reachable', 'unreachable']));
   }
 
   async compact(revision = this.revision): Promise<void> {
-    await this.#access.propose({ body: { kind: 'compact', revision } });
+    await this.#access.propose({ body: { kind: 'compact', revision: check.integer('revision', revision) } });
   }
 
   get: MetaClient['get'] = (key, options) => this.#client.get(key, options);
@@ -97,5 +100,9 @@ class MemoryMetaClient implements MemoryMeta {
   async close(): Promise<void> {
     await this.#client.close();
     this.#access.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }

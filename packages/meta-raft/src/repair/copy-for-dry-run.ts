@@ -3,20 +3,24 @@
 
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { copyFiles, type Disk } from '@robustmq/wal';
+import { checkOptions } from '../client/option-types.js';
 import { GROUP_IDS, isGroupName } from '../driver/group-id.js';
 import { IDENTITY_FILE } from '../driver/node-identity-codec.js';
 import { MetaError } from '../errors.js';
 import { logDirectoryIn, stateDirectoryIn } from '../storage/directory-layout.js';
 import { stateCopyPath } from '../storage/state-backup.js';
+import { resolveRepairDeps } from './repair-options.js';
 
 /**
  * Copies the metadata to the new directory `to`, which the caller must remove. Rejects with DIRECTORY_MISMATCH if
- * `from` has no metadata, or with FAILED.
+ * `from` has no metadata, or with INVALID_ARGUMENT or FAILED.
  */
 export async function copyMetadata(
-  { from, to }: { readonly from: string; readonly to: string },
-  { disk }: { readonly disk: Disk },
+  options: { readonly from: string; readonly to: string },
+  deps: { readonly disk?: Disk } = {},
 ): Promise<void> {
+  const { from, to } = checkOptions('options', options, { required: ['from', 'to'] });
+  const { disk } = resolveRepairDeps(deps);
   if (!(await disk.exists(`${from}/${IDENTITY_FILE}`)))
     throw new MetaError('DIRECTORY_MISMATCH', `${from} is not a metadata directory: it has no ${IDENTITY_FILE}.`);
   try {

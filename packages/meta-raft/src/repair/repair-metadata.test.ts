@@ -42,7 +42,7 @@ afterAll(async () => {
   await fs.rm(root, { recursive: true, force: true });
 });
 
-const start = (dataDirectory: string): Promise<MetaService> => startMeta({ ...OPTIONS, dataDirectory });
+const start = (directory: string): Promise<MetaService> => startMeta({ ...OPTIONS, directory });
 
 async function valuesOf({ client }: MetaService): Promise<ReadonlyMap<string, string>> {
   const { kvs } = await client.range({ prefix: '' });
@@ -83,7 +83,7 @@ describe('metadata with a damaged file', () => {
         },
         (error: Error) => error.message,
       );
-      const options = { ...OPTIONS, dataDirectory: directory, stamp: 'now' };
+      const options = { ...OPTIONS, directory, backupSuffix: 'now' };
       const mended = await repairMetadata(options, { disk: nodeDisk(), clock: systemClock, prng });
       await using meta = await start(directory);
       expect({ place, first, mended, values: await valuesOf(meta) }).toEqual({ place, first, mended, values });

@@ -7,19 +7,17 @@
 // Invariants:
 //   - A cluster member with a damaged log or identity is not changed, because it may have forgotten votes and
 //     acknowledgements. It must be replaced.
-//   - Each file is backed up to `before-repair-<stamp>` before it is changed, and each step is idempotent.
+//   - Each file is backed up to `before-repair-<backupSuffix>` before it is changed, and each step is idempotent.
 
-import type { Clock } from '@robustmq/stdx/clock';
-import type { Prng } from '@robustmq/stdx/prng';
-import { copyFiles, type Disk, replaceLog } from '@robustmq/wal';
+import { copyFiles, replaceLog } from '@robustmq/wal';
 import { allMembers, incarnationOf } from '../core/membership.js';
-import type { Entry, Membership, NodeId } from '../core/types.js';
+import type { Entry, Membership } from '../core/types.js';
 import { GROUP_IDS, type GroupId, type GroupName, isGroupName } from '../driver/group-id.js';
 import type { RecoveredLog } from '../driver/log-store-interface.js';
 import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
 import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/node-identity-codec.js';
 import type { AppliedState } from '../driver/state-machine-interface.js';
-import { MetaError } from '../errors.js';
+import { check, MetaError } from '../errors.js';
 import { everyOperation } from '../state/command.js';
 import { decodeCommand } from '../state/command-codec.js';
 import { keyToText } from '../state/key-range.js';
@@ -31,21 +29,25 @@ import { RaftLogStore } from '../storage/raft-log-store.js';
 import { openSnapshotFile } from '../storage/snapshot-file.js';
 import { decodeStateStream } from '../storage/snapshot-stream-codec.js';
 import { stateCopyPath } from '../storage/state-backup.js';
+import {
+  backupSuffixAt,
+  type RepairDeps,
+  type ResolvedRepairDeps,
+  resolveRepairDeps,
+  resolveStoppedNode,
+  type StoppedNode,
+  type StoppedNodeOptions,
+} from './repair-options.js';
 import { type DamagedFile, SalvagedRaftLog } from './salvaged-raft-log.js';
 
-export interface RepairMetadataOptions {
-  readonly nodeId: NodeId;
-  readonly clusterName: string;
-  readonly dataDirectory: string;
-  /** The suffix of the backup directory's name. */
-  readonly stamp: string;
+export interface RepairMetadataOptions extends StoppedNodeOptions {
+  /** The suffix of the backup directory's name. Default: the current time. */
+  readonly backupSuffix?: string;
+  /** @deprecated Use `backupSuffix`. */
+  readonly stamp?: string;
 }
 
-export interface RepairMetadataDeps {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly prng: Prng;
-}
+type ResolvedOptions = StoppedNode & { readonly backupSuffix: string };
 
 export interface RepairedMetadata {
   readonly files: readonly DamagedFile[];
@@ -69,23 +71,28 @@ interface FoundState {
   readonly why: string;
 }
 
-/** Repairs the directory in place. For a dry run, pass a copy. Rejects with DIRECTORY_MISMATCH or FAILED. */
+/** Repairs the directory in place. For a dry run, pass a copy. Errors: INVALID_ARGUMENT, DIRECTORY_MISMATCH, FAILED. */
 export async function repairMetadata(
   options: RepairMetadataOptions,
-  deps: RepairMetadataDeps,
+  overrides: Partial<RepairDeps> = {},
 ): Promise<RepairedMetadata> {
-  return await new MetadataRepair(options, deps).run();
+  const [node, deps] = [resolveStoppedNode(options), resolveRepairDeps(overrides)];
+  const backupSuffix = check.string(
+    'backupSuffix',
+    options.backupSuffix ?? options.stamp ?? backupSuffixAt(deps.clock),
+  );
+  return await new MetadataRepair({ ...node, backupSuffix }, deps).run();
 }
 
 class MetadataRepair {
-  readonly #options: RepairMetadataOptions;
-  readonly #deps: RepairMetadataDeps;
+  readonly #options: ResolvedOptions;
+  readonly #deps: ResolvedRepairDeps;
   readonly #files: DamagedFile[] = [];
   readonly #lostKeys = new Set<string>();
   #lostChanges = 0;
   #mayLackChanges = false;
 
-  constructor(options: RepairMetadataOptions, deps: RepairMetadataDeps) {
+  constructor(options: ResolvedOptions, deps: ResolvedRepairDeps) {
     this.#options = options;
     this.#deps = deps;
   }
@@ -103,7 +110,7 @@ class MetadataRepair {
 
   /** Resolves with the reason if the repair is impossible. */
   async #repair(): Promise<string | undefined> {
-    const { dataDirectory, nodeId } = this.#options;
+    const { directory, nodeId } = this.#options;
     const hasIdentity = await this.#readsIdentity();
     const states = await this.#readStates();
     const logs = await this.#readLog();
@@ -118,10 +125,10 @@ class MetadataRepair {
     for (const { name, applied, why } of states) {
       const log = logs?.get(name);
       if (!logs || (applied && applied.index >= (log?.base.index ?? 0))) continue;
-      this.#files.push({ path: stateDirectoryIn(dataDirectory, name), why });
+      this.#files.push({ path: stateDirectoryIn(directory, name), why });
       const restored = await this.#restoreState(name, log);
       if (restored === 'impossible')
-        return `the state of the metadata in ${stateDirectoryIn(dataDirectory, name)} is damaged, and the log does not go back far enough to rebuild it`;
+        return `the state of the metadata in ${stateDirectoryIn(directory, name)} is damaged, and the log does not go back far enough to rebuild it`;
       memberships.push(restored);
     }
     if (logs && hasIdentity) return undefined;
@@ -135,8 +142,8 @@ class MetadataRepair {
   }
 
   async #readsIdentity(): Promise<boolean> {
-    const { dataDirectory, nodeId, clusterName } = this.#options;
-    const path = `${dataDirectory}/${IDENTITY_FILE}`;
+    const { directory, nodeId, clusterName } = this.#options;
+    const path = `${directory}/${IDENTITY_FILE}`;
     try {
       const { node, cluster } = decodeIdentity(path, (await readIdentityText(this.#deps.disk, path)) ?? '');
       if (node === nodeId && cluster === clusterName) return true;
@@ -150,7 +157,7 @@ class MetadataRepair {
   async #readStates(): Promise<readonly FoundState[]> {
     const found: FoundState[] = [];
     for (const name of Object.keys(GROUP_IDS).filter(isGroupName)) {
-      const directory = stateDirectoryIn(this.#options.dataDirectory, name);
+      const directory = stateDirectoryIn(this.#options.directory, name);
       if (!(await this.#deps.disk.exists(directory))) continue;
       found.push(
         await this.#openState(name).then(
@@ -170,7 +177,7 @@ class MetadataRepair {
   }
 
   async #openState(name: GroupName): Promise<MetaStateMachine> {
-    const db = await openLevelDatabase(stateDirectoryIn(this.#options.dataDirectory, name));
+    const db = await openLevelDatabase(stateDirectoryIn(this.#options.directory, name));
     try {
       return await MetaStateMachine.open(db, this.#deps.clock);
     } catch (error) {
@@ -183,10 +190,7 @@ class MetadataRepair {
   async #readLog(): Promise<ReadonlyMap<GroupName, RecoveredLog> | undefined> {
     const { disk, clock } = this.#deps;
     try {
-      const store = await RaftLogStore.open(
-        { directory: logDirectoryIn(this.#options.dataDirectory) },
-        { disk, clock },
-      );
+      const store = await RaftLogStore.open({ directory: logDirectoryIn(this.#options.directory) }, { disk, clock });
       const logs = Object.entries(GROUP_IDS).flatMap(([name, group]) => {
         const log = store.takeRecovered(group);
         return log && isGroupName(name) ? [[name, log] as const] : [];
@@ -201,14 +205,14 @@ class MetadataRepair {
 
   /** Rebuilds a group's state, and resolves with its membership. */
   async #restoreState(name: GroupName, log: RecoveredLog | undefined): Promise<Membership | undefined | 'impossible'> {
-    const { dataDirectory } = this.#options;
+    const { directory } = this.#options;
     const { disk } = this.#deps;
     const base = log?.base.index ?? 0;
     const copy = await this.#openCopy(name);
     if (base > 0 && (copy?.index ?? 0) < base) return 'impossible';
-    const directory = stateDirectoryIn(dataDirectory, name);
-    await this.#backUp(directory);
-    for (const file of await disk.list(directory)) await disk.remove(`${directory}/${file}`);
+    const state = stateDirectoryIn(directory, name);
+    await this.#backUp(state);
+    for (const file of await disk.list(state)) await disk.remove(`${state}/${file}`);
     if (base === 0 || !copy) return undefined; // startup replays the whole log
     const machine = await this.#openState(name);
     try {
@@ -221,7 +225,7 @@ class MetadataRepair {
 
   async #openCopy(name: GroupName) {
     const { disk } = this.#deps;
-    const path = stateCopyPath(this.#options.dataDirectory, name);
+    const path = stateCopyPath(this.#options.directory, name);
     if (!(await disk.exists(path))) return undefined;
     const file = await disk.open(path, 'read');
     try {
@@ -243,7 +247,7 @@ class MetadataRepair {
   }
 
   async #salvageLog(): Promise<SalvagedRaftLog> {
-    const salvaged = await SalvagedRaftLog.read(this.#deps.disk, logDirectoryIn(this.#options.dataDirectory));
+    const salvaged = await SalvagedRaftLog.read(this.#deps.disk, logDirectoryIn(this.#options.directory));
     this.#files.push(...salvaged.damaged);
     return salvaged;
   }
@@ -254,7 +258,7 @@ class MetadataRepair {
    */
   async #rebuildLog(states: readonly FoundState[], salvaged: SalvagedRaftLog): Promise<void> {
     const { disk } = this.#deps;
-    const directory = logDirectoryIn(this.#options.dataDirectory);
+    const directory = logDirectoryIn(this.#options.directory);
     this.#mayLackChanges = salvaged.isTruncated;
     const parts = states.flatMap(({ name, applied }) => {
       if (!applied) return [];
@@ -271,7 +275,7 @@ class MetadataRepair {
 
   /** Recreates meta.json. A single-node cluster's id derives from its name and that node's incarnation. */
   async #rebuildIdentity(membership: Membership | undefined): Promise<void> {
-    const { dataDirectory: directory, clusterName: cluster, nodeId: node } = this.#options;
+    const { directory, clusterName: cluster, nodeId: node } = this.#options;
     const { disk, prng } = this.#deps;
     await this.#backUp(`${directory}/${IDENTITY_FILE}`);
     await disk.remove(`${directory}/${IDENTITY_FILE}`);
@@ -286,11 +290,11 @@ class MetadataRepair {
   /** Backs up a file, or a directory's files, before they are changed. */
   async #backUp(path: string): Promise<void> {
     const { disk } = this.#deps;
-    const { dataDirectory, stamp } = this.#options;
-    const to = `${dataDirectory}/before-repair-${stamp}`;
-    const name = path.slice(dataDirectory.length + 1);
+    const { directory, backupSuffix } = this.#options;
+    const to = `${directory}/before-repair-${backupSuffix}`;
+    const name = path.slice(directory.length + 1);
     if (name === IDENTITY_FILE) {
-      if (await disk.exists(path)) await copyFiles(disk, { from: dataDirectory, to, only: [name] });
+      if (await disk.exists(path)) await copyFiles(disk, { from: directory, to, only: [name] });
     } else {
       await copyFiles(disk, { from: path, to: `${to}/${name}` });
     }

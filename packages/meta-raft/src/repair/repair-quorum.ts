@@ -4,11 +4,7 @@
 // This is the only operation that can lose acknowledged writes, namely those that only the lost nodes had. It is
 // therefore never automatic, offers a dry run, and requires a stopped node.
 
-import type { Clock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
-import type { Prng } from '@robustmq/stdx/prng';
-import { copyFiles, type Disk } from '@robustmq/wal';
+import { copyFiles } from '@robustmq/wal';
 import { encodeMembershipChange } from '../core/membership-codec.js';
 import type { LogPosition, Membership, NodeId } from '../core/types.js';
 import { GROUP_IDS, type GroupId, groupNameOf } from '../driver/group-id.js';
@@ -17,24 +13,20 @@ import { clusterIdOf, IdentityFile } from '../driver/node-identity.js';
 import { decodeIdentity, IDENTITY_FILE, readIdentityText } from '../driver/node-identity-codec.js';
 import { MetaError } from '../errors.js';
 import { logDirectoryIn, stateDirectoryIn } from '../storage/directory-layout.js';
+import { lockDirectory } from '../storage/directory-lock.js';
 import { openLevelDatabase } from '../storage/level-database.js';
 import { MetaStateMachine } from '../storage/persistent-state-machine.js';
 import { RaftLogStore } from '../storage/raft-log-store.js';
 import { lostMembers, type RepairPlan, readForRepair, roleOf } from './quorum-repair-plan.js';
-
-export interface RepairOptions {
-  /** The node id, as passed to startMeta(). */
-  readonly nodeId: NodeId;
-  readonly clusterName: string;
-  readonly dataDirectory: string;
-}
-
-export interface RepairDeps {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly prng: Prng;
-  readonly logger?: Logger;
-}
+import {
+  backupSuffixAt,
+  type RepairDeps,
+  type ResolvedRepairDeps,
+  resolveRepairDeps,
+  resolveStoppedNode,
+  type StoppedNode,
+  type StoppedNodeOptions,
+} from './repair-options.js';
 
 export interface RepairResult extends RepairPlan {
   /** The backup directory with the original files. */
@@ -42,16 +34,21 @@ export interface RepairResult extends RepairPlan {
 }
 
 /**
- * Returns what repairQuorum() would do, without changing anything. Rejects with DIRECTORY_MISMATCH (in use, missing, or
- * from another node or cluster), DAMAGED, or INVALID (nothing to repair).
+ * Returns what repairQuorum() would do, without changing anything. Errors: INVALID_ARGUMENT, DIRECTORY_IN_USE,
+ * DIRECTORY_MISMATCH (missing, or from another node or cluster), DAMAGED, or INVALID (nothing to repair).
  */
-export function planRepair(options: RepairOptions, deps: RepairDeps): Promise<RepairPlan> {
-  return underLock(options, deps, () => inspect(options, deps));
+export async function planRepair(node: StoppedNodeOptions, overrides: Partial<RepairDeps> = {}): Promise<RepairPlan> {
+  const [options, deps] = [resolveStoppedNode(node), resolveRepairDeps(overrides)];
+  return await underLock(options, deps, () => inspect(options, deps));
 }
 
 /** Makes this node a single-node cluster. Rejects like planRepair(), and with FAILED on a disk error. */
-export function repairQuorum(options: RepairOptions, deps: RepairDeps): Promise<RepairResult> {
-  return underLock(options, deps, async () => {
+export async function repairQuorum(
+  node: StoppedNodeOptions,
+  overrides: Partial<RepairDeps> = {},
+): Promise<RepairResult> {
+  const [options, deps] = [resolveStoppedNode(node), resolveRepairDeps(overrides)];
+  return await underLock(options, deps, async () => {
     const plan = await inspect(options, deps);
     const backup = await backUp(options, deps);
     await writeForced(options, deps, plan);
@@ -62,20 +59,14 @@ export function repairQuorum(options: RepairOptions, deps: RepairDeps): Promise<
 
 /** Runs `work` while holding the directory lock. */
 async function underLock<Result>(
-  { dataDirectory }: RepairOptions,
-  { disk }: RepairDeps,
+  { directory }: StoppedNode,
+  { disk }: ResolvedRepairDeps,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  if (!(await disk.exists(`${dataDirectory}/${IDENTITY_FILE}`))) {
-    throw new MetaError(
-      'DIRECTORY_MISMATCH',
-      `${dataDirectory} is not a metadata directory: it has no ${IDENTITY_FILE}.`,
-    );
+  if (!(await disk.exists(`${directory}/${IDENTITY_FILE}`))) {
+    throw new MetaError('DIRECTORY_MISMATCH', `${directory} is not a metadata directory: it has no ${IDENTITY_FILE}.`);
   }
-  const lock = await disk.lock(dataDirectory).catch((error: unknown) => {
-    const message = `The metadata directory is in use: ${errorMessage(error)}. Stop the node first.`;
-    throw new MetaError('DIRECTORY_MISMATCH', message, { cause: error });
-  });
+  const lock = await lockDirectory(disk, directory);
   try {
     return await work();
   } finally {
@@ -83,12 +74,12 @@ async function underLock<Result>(
   }
 }
 
-async function inspect(options: RepairOptions, deps: RepairDeps): Promise<RepairPlan> {
-  const { dataDirectory, nodeId: node, clusterName: cluster } = options;
-  const path = `${dataDirectory}/${IDENTITY_FILE}`;
+async function inspect(options: StoppedNode, deps: ResolvedRepairDeps): Promise<RepairPlan> {
+  const { directory, nodeId: node, clusterName: cluster } = options;
+  const path = `${directory}/${IDENTITY_FILE}`;
   const identity = decodeIdentity(path, (await readIdentityText(deps.disk, path)) ?? '');
   if (identity.node !== node || identity.cluster !== cluster) {
-    const message = `${dataDirectory} belongs to node ${identity.node} of "${identity.cluster}", not to node ${node} of "${cluster}".`;
+    const message = `${directory} belongs to node ${identity.node} of "${identity.cluster}", not to node ${node} of "${cluster}".`;
     throw new MetaError('DIRECTORY_MISMATCH', message);
   }
   const { clusterId } = identity;
@@ -99,6 +90,7 @@ async function inspect(options: RepairOptions, deps: RepairDeps): Promise<Repair
   const { last, membership } = found;
   const { hardState } = found.log;
   return {
+    nodeId: node,
     node,
     cluster,
     clusterId,
@@ -119,21 +111,21 @@ function votersOf({ voters, votersOutgoing }: Membership): NodeId[] {
 }
 
 /** Reads and validates the logs and states, as at startup. */
-async function readDisk({ dataDirectory, nodeId: node }: RepairOptions, deps: RepairDeps) {
-  const { disk, clock, logger = nullLogger } = deps;
-  const logStore = await RaftLogStore.open({ directory: logDirectoryIn(dataDirectory) }, { disk, clock, logger });
+async function readDisk({ directory, nodeId: node }: StoppedNode, deps: ResolvedRepairDeps) {
+  const { disk, clock, logger } = deps;
+  const logStore = await RaftLogStore.open({ directory: logDirectoryIn(directory) }, { disk, clock, logger });
   const log = logStore.takeRecovered(GROUP_IDS.metadata);
   const others = logStore.recoveredGroups.map((group) => ({ group, log: logStore.takeRecovered(group) }));
   await logStore.close();
   for (const { group, log: other } of others) {
     const name = groupNameOf(group);
     if (name === undefined) continue;
-    const state = await MetaStateMachine.open(await openLevelDatabase(stateDirectoryIn(dataDirectory, name)), clock);
+    const state = await MetaStateMachine.open(await openLevelDatabase(stateDirectoryIn(directory, name)), clock);
     const { applied: reached } = state;
     await state.close();
     readForRepair({ node, log: other, applied: reached });
   }
-  const machine = await MetaStateMachine.open(await openLevelDatabase(`${dataDirectory}/state`), clock);
+  const machine = await MetaStateMachine.open(await openLevelDatabase(`${directory}/state`), clock);
   const { applied, state } = machine;
   const { revision } = state.versions;
   await machine.close();
@@ -141,11 +133,10 @@ async function readDisk({ dataDirectory, nodeId: node }: RepairOptions, deps: Re
 }
 
 /** Backs up the files that the repair changes. */
-async function backUp({ dataDirectory }: RepairOptions, { disk, clock }: RepairDeps): Promise<string> {
-  const stamp = new Date(clock.wallTime()).toISOString().replaceAll(':', '-');
-  const backup = `${dataDirectory}/before-repair-${stamp}`;
-  await copyFiles(disk, { from: dataDirectory, to: backup, only: [IDENTITY_FILE] });
-  await copyFiles(disk, { from: logDirectoryIn(dataDirectory), to: `${backup}/raft-log` });
+async function backUp({ directory }: StoppedNode, { disk, clock }: ResolvedRepairDeps): Promise<string> {
+  const backup = `${directory}/before-repair-${backupSuffixAt(clock)}`;
+  await copyFiles(disk, { from: directory, to: backup, only: [IDENTITY_FILE] });
+  await copyFiles(disk, { from: logDirectoryIn(directory), to: `${backup}/raft-log` });
   return backup;
 }
 
@@ -154,11 +145,11 @@ async function backUp({ dataDirectory }: RepairOptions, { disk, clock }: RepairD
  * or not.
  */
 async function writeForced(
-  { dataDirectory }: RepairOptions,
-  { disk, clock, logger = nullLogger }: RepairDeps,
+  { directory }: StoppedNode,
+  { disk, clock, logger }: ResolvedRepairDeps,
   { node, entry }: RepairPlan,
 ): Promise<void> {
-  const store = await RaftLogStore.open({ directory: logDirectoryIn(dataDirectory) }, { disk, clock, logger });
+  const store = await RaftLogStore.open({ directory: logDirectoryIn(directory) }, { disk, clock, logger });
   try {
     const payload = encodeMembershipChange({ kind: 'forced', voter: node });
     const forced = (group: GroupId, { index, term }: LogPosition): LogWrite => ({
@@ -190,8 +181,8 @@ function entryAfter({ base, entries, hardState }: RecoveredLog): LogPosition {
  * single-node cluster, and rejects the old nodes as non-members. After the change, a node that presents the former id
  * is told that it was removed.
  */
-async function rename(options: RepairOptions, { disk, prng }: RepairDeps, clusterId: string): Promise<void> {
-  const { dataDirectory: directory, clusterName: cluster, nodeId: node } = options;
+async function rename(options: StoppedNode, { disk, prng }: ResolvedRepairDeps, clusterId: string): Promise<void> {
+  const { directory, clusterName: cluster, nodeId: node } = options;
   const file = await IdentityFile.open(disk, { directory, cluster, node, prng });
   await file.change(({ clusterId: before, formerIds }) => ({
     clusterId,

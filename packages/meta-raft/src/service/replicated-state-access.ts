@@ -279,7 +279,7 @@ export class ReplicatedStateAccess implements StateAccess {
    * locally.
    */
   #otherLeader(): number | undefined {
-    const { leader, node } = this.#deps.replication.status();
+    const { leader, nodeId: node } = this.#deps.replication.status();
     return leader === node ? undefined : leader;
   }
 

@@ -1,3 +1,4 @@
+import { check } from '../errors.js';
 import { decodeVersion } from '../state/record-codec.js';
 import { decodeStateStreams } from './snapshot-stream-codec.js';
 
@@ -11,9 +12,11 @@ const VERSION_PREFIX = 'v/';
 
 /**
  * Yields the key history of all groups in a snapshot file (snapshot-file.ts), in constant memory. The last change of a
- * key is its value in the snapshot. Verifies each record, but not the file checksum. Throws MetaError DAMAGED.
+ * key is its value in the snapshot. Verifies each record, but not the file checksum. Errors: INVALID_ARGUMENT, DAMAGED.
  */
 export async function* snapshotChanges(file: AsyncIterable<Buffer>): AsyncGenerator<readonly SnapshotChange[]> {
+  if (!Array.isArray(file) && !(Symbol.asyncIterator in Object(file)))
+    throw check.error('file', file, 'a stream of Buffers');
   for await (const rows of decodeStateStreams(file)) {
     const versions = rows.filter(([recordKey]) => recordKey.startsWith(VERSION_PREFIX));
     yield versions.map(([recordKey, record]) => {

@@ -61,7 +61,7 @@ export class LowWatermarks implements CommonLog {
     const last = this.#revision ?? (await this.#meta.get(key))?.modRevision ?? 0;
     this.#revision = undefined;
     const { succeeded, revision } = await this.#meta.transact({
-      when: [{ key, target: 'modRevision', is: 'equal', than: last }],
+      when: [{ key, target: 'modRevision', operator: '==', value: last }],
       then: [{ put: { key, value: Buffer.from(JSON.stringify(lowWatermark)) } }],
     });
     if (!succeeded) {

@@ -6,7 +6,7 @@ import { CodedError } from '@robustmq/stdx/coded-error';
 export function metaDirectoryError(error: unknown): unknown {
   if (!(error instanceof CodedError) || error instanceof RuntimeError) return error;
   const { code, message } = error as MetaError; // callers pass metadata errors
-  const isInUse = code === 'DIRECTORY_MISMATCH' && message.includes('in use');
+  const isInUse = code === 'DIRECTORY_IN_USE' || (code === 'DIRECTORY_MISMATCH' && message.includes('in use'));
   if (isInUse) return new RuntimeError('DATA_PATH_IN_USE', message, { cause: error });
   return new RuntimeError(code === 'DAMAGED' ? 'DATA_PATH_CORRUPT' : 'DATA_PATH_MISMATCH', message, { cause: error });
 }

@@ -168,7 +168,7 @@ class DirectoryRepair {
     const { node_id: nodeId, cluster_name: clusterName, data_path: path } = this.#config;
     const from = join(path, 'meta');
     if (directory !== from) await copyMetadata({ from, to: directory }, { disk: this.#disk });
-    const options = { nodeId, clusterName, dataDirectory: directory, stamp: this.#run.stamp };
+    const options = { nodeId, clusterName, directory, backupSuffix: this.#run.stamp };
     return await repairMetadata(options, { disk: this.#disk, clock: systemClock, prng: createPrng(randomSeed()) });
   }
 

@@ -30,9 +30,9 @@ export interface StandaloneMetadataOptions {
 /** Removes all other members, then starts the metadata. Idempotent. Errors: those of repairQuorum() and startMeta(). */
 export async function openStandalone(
   { node_id: nodeId, cluster_name: clusterName, meta: { groups } }: Config,
-  { directory: dataDirectory, disk, log = nullLogger, beforeRepair }: StandaloneMetadataOptions,
+  { directory, disk, log = nullLogger, beforeRepair }: StandaloneMetadataOptions,
 ): Promise<StandaloneMetadata> {
-  const options = { nodeId, clusterName, dataDirectory };
+  const options = { nodeId, clusterName, directory };
   const deps = { disk, clock: systemClock, prng: createPrng(randomSeed()), logger: log };
   const plan = await planRepair(options, deps).catch((error: unknown) => {
     if (error instanceof MetaError && error.code === 'INVALID') return undefined; // there are no other members

@@ -57,7 +57,7 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
     {
       nodeId: config.node_id,
       clusterName: config.cluster_name,
-      dataDirectory: pathOf(node, 'meta'),
+      directory: pathOf(node, 'meta'),
       peers: peers.length > 0 ? Object.fromEntries(peers) : own,
       join: config.meta.join,
       bootstrap: config.meta.bootstrap,
@@ -67,6 +67,10 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       diskReserveBytes: config.meta.disk_reserve_bytes,
       timing: { tickMs, heartbeatTicks: TICKS_PER_HEARTBEAT, electionTicks: Math.round(electionMs / tickMs) },
       startTimeoutMs: Math.min(config.start.deadline_ms, START_TIMEOUT_MS_MAX),
+      onError: (error) => {
+        isRemoved ||= error instanceof MetaError && error.code === 'REMOVED';
+        context.fail(error);
+      },
     },
     {
       disk,
@@ -77,10 +81,6 @@ export async function startMetaRole(node: Node, rpc: RpcServer, signal: AbortSig
       rpc,
       signal,
       onProgress: node.steps.progress,
-      failed: (error) => {
-        isRemoved ||= error instanceof MetaError && error.code === 'REMOVED';
-        context.fail(error);
-      },
     },
   );
   const close = closeOnRecovery(node, () => meta.close());

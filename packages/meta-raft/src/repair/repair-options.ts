@@ -1,0 +1,65 @@
+// The arguments of the functions that work on the directory of a stopped node.
+
+import { randomBytes } from 'node:crypto';
+import { type Clock, systemClock } from '@robustmq/stdx/clock';
+import { type Logger, type LoggerOption, toLogger } from '@robustmq/stdx/logger';
+import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { type Disk, nodeDisk } from '@robustmq/wal';
+import { checkOptions } from '../client/option-types.js';
+import { DEFAULT_CLUSTER_NAME } from '../driver/node-identity-codec.js';
+import { check } from '../errors.js';
+
+/** Identifies a stopped node, with the options that startMeta() was given. */
+export interface StoppedNodeOptions {
+  /** Required. */
+  readonly directory?: string;
+  /** @deprecated Use `directory`. */
+  readonly dataDirectory?: string;
+  readonly nodeId: number;
+  /** Default `robustmq`. */
+  readonly clusterName?: string;
+}
+
+/** @deprecated Use StoppedNodeOptions. */
+export interface RepairOptions extends StoppedNodeOptions {
+  readonly clusterName: string;
+  readonly dataDirectory: string;
+}
+
+export interface RepairDeps {
+  /** Default: the file system. */
+  readonly disk: Disk;
+  /** Default: the system clock. */
+  readonly clock: Clock;
+  /** Default: randomly seeded. */
+  readonly prng: Prng;
+  /** A pino logger or `console`. Default: nothing is logged. */
+  readonly logger?: LoggerOption;
+}
+
+export type StoppedNode = Required<Omit<StoppedNodeOptions, 'dataDirectory'>>;
+
+export interface ResolvedRepairDeps extends RepairDeps {
+  readonly logger: Logger;
+}
+
+export function resolveStoppedNode(options: StoppedNodeOptions): StoppedNode {
+  const given = checkOptions('options', options, { optional: ['clusterName'] });
+  return {
+    directory: check.nonEmptyString('directory', given.directory ?? given.dataDirectory),
+    nodeId: check.integer('nodeId', given.nodeId, { low: 1 }),
+    clusterName: given.clusterName ?? DEFAULT_CLUSTER_NAME,
+  };
+}
+
+export function resolveRepairDeps(deps: Partial<RepairDeps>): ResolvedRepairDeps {
+  const { disk, clock, prng, logger } = checkOptions('deps', deps, { optional: ['disk', 'clock', 'prng', 'logger'] });
+  return {
+    disk: disk ?? nodeDisk(),
+    clock: clock ?? systemClock,
+    prng: prng ?? createPrng(randomBytes(16).toString('hex')),
+    logger: toLogger(logger),
+  };
+}
+
+export const backupSuffixAt = (clock: Clock): string => new Date(clock.wallTime()).toISOString().replaceAll(':', '-');

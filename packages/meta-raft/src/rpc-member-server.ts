@@ -1,0 +1,79 @@
+// The gRPC server of a node whose application supplies none.
+
+import { Server, ServerCredentials, type ServiceDefinition } from '@grpc/grpc-js';
+import { MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { requireSecret } from './client/rpc-secret.js';
+import { ServiceRouter } from './client/service-router.js';
+import { check, MetaError } from './errors.js';
+import type { ResolvedMetaOptions } from './options.js';
+import { META_OPEN_METHODS, META_SERVICES, type RpcMount } from './rpc-service-list.js';
+
+const SERVER_OPTIONS = {
+  // Fits the largest journal record, for a journal that shares this server.
+  'grpc.max_receive_message_length': 72 * MiB,
+  'grpc.max_send_message_length': 72 * MiB,
+  // Cleans up the streams of a dead client.
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 5000,
+  'grpc.keepalive_permit_without_calls': 1,
+};
+/** How long close() waits for responses in flight. Streams never finish on their own. */
+const CLOSE_TIMEOUT_MS = 500;
+const ADDRESS = /^(\[[0-9a-f:.]+\]|[^\s:/[\]]+):\d{1,5}$/i;
+const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\]):/;
+
+export interface MemberServer extends RpcMount {
+  close(): Promise<void>;
+}
+
+interface MemberServerDeps {
+  readonly services: readonly ServiceDefinition[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Returns undefined for a node that need not listen. Errors: INVALID_ARGUMENT, ADDRESS_IN_USE. */
+export async function startMemberServer(
+  bind: string | undefined,
+  { node, addresses, secret, credentials }: ResolvedMetaOptions,
+  { services, clock, logger }: MemberServerDeps,
+): Promise<MemberServer | undefined> {
+  const address = bind ?? (addresses.size > 1 || secret !== undefined ? addresses.get(node) : undefined);
+  if (address === undefined) return undefined;
+  for (const [id, peer] of addresses) checkAddress(`peers[${id}]`, peer);
+  checkAddress('bind', address);
+  if (credentials !== undefined)
+    throw check.error('rpc', undefined, 'a gRPC server with TLS, because credentials is set');
+  if (secret === '' || (secret === undefined && !LOOPBACK.test(address)))
+    throw check.error('secret', secret, `a string that all nodes share, to protect ${address}`);
+
+  const refusals = new RateLimitedLog(clock, logger, { level: 'warn', linesMax: 2, windowMs: 60_000 });
+  const onRefused = (caller: string) => refusals.log({ caller }, 'rejected a gRPC call with a missing or wrong secret');
+  const interceptors = secret === undefined ? [] : [requireSecret(secret, new Set(META_OPEN_METHODS), onRefused)];
+  const server = new Server({ ...SERVER_OPTIONS, interceptors });
+  const router = new ServiceRouter(server, [...META_SERVICES, ...services]);
+  const cause = await new Promise<Error | null>((resolve) =>
+    server.bindAsync(address, ServerCredentials.createInsecure(), resolve),
+  );
+  if (cause) {
+    server.forceShutdown();
+    const message = `Node ${node} cannot listen on ${address}: ${cause.message}. Free the port, or set bind to a local address.`;
+    throw new MetaError('ADDRESS_IN_USE', message, { cause });
+  }
+  return {
+    mount: (definition, implementation) => router.mount(definition, implementation),
+    close: async () => {
+      await waitAtMost(clock, CLOSE_TIMEOUT_MS, new Promise((resolve) => server.tryShutdown(resolve)));
+      server.forceShutdown();
+    },
+  };
+}
+
+function checkAddress(name: string, address: string): void {
+  if (!ADDRESS.test(address))
+    throw new MetaError('INVALID_ARGUMENT', `${name} is ${JSON.stringify(address)}: expected host:port`);
+}
