@@ -22,6 +22,7 @@ const BEFORE_ROUTING = [
   'listeners',
   'liveness',
   'protocol-checks',
+  'short-forms',
 ].map((name) => `test/${name}.test.ts`);
 
 const paths = ['src', 'test']

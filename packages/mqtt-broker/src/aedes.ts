@@ -97,6 +97,10 @@ export class Aedes extends BrokerAedes<Broker> {
     this.close();
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return new Promise((resolve, reject) => this.close((error) => (error ? reject(error) : resolve())));
+  }
+
   /** Disconnects all clients and calls `callback` when all state is stored. */
   override close(callback: Done = () => {}): void {
     if (!this.#isRunning) {

@@ -2,6 +2,7 @@
 
 import type { Access, AuthMethods } from './access/auth-setup.js';
 import { type AnonymousRule, authenticateInOrder } from './access/authenticator.js';
+import { toAuthenticator } from './access/authenticator-hook.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import type { ConnectionDeps } from './connection/connection-deps.js';
 import type { ResolvedBrokerOptions } from './options.js';
@@ -18,7 +19,7 @@ export function authenticationChains(
 ): Pick<ConnectionDeps, 'authenticate' | 'enhanced'> {
   const { listeners, access, hooks } = deps;
   const chainOf = (methods: AuthMethods, rule: AnonymousRule) => {
-    const authenticators = [...methods.authenticators, ...(hooks.authenticators ?? [])];
+    const authenticators = [...methods.authenticators, ...(hooks.authenticators ?? []).map(toAuthenticator)];
     const enhanced = [...methods.enhanced, ...(hooks.enhancedAuthenticators ?? [])];
     return { authenticators, rule, enhanced: new Map(enhanced.map((one) => [one.method, one])) };
   };

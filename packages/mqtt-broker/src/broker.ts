@@ -12,6 +12,7 @@ import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
+import { checkClient, checkDrainOptions, checkTransport } from './broker-arguments.js';
 import { BROKER_VERSION } from './broker-version.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
 import { type DryRunRequest, type DryRunResult, dryRunRequest } from './connection/authorization-dry-run.js';
@@ -35,7 +36,7 @@ import type { ProtocolChecks } from './limits/protocol-checks.js';
 import { refusalLog } from './limits/refused-connection-log.js';
 import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
-import { MqttError } from './protocol/errors.js';
+import { check, checkStrings, MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
 import type { BrokerNumbers } from './sys/broker-stats.js';
@@ -221,8 +222,11 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Evaluates a client request without executing it, and returns the verdict with its reason. */
-  checkAccess(request: DryRunRequest): Promise<DryRunResult> {
-    return dryRunRequest(this.#connectionDeps, request);
+  async checkAccess(request: DryRunRequest): Promise<DryRunResult> {
+    checkClient('request', request);
+    check.oneOf('request.action', request.action, ['publish', 'subscribe']);
+    check.string('request.topic', request.topic);
+    return await dryRunRequest(this.#connectionDeps, request);
   }
 
   /**
@@ -230,9 +234,13 @@ export class Broker implements AsyncDisposable {
    * that is stored under `name` in the metadata. An empty list previews deleting that set. Errors: INVALID_OPTION.
    */
   async compareRules(
-    { name, rules }: { readonly name: string; readonly rules: readonly string[] },
-    limit: number,
+    ruleSet: { readonly name: string; readonly rules: readonly string[] },
+    limit = 100,
   ): Promise<PermissionChanges> {
+    const { name, rules } = check.object('ruleSet', ruleSet);
+    check.string('name', name);
+    checkStrings('rules', rules);
+    if (limit !== Number.POSITIVE_INFINITY) check.integer('limit', limit);
     const { permissions: before } = this.#connectionDeps;
     if (before === undefined) return { lost: [], gained: [], more: 0 };
     const { acl, changed } = this.#access.rulesWith(name, rules);
@@ -241,6 +249,7 @@ export class Broker implements AsyncDisposable {
 
   /** Returns the ban that applies to this client, if any. */
   findBan(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
+    checkClient('client', client);
     return this.#bans.find({ address: '', ...client });
   }
 
@@ -261,6 +270,7 @@ export class Broker implements AsyncDisposable {
 
   /** Serves a client on a custom transport. Intended for tests and for transports that are not built in. */
   accept(transport: ClientTransport): void {
+    checkTransport(transport);
     this.#accept(transport, undefined, { onClosed: this.#forget });
   }
 
@@ -284,6 +294,7 @@ export class Broker implements AsyncDisposable {
    * expires. Returns undefined while the broker accepts no clients.
    */
   openLink(options: LinkOptions = {}): Duplex | undefined {
+    check.object('options', options);
     if (this.#state !== 'open') return undefined;
     const [here, there] = duplexPair({ highWaterMark: LINK_BYTES });
     const transport = transportOf(here, { address: 'bridge', scope: 'loopback' });
@@ -352,6 +363,7 @@ export class Broker implements AsyncDisposable {
    * Returns the number of redirected clients. Errors: INVALID_OPTION if `choose` returns anything else.
    */
   redirectClients(choose: (client: ClientIdentity) => Redirect | undefined): number {
+    check.function('choose', choose);
     let sent = 0;
     for (const connection of this.#connections) {
       const redirect = connection.phase === 'attached' ? choose(connection) : undefined;
@@ -372,11 +384,12 @@ export class Broker implements AsyncDisposable {
    * broker until their clients reconnect to a peer or this broker stops. Resolves when no client is left or no peer
    * accepts clients. A second call continues with the remaining clients, using the new options.
    */
-  drain(options: DrainOptions = {}): Promise<void> {
+  async drain(options: DrainOptions = {}): Promise<void> {
+    checkDrainOptions(options);
     if (this.#state === 'open') this.#drained = this.#drain(options);
     else if (this.#state === 'drained' && this.#connections.size > 0)
       this.#drained = this.#drain({ ...options, delayMs: 0 }); // the listeners are already closed
-    return this.#drained;
+    await this.#drained;
   }
 
   async #drain(options: DrainOptions): Promise<void> {
@@ -425,6 +438,8 @@ export class Broker implements AsyncDisposable {
 
   /** Disconnects `count` clients so that they move to less loaded peers. Resolves when they have been notified. */
   async rebalance(count: number, options: RebalanceOptions = {}): Promise<void> {
+    if (typeof count !== 'number' || !(count >= 0)) throw check.error('count', count, 'a number of clients');
+    checkDrainOptions(options);
     const peersAccept = () => (this.#state === 'open' ? this.#peersAccept() : 'no');
     const { clock } = this.#connectionDeps;
     await rebalanceClients({ clock, connections: this.#connections, peersAccept: peersAccept }, { ...options, count });
@@ -467,7 +482,10 @@ export class Broker implements AsyncDisposable {
    * A file that fails to load keeps its previous version, and `files` has the cause. Errors: INVALID_OPTION, in
    * which case nothing has changed.
    */
-  async reconfigure({ rules, limits }: Reconfiguration): Promise<void> {
+  async reconfigure(changes: Reconfiguration): Promise<void> {
+    const { rules, limits = {} } = check.object('changes', changes);
+    checkStrings('rules', rules);
+    check.object('limits', limits);
     const { connects, engine } = this.#options;
     const { decoder } = this.#connectionDeps.limits;
     const resolved = resolveLimits(limits);
@@ -534,6 +552,7 @@ export class Broker implements AsyncDisposable {
 
   /** Closes the broker when the signal aborts, or now if it is already aborted. Errors while closing are logged. */
   closeOn(signal: AbortSignal): void {
+    check.signal('signal', check.object('signal', signal));
     const { logger } = this.#connectionDeps;
     const onAbort = (): void => {
       this.close().catch((error: unknown) => {

@@ -7,7 +7,6 @@ export interface CreateBrokerOptions
     Partial<
       Omit<
         StartBrokerDeps,
-        | 'clock'
         | 'logger'
         | 'storage'
         | 'meta'

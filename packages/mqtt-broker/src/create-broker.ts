@@ -47,7 +47,7 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
       ...brokerOptions,
       storage: stores.storage,
       meta: stores.meta,
-      clock: systemClock,
+      clock: options.clock ?? systemClock,
       logger,
       refusalLogLevel,
       onClosed: () => stores.close(),

@@ -1,15 +1,16 @@
 // Validates in-process publishes and subscriptions like those of clients. A malformed message would disconnect every
 // client that receives it, including later subscribers if it is retained.
 
+import { inspect } from 'node:util';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Durability, StorageError } from '@robustmq/storage-adapter';
-import { canBeSent } from './connection/hook-result-validation.js';
+import { bytesOf, canBeSent } from './connection/hook-result-validation.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import type { SessionEngine } from './engine-api/engine-contract.js';
 import { RateLimitedEventLog } from './limits/rate-limited-event-log.js';
-import { MqttError } from './protocol/errors.js';
+import { check, MqttError } from './protocol/errors.js';
 import { TEXT_BYTES_MAX } from './protocol/packet-writer.js';
 import { type MessageProperties, type QoS, VARIABLE_BYTE_INTEGER_MAX } from './protocol/packets.js';
 import { checkTopicName, parseTopicFilter, type TopicLimits } from './protocol/topic-filter.js';
@@ -96,13 +97,14 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     if (typeof listener !== 'function')
       throw new MqttError(
         'INVALID_OPTION',
-        'subscribe() takes a topic filter and a function that receives the messages',
+        'subscribe() takes a topic filter and a listener: a function that receives the messages',
       );
     if (typeof topicFilter !== 'string')
       throw new MqttError(
         'TOPIC_FILTER_INVALID',
         `subscribe(${shown(topicFilter)}): the topic filter must be a string`,
       );
+    check.oneOf('from', from ?? 'all brokers', ['all brokers', 'this broker']);
     const why = whyInvalidFilter(topicFilter, this.#limits);
     if (why === undefined) return this.#engine.subscribe(topicFilter, listener, from);
     this.#refusals.count('subscribe()', { error: `subscribe(${shown(topicFilter)}): ${why}` });
@@ -135,8 +137,11 @@ function markHandled(published: Promise<void>): Promise<void> {
 }
 
 function checkedMessage(message: ApplicationMessage, limits: TopicLimits): LocalMessage {
-  if (typeof message !== 'object' || message === null)
-    throw new MqttError('INVALID_OPTION', "publish() takes one object, such as { topicName: 'a/b', payload: 'text' }");
+  if (typeof message !== 'object' || message === null || Array.isArray(message))
+    throw new MqttError(
+      'INVALID_OPTION',
+      "publish() takes one object, such as the message { topicName: 'a/b', payload: 'text' }",
+    );
   const { topicName, payload: given } = message;
   const qos = message.qos ?? 0; // JSON and databases use null for absent values
   const retain = message.retain ?? false;
@@ -161,13 +166,6 @@ function checkedMessage(message: ApplicationMessage, limits: TopicLimits): Local
   return { topicName, payload, qos, retain, properties, messageExpiryInterval: seconds };
 }
 
-function bytesOf(payload: unknown): Buffer | undefined {
-  if (Buffer.isBuffer(payload)) return payload;
-  if (typeof payload === 'string') return Buffer.from(payload);
-  if (!(payload instanceof Uint8Array)) return undefined;
-  return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-}
-
 function whyInvalidName(topicName: unknown, limits: TopicLimits): string | undefined {
   if (typeof topicName !== 'string') return 'the topic name must be a string';
   return checkTopicName(topicName, limits)?.why ?? whyUnwanted(topicName);
@@ -185,6 +183,6 @@ const whyUnwanted = (text: string): string | undefined =>
 
 /** Formats a value for an error message, truncated to 100 characters. */
 function shown(value: unknown): string {
-  const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
+  const text = typeof value === 'string' ? JSON.stringify(value) : inspect(value, { depth: 0 });
   return text.length > 100 ? `${text.slice(0, 100)}…` : text;
 }

@@ -3,6 +3,9 @@
 
 import { nearestKey } from '@robustmq/stdx/nearest-key';
 import { type AclOptions, AUTH_METHODS, type AuthOptions } from './access/auth-options.js';
+import type { HttpAuthOptions } from './access/http-authenticator.js';
+import type { HttpAuthorizerOptions } from './access/http-authorizer.js';
+import type { JwtOptions } from './access/jwt-authenticator.js';
 import type { BrokerHooks } from './connection/broker-hooks.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
 import { OutboundMemoryPool } from './delivery/outbound-memory-pool.js';
@@ -33,6 +36,12 @@ const ANY: Kind = { isLegal: () => true, legal: 'anything' };
 const FUNCTION: Kind = { isLegal: (value) => typeof value === 'function', legal: 'a function' };
 const BOOLEAN: Kind = { isLegal: (value) => typeof value === 'boolean', legal: 'true or false' };
 const TEXT: Kind = { isLegal: (value) => typeof value === 'string', legal: 'text' };
+/** Digits in a string, as from an environment variable, count as a number. */
+const NUMBER: Kind = {
+  isLegal: (value) => typeof value === 'number' || (typeof value === 'string' && /^\d+$/.test(value)),
+  legal: 'a number',
+};
+const WEB_ADDRESS: Kind = { isLegal: (value) => typeof value === 'string' || value instanceof URL, legal: 'a URL' };
 const LIST: Kind = { isLegal: Array.isArray, legal: 'a list' };
 const TEXTS: Kind = {
   isLegal: (value) => Array.isArray(value) && value.every((one) => typeof one === 'string'),
@@ -58,11 +67,19 @@ const listOf = ({ isLegal, legal }: Kind): Kind => ({
   isLegal: (value) => Array.isArray(value) && value.every(isLegal),
   legal: `a list, each ${legal}`,
 });
+const either = (one: Kind, other: Kind): Kind => ({
+  isLegal: (value) => one.isLegal(value) || other.isLegal(value),
+  legal: `${one.legal} or ${other.legal}`,
+});
 const oneOf = (...words: readonly string[]): Kind => ({
   isLegal: (value) => words.some((word) => word === value),
   legal: `one of ${words.join(', ')}`,
 });
+const nullable = (kind: Kind): Kind => ({ ...kind, isLegal: (value) => value === null || kind.isLegal(value) });
 const internal = (kind: Kind): Kind => ({ ...kind, isInternal: true });
+
+/** Entries in their one-line form or as objects. */
+const ENTRIES = listOf(either(TEXT, OBJECT));
 
 const BROKER: KindsOf<CreateBrokerOptions> = {
   port: ANY,
@@ -80,14 +97,15 @@ const BROKER: KindsOf<CreateBrokerOptions> = {
   checks: OBJECT,
   flapping: OBJECT,
   rewrite: TEXTS,
-  autoSubscribe: LIST,
+  autoSubscribe: ENTRIES,
   sysIntervalMs: ANY,
   storage: having('append', 'read'),
   meta: having('get', 'range'),
   storages: OBJECT,
-  sessions: OBJECT,
-  metrics: OBJECT,
-  signal: OBJECT,
+  sessions: having('get', 'range'),
+  metrics: having('counter', 'gauge'),
+  signal: { ...having('throwIfAborted'), legal: 'an AbortSignal' },
+  clock: internal(having('setTimer')),
   prng: OBJECT,
   newClientId: FUNCTION,
   aedesInstance: internal(having('attach')),
@@ -141,15 +159,34 @@ const ACL: KindsOf<AclOptions> = {
   http: OBJECT,
 };
 
+const HTTP: KindsOf<HttpAuthOptions> = { url: WEB_ADDRESS, timeoutMs: NUMBER, cacheMs: nullable(NUMBER) };
+
+const HTTP_AUTHORIZER: KindsOf<HttpAuthorizerOptions> = { ...HTTP, concurrencyMax: NUMBER, atOnceMax: NUMBER };
+
+const JWT: KindsOf<JwtOptions> = {
+  jwksUrl: WEB_ADDRESS,
+  keyFile: TEXT,
+  algorithms: TEXTS,
+  issuer: nullable(either(TEXT, TEXTS)),
+  audience: nullable(either(TEXT, TEXTS)),
+  usernameClaim: nullable(TEXT),
+};
+
 const anyOf = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, ANY]));
 
 /** null disables a hook. */
-const HOOK: Kind = { ...FUNCTION, isLegal: (value) => value === null || FUNCTION.isLegal(value) };
+const HOOK: Kind = nullable(FUNCTION);
 
-const ENGINE = { ...anyOf(ENGINE_OPTIONS), streams: LIST, storageRules: LIST, watch: LIST };
+const ENGINE = {
+  ...anyOf(ENGINE_OPTIONS),
+  tenant: either(TEXT, NUMBER),
+  streams: ENTRIES,
+  storageRules: ENTRIES,
+  watch: TEXTS,
+};
 
 const HOOKS: KindsOf<BrokerHooks> = {
-  authenticators: listOf(having('authenticate')),
+  authenticators: listOf(either(having('authenticate'), FUNCTION)),
   enhancedAuthenticators: listOf(having('begin')),
   authorizer: having('mayPublish', 'maySubscribe'),
   aedes: OBJECT,
@@ -172,7 +209,7 @@ const LISTENER: Readonly<Record<KeysOfAll<ListenerOptions>, Kind>> = {
   proxyProtocol: TEXTS,
   proxyCertificates: oneOf('ignored', 'trusted'),
   trustedProxies: TEXTS,
-  connectionsMax: ANY,
+  connectionsMax: nullable(NUMBER),
   name: TEXT,
   auth: OBJECT,
 };
@@ -220,7 +257,14 @@ export function checkOptions(options: unknown): OptionFindings {
   check(given['flapping'], 'flapping', anyOf(Object.keys(FLAPPING_OPTIONS)));
   check(given['hooks'], 'hooks', HOOKS);
   const auth = check(given['auth'], 'auth', AUTH);
-  check(auth['acl'], 'auth.acl', ACL);
+  const checkService = (group: unknown, place: string, kinds: Readonly<Record<string, Kind>>): void => {
+    if (check(group, place, kinds)['url'] === undefined && group !== undefined)
+      throw new MqttError('INVALID_OPTION', `${place}.url is missing: expected a URL`);
+  };
+  checkService(auth['http'], 'auth.http', HTTP);
+  check(auth['jwt'], 'auth.jwt', JWT);
+  const acl = check(auth['acl'], 'auth.acl', ACL);
+  checkService(acl['http'], 'auth.acl.http', HTTP_AUTHORIZER);
   const listeners = Array.isArray(given['listeners']) ? given['listeners'] : [];
   for (const [i, listener] of listeners.entries()) {
     const named = check(listener, `listeners[${i}]`, LISTENER);
@@ -266,7 +310,7 @@ function checkGroup(group: unknown, { place, kinds, warnings, foreign }: Checked
 
 function describe(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value);
-  if (Array.isArray(value)) return `the list ${JSON.stringify(value)}`;
+  if (Array.isArray(value)) return `the list [${value.map((one) => (Array.isArray(one) ? 'a list' : describe(one))).join(', ')}]`;
   if (typeof value === 'function') return 'a function';
   if (typeof value !== 'object' || value === null) return String(value);
   const { name = 'Object' } = value.constructor ?? {};

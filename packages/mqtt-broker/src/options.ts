@@ -13,7 +13,7 @@ import type { ConnectLimits } from './limits/connect-limiter.js';
 import { type FlappingOptions, type ResolvedFlappingOptions, resolveFlapping } from './limits/flap-detector.js';
 import { CHECK_OPTIONS, CONNECTION_OPTIONS, type OptionsOf, resolveOptions } from './limits/option-tables.js';
 import type { CheckOptions } from './limits/protocol-checks.js';
-import { MqttError } from './protocol/errors.js';
+import { checkOption, MqttError } from './protocol/errors.js';
 import { resolveFrameDecoderOptions } from './protocol/frame-decoder.js';
 import { type ListenerOptions, type ResolvedListener, resolveListeners } from './transport/listener-options.js';
 
@@ -79,13 +79,17 @@ export function resolveLimits(given: LimitOptions = {}): ResolvedLimits {
 
 /** Applies defaults and rejects out-of-range values. Errors: INVALID_OPTION. */
 export function resolveBrokerOptions(given: BrokerOptions): ResolvedBrokerOptions {
+  checkOption.object('options', given);
+  for (const name of ['auth', 'limits', 'checks', 'flapping', 'engine'] as const)
+    checkOption.object(name, given[name] ?? {});
+  for (const name of ['listeners', 'rewrite', 'autoSubscribe'] as const) checkOption.array(name, given[name] ?? []);
   const warnings: string[] = [];
   const warn = (warning: string): void => void warnings.push(warning);
   const engine = resolveEngineOptions(given.engine ?? {}, warn);
-  const limits = resolveLimits(given.limits);
+  const limits = resolveLimits(given.limits ?? {});
   const sysIntervalMs = given.sysIntervalMs ?? 10_000;
   if (typeof sysIntervalMs !== 'number' || !(sysIntervalMs >= 0))
-    throw new MqttError('INVALID_OPTION', `sysIntervalMs is ${sysIntervalMs}: expected 0 or more`);
+    throw new MqttError('INVALID_OPTION', `sysIntervalMs is ${String(sysIntervalMs)}: expected 0 or more`);
   return {
     listeners: resolveListeners(given.listeners ?? []),
     auth: {

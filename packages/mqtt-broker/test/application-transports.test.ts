@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import mqtt from 'mqtt';
-import { WebSocket } from 'ws';
+import { WebSocket, WebSocketServer } from 'ws';
 import { type Broker, createBroker } from '../src/index.js';
 import { duplexPair } from './duplex-pair.js';
 import { nextEvent } from './next-event.js';
@@ -54,6 +54,22 @@ describe('attachWebSocket()', () => {
     await client.endAsync(true);
     server.closeAllConnections();
     await new Promise((resolve) => server.close(resolve));
+  });
+
+  it('lets another listener refuse its clients, unless it is exclusive', async () => {
+    await using server = createServer();
+    new WebSocketServer({ server, path: '/chat' }).on('connection', (socket) => socket.close(4000));
+    const { emit } = server;
+    const url = `ws://127.0.0.1:${await portOf(server)}`;
+    const detach = broker.attachWebSocket(server);
+    expect(String(await once(new WebSocket(`${url}/mqtt`, 'mqtt'), 'error'))).toContain('400');
+    detach();
+
+    broker.attachWebSocket(server, { exclusive: true });
+    await (await mqtt.connectAsync(`${url}/mqtt`, once0)).endAsync();
+    expect((await once(new WebSocket(`${url}/chat`), 'close'))[0]).toBe(4000);
+    await broker.close();
+    expect(server.emit).toBe(emit);
   });
 
   it('responds once on all its paths if no other handler does', async () => {

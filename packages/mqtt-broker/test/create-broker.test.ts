@@ -141,7 +141,7 @@ describe('options', () => {
       /^hooks\.authorizer is an object: expected an object with mayPublish\(\) and maySubscribe\(\)/,
     ],
     [
-      { hooks: { authenticators: [() => true] } },
+      { hooks: { authenticators: [{}] } },
       /^hooks\.authenticators is .*: expected a list, each an object with authenticate/,
     ],
     [{ engine: { streams: 'a keep=7d a/#' } }, /^engine\.streams is "a keep=7d a\/#": expected a list/],

@@ -180,7 +180,7 @@ describe('onPublish', () => {
     const answers: Record<string, () => unknown> = {
       odd: () => 'yes',
       no: () => false,
-      wrong: () => ({ payload: 'text' }),
+      wrong: () => ({ payload: 17 }),
       meantNo: () => ({ allow: false }),
       error: () => new TypeError('no'),
       thenable: () => ({ then: (settle: (answer: unknown) => void) => settle('deny') }),
@@ -336,7 +336,7 @@ describe('onDeliver', () => {
   });
 
   it('that returns no message suppresses the delivery', async () => {
-    const answers = [{ payload: 'text' }, { topicName: 'a/#' }, { allow: true }, { retain: 1 }];
+    const answers = [{ payload: 17 }, { topicName: 'a/#' }, { allow: true }, { retain: 1 }];
     await using broker = await start({ onDeliver: () => answers.pop() as never }); // possible in untyped JavaScript
     const client = await broker.connect();
     await client.subscribe('t');

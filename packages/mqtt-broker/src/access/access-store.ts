@@ -11,14 +11,14 @@ import type { Logger } from '@robustmq/stdx/logger';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { readPrefix } from '../metadata/read-prefix.js';
-import { MqttError } from '../protocol/errors.js';
+import { check, checkStrings, MqttError } from '../protocol/errors.js';
 import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rule.js';
 import { ruleWarnings } from './acl-rule-warnings.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, verifyPassword } from './password-hash.js';
 import { PasswordHashQueue } from './password-hash-queue.js';
 import type { UserRole } from './user-record.js';
-import { decodeUser, encodeUser, KEEP_CONNECTIONS, type UserRecord, withRole } from './user-record.js';
+import { decodeUser, encodeUser, KEEP_CONNECTIONS, USER_ROLES, type UserRecord, withRole } from './user-record.js';
 
 export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
 const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
@@ -56,22 +56,30 @@ export interface User {
   readonly role?: UserRole;
 }
 
-/** Adds, removes and lists users and rules. Usable from any process that can reach the metadata service. */
+/**
+ * Adds, removes and lists users and rules, from any process that can reach the metadata service. Each method rejects an
+ * argument of the wrong type with INVALID_ARGUMENT.
+ */
 export class AccessStore {
   readonly #meta: MetaClient;
   readonly #tenant: string;
   readonly #passwordCache = new PasswordCache(CACHED_PASSWORDS_MAX);
 
+  /** `meta` is the broker's metadata, and `tenant` its `engine.tenant`. Errors: INVALID_ARGUMENT. */
   constructor(meta: MetaClient, tenant = 'default') {
-    this.#meta = meta;
-    this.#tenant = tenant;
+    this.#meta = check.object('meta', meta, ['range']);
+    this.#tenant = check.string('tenant', tenant);
   }
 
   /**
    * Adds a user or changes a user's password. With `scram: 'none'` the user cannot authenticate with SCRAM-SHA-256, and
    * an attacker who steals the metadata can brute-force only the slower hash. Errors: INVALID_OPTION; MetaError.
    */
-  async setUser(name: string, password: string, { scram = 'kept', role }: SetUserOptions = {}): Promise<void> {
+  async setUser(name: string, password: string, options: SetUserOptions = {}): Promise<void> {
+    const { scram = 'kept', role } = check.object('options', options);
+    if (!Buffer.isBuffer(password)) check.string('password', password);
+    check.oneOf('scram', scram, ['kept', 'none']);
+    check.oneOf('role', role ?? 'none', [...USER_ROLES, 'none']);
     checkName(name);
     if (password === '') throw new MqttError('INVALID_OPTION', 'the password is empty');
     const stored = role ?? (await this.#user(name))?.role ?? 'none';
@@ -81,6 +89,8 @@ export class AccessStore {
 
   /** Sets the user's dashboard role. Returns false if the user does not exist. Errors: MetaError. */
   async setRole(name: string, role: UserRole | 'none'): Promise<boolean> {
+    check.string('name', name);
+    check.oneOf('role', role, [...USER_ROLES, 'none']);
     const key = usersPrefix(this.#tenant) + name;
     const found = await this.#meta.get(key);
     if (found === undefined) return false;
@@ -89,7 +99,7 @@ export class AccessStore {
     return succeeded || this.setRole(name, role); // retry after a concurrent update
   }
 
-  /** Returns the user's dashboard role, or undefined if the user has no role or does not exist. */
+  /** Returns the user's dashboard role, or undefined if the user has no role or does not exist. Errors: MetaError. */
   async roleOf(name: string): Promise<UserRole | undefined> {
     return (await this.#user(name))?.role;
   }
@@ -100,6 +110,7 @@ export class AccessStore {
    * request. Errors: QUOTA_EXCEEDED when too many checks are queued; MetaError.
    */
   async verifyPassword(name: string, password: string): Promise<boolean> {
+    if (!Buffer.isBuffer(password)) check.string('password', password);
     const hash = (await this.#user(name))?.hash;
     const given = Buffer.from(password);
     if (hash !== undefined && this.#passwordCache.has(name, given, hash)) return true;
@@ -115,7 +126,10 @@ export class AccessStore {
   }
 
   /** Removes a user. Every broker closes the user's connections, unless `connections` is 'keep'. Errors: MetaError. */
-  async removeUser(name: string, { connections }: RemoveUserOptions = {}): Promise<'removed' | 'unknown'> {
+  async removeUser(name: string, options: RemoveUserOptions = {}): Promise<'removed' | 'unknown'> {
+    const { connections = 'close' } = check.object('options', options);
+    check.string('name', name);
+    check.oneOf('connections', connections, ['close', 'keep']);
     const key = usersPrefix(this.#tenant) + name;
     if (connections === 'keep') {
       if ((await this.#meta.get(key)) === undefined) return 'unknown';
@@ -124,6 +138,7 @@ export class AccessStore {
     return await this.#remove(key);
   }
 
+  /** Lists the users, sorted by name. Errors: MetaError. */
   async users(): Promise<readonly User[]> {
     const { entries } = await readPrefix(this.#meta, usersPrefix(this.#tenant));
     return Array.from(entries, ([name, record]) => {
@@ -137,6 +152,7 @@ export class AccessStore {
    * that the rest of its set can still be changed. Errors: INVALID_OPTION, for an invalid name or rule; MetaError.
    */
   async checkRules(name: string, rules: readonly string[]): Promise<void> {
+    checkStrings('rules', rules);
     checkName(name);
     const ambiguous = rules.filter((rule) => parseStoredRule(rule).warning !== undefined);
     if (ambiguous.length === 0) return;
@@ -147,12 +163,17 @@ export class AccessStore {
   /**
    * Returns a warning for each stored rule that is ambiguous or never applies. The `configured` rules are evaluated
    * first. If `change` is given, it stands in for the stored set of the same name, and only warnings that involve its
-   * rules are returned.
+   * rules are returned. Errors: MetaError.
    */
   async ruleWarnings(
     configured: readonly string[],
     change?: { readonly name: string; readonly rules: readonly string[] },
   ): Promise<readonly string[]> {
+    checkStrings('configured', configured);
+    if (change !== undefined) {
+      check.string('change.name', check.object('change', change).name);
+      checkStrings('change.rules', change.rules);
+    }
     const sets = [...(await this.rules()), ...(change === undefined ? [] : [change])];
     const byName = new Map(sets.map(({ name, rules }) => [name, rules.flatMap(readableRule)]));
     const stored = sortedByName(byName);
@@ -165,17 +186,19 @@ export class AccessStore {
     await this.#meta.put(aclPrefix(this.#tenant) + name, Buffer.from(JSON.stringify({ rules })));
   }
 
-  removeRules(name: string): Promise<'removed' | 'unknown'> {
-    return this.#remove(aclPrefix(this.#tenant) + name);
+  /** Removes the named rule set. Errors: MetaError. */
+  async removeRules(name: string): Promise<'removed' | 'unknown'> {
+    return await this.#remove(aclPrefix(this.#tenant) + check.string('name', name));
   }
 
-  /** Returns all rule sets as unparsed text, sorted by name. */
+  /** Returns all rule sets as unparsed text, sorted by name. Errors: MetaError. */
   async rules(): Promise<readonly { readonly name: string; readonly rules: readonly string[] }[]> {
     const { entries } = await readPrefix(this.#meta, aclPrefix(this.#tenant));
     return Array.from(entries, ([name, value]) => ({ name, rules: rulesIn(value) ?? [] }));
   }
 
   async #user(name: string): Promise<UserRecord | undefined> {
+    check.string('name', name);
     const record = await this.#meta.get(usersPrefix(this.#tenant) + name);
     return record && decodeUser(record.value);
   }
@@ -273,6 +296,7 @@ function fieldOf(value: Buffer, name: string): unknown {
 }
 
 function checkName(name: string): void {
+  check.string('name', name);
   if (name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX || /\p{Cc}/u.test(name)) {
     throw new MqttError('INVALID_OPTION', `a name must have 1 to ${NAME_BYTES_MAX} bytes and no control characters`);
   }

@@ -1,8 +1,8 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { type Clock, rebased } from '@robustmq/stdx/clock';
+import { type Clock, rebased, systemClock } from '@robustmq/stdx/clock';
 import { readPrefix } from '../metadata/read-prefix.js';
-import { MqttError } from '../protocol/errors.js';
-import { type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban-record-codec.js';
+import { check, MqttError } from '../protocol/errors.js';
+import { BAN_KINDS, type Ban, banKey, bansPrefix, checkBan, decodeBan, encodeBan } from './ban-record-codec.js';
 
 /** How long an expired ban stays in the metadata, to allow for clock skew. */
 const RETAIN_EXPIRED_MS = 60_000;
@@ -16,14 +16,19 @@ export class BanStore {
   readonly #clock: Clock;
   readonly #prefix: string;
 
-  constructor(meta: MetaClient, clock: Clock, tenant = 'default') {
-    this.#meta = meta;
-    this.#clock = clock;
-    this.#prefix = bansPrefix(tenant);
+  /** Defaults: the system clock, and the tenant `default`. Errors: INVALID_ARGUMENT. */
+  constructor(meta: MetaClient, clock: Clock = systemClock, tenant = 'default') {
+    this.#meta = check.object('meta', meta, ['range']);
+    this.#clock = check.object('clock', clock, ['wallTime']);
+    this.#prefix = bansPrefix(check.string('tenant', tenant));
   }
 
-  /** Adds a ban, replacing any ban of the same kind and value. Errors: INVALID_OPTION; MetaError. */
+  /** Adds a ban, replacing any ban of the same kind and value. Errors: INVALID_ARGUMENT, INVALID_OPTION, MetaError. */
   async add(ban: Ban): Promise<void> {
+    checkSubject(ban);
+    check.string('ban.reason', ban.reason);
+    if (ban.untilMs !== undefined && !Number.isFinite(ban.untilMs))
+      throw check.error('ban.untilMs', ban.untilMs, 'a Unix time in milliseconds');
     checkBan(ban);
     const key = this.#prefix + banKey(ban);
     if (ban.untilMs === undefined) {
@@ -36,12 +41,14 @@ export class BanStore {
     await this.#meta.put(key, encodeBan({ ...ban, forMs }), { lease: id });
   }
 
+  /** Removes a ban. Errors: INVALID_ARGUMENT, MetaError. */
   async remove(ban: Pick<Ban, 'kind' | 'value'>): Promise<'removed' | 'unknown'> {
+    checkSubject(ban);
     const { deleted } = await this.#meta.delete({ key: this.#prefix + banKey(ban) });
     return deleted > 0 ? 'removed' : 'unknown';
   }
 
-  /** Returns the bans that are active by this process's clock, sorted by kind and value. */
+  /** Returns the bans that are active by this process's clock, sorted by kind and value. Errors: MetaError. */
   async list(): Promise<readonly Ban[]> {
     const nowMs = this.#clock.wallTime();
     return (await this.listIncludingExpired()).filter(({ untilMs = Number.POSITIVE_INFINITY }) => untilMs > nowMs);
@@ -49,7 +56,7 @@ export class BanStore {
 
   /**
    * Like `list()`, but includes bans that have expired by this process's clock. Other nodes may still enforce such
-   * bans, because this clock may be ahead.
+   * bans, because this clock may be ahead. Errors: MetaError.
    */
   async listIncludingExpired(): Promise<readonly Ban[]> {
     const { entries } = await readPrefix(this.#meta, this.#prefix);
@@ -64,4 +71,9 @@ export class BanStore {
   listKept(): Promise<readonly Ban[]> {
     return this.listIncludingExpired();
   }
+}
+
+function checkSubject(ban: Pick<Ban, 'kind' | 'value'>): void {
+  check.oneOf('ban.kind', check.object('ban', ban).kind, BAN_KINDS);
+  check.string('ban.value', ban.value);
 }

@@ -9,10 +9,11 @@
 //   $7$iterations$salt$key                    PBKDF2 with SHA-512. Mosquitto 2.
 //   $argon2id$v=19$m=KiB,t=passes,p=lanes$salt$key      unpadded base64. Mosquitto 2.1, if built with Argon2.
 
-import { createHash, pbkdf2, pbkdf2Sync, scrypt, timingSafeEqual } from 'node:crypto';
+import { createHash, pbkdf2, pbkdf2Sync, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
+import { check } from '../protocol/errors.js';
 import { argon2id } from './argon2id.js';
 import { newPasswords } from './password-hash-queue.js';
 
@@ -72,10 +73,11 @@ export const DUMMY_HASH: PasswordHash = {
   key: Buffer.alloc(KEY_BYTES),
 };
 
-/** Returns the hash string for a password, for use in the configuration. `salt` must be 16 random bytes. */
-export async function hashPassword(password: string, salt: Buffer): Promise<string> {
-  const hash: PasswordHash = { kind: 'scrypt', ...COST, salt, key: Buffer.alloc(KEY_BYTES) };
-  return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(Buffer.from(password), hash)) });
+/** Returns the hash of a password, for `auth.users`. Default `salt`: 16 random bytes. Errors: INVALID_ARGUMENT. */
+export async function hashPassword(password: string, salt: Buffer = randomBytes(16)): Promise<string> {
+  const bytes = typeof password === 'string' ? Buffer.from(password) : check.bytes('password', password);
+  const hash: PasswordHash = { kind: 'scrypt', ...COST, salt: check.bytes('salt', salt), key: Buffer.alloc(KEY_BYTES) };
+  return formatPasswordHash({ ...hash, key: await newPasswords.run(() => derive(bytes, hash)) });
 }
 
 /** Returns whether the hash is not scrypt, or has a lower cost than hashPassword() uses. */

@@ -20,6 +20,7 @@ import {
   topicsBelow,
 } from '../diagnostics/topic-tree-queries.js';
 import { StoredMessage } from '../log/stored-message.js';
+import { check } from '../protocol/errors.js';
 import type { Message } from '../protocol/message.js';
 import type { QoS } from '../protocol/packets.js';
 import {
@@ -180,8 +181,13 @@ export class EngineQueries {
    * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
    * to the client's previous state when done. Errors: MetaError.
    */
-  disconnectClient(clientId: string, what: 'connection' | 'session'): Promise<'connected' | 'away' | 'unknown'> {
-    return this.#deps.disconnectClient(clientId, what);
+  async disconnectClient(
+    clientId: string,
+    what: 'connection' | 'session' = 'connection',
+  ): Promise<'connected' | 'away' | 'unknown'> {
+    check.string('clientId', clientId);
+    check.oneOf('what', what, ['connection', 'session']);
+    return await this.#deps.disconnectClient(clientId, what);
   }
 
   /** @deprecated Use `disconnectClient()`. */
@@ -195,8 +201,12 @@ export class EngineQueries {
    * rewind is durable. Only the broker that owns the session can rewind it. Errors: StorageError,
    * MetaError. After an error the session is not rewound, unless the broker fails before it can undo a metadata write.
    */
-  rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
-    return this.#deps.rewindClient(clientId, options);
+  async rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
+    check.string('clientId', clientId);
+    const { stream, dryRun } = check.object('options', options);
+    check.string('stream', stream ?? '');
+    check.boolean('dryRun', dryRun ?? false);
+    return await this.#deps.rewindClient(clientId, options);
   }
 
   /** Reports which clients of this broker would gain or lose a permission. */

@@ -5,6 +5,7 @@ import { connect as connectTls, createServer as createTlsServer } from 'node:tls
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { stillListens } from '@robustmq/stdx/port-liveness-probe';
+import { check } from '../protocol/errors.js';
 import { peerOfSocket } from '../transport/socket-acceptor.js';
 import { StreamTransport } from '../transport/stream-transport.js';
 import type { ClientTransport } from '../transport/transport.js';
@@ -53,8 +54,13 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     });
   }
 
-  /** Starts listening. Errors: system errors such as EADDRINUSE. */
+  /** Starts listening. Errors: INVALID_ARGUMENT, and system errors such as EADDRINUSE. */
   static async open(options: BrokerPortOptions): Promise<BrokerPort> {
+    const { host, port, tls, clock } = check.object('options', options);
+    check.string('host', host ?? '');
+    check.integer('port', typeof port === 'string' ? Number(port) : port, { high: 65_535 });
+    if (tls !== undefined) check.object('tls', tls);
+    if (clock !== undefined) check.object('clock', clock, ['setTimer']);
     const opened = new BrokerPort(options);
     await new Promise<void>((resolve, reject) => {
       opened.#server.once('error', reject);
@@ -100,7 +106,12 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     });
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Stops listening, and closes the accepted connections. Close the broker first. Errors: none. */
+  async close(): Promise<void> {
     const isClosed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const timer = this.#clock.setTimer(CLOSE_MS_MAX, () => {
       for (const socket of this.#accepted) socket.destroy();

@@ -12,7 +12,7 @@
 
 import { type ClientNames, levelOf } from '../access/topic-placeholders.js';
 import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
-import { MqttError } from '../protocol/errors.js';
+import { checkOption, MqttError } from '../protocol/errors.js';
 import type { QoS, RetainHandling, SubscriptionRequest } from '../protocol/packets.js';
 import { parseTopicFilter } from '../protocol/topic-filter.js';
 
@@ -98,6 +98,11 @@ const ENTRY: EntrySyntax<AutoSubscription> = {
 
 function resolveEntry(entry: AutoSubscription): SubscriptionRequest {
   const { topicFilter, qos = 0, noLocal = false, retainAsPublished = false, retainHandling = 0 } = entry;
+  checkOption.string('topicFilter in autoSubscribe', topicFilter);
+  for (const [name, value] of Object.entries({ qos, retainHandling }))
+    checkOption.integer(`${name} in autoSubscribe`, value, { high: 2 });
+  for (const [name, value] of Object.entries({ noLocal, retainAsPublished }))
+    checkOption.boolean(`${name} in autoSubscribe`, value ?? false);
   const why = whyInvalid(entry);
   if (why !== undefined)
     throw new MqttError('INVALID_OPTION', `the automatic subscription ${JSON.stringify(topicFilter)}: ${why}`);

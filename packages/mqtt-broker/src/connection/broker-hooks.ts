@@ -5,10 +5,10 @@
 // keep messages on the fast path, and omitted hooks cost nothing.
 
 import type { AedesOptions } from 'aedes';
-import type { Authenticator } from '../access/authenticator.js';
+import type { AuthenticatorHook } from '../access/authenticator-hook.js';
 import type { Authorizer, ClientIdentity, Verdict } from '../access/authorizer.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
-import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
+import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import type { PublishPacket, SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { RedirectHook } from './server-redirect.js';
 
@@ -29,13 +29,16 @@ export type ConnectionEnd = 'disconnect' | 'lost';
  * A hook's changes to a message. Omitted fields are unchanged. The QoS cannot change, because its handshake has
  * started.
  */
-export type MessageChange = Partial<Pick<PublishPacket, 'topicName' | 'payload' | 'retain' | 'properties'>>;
+export interface MessageChange extends Partial<Pick<PublishPacket, 'topicName' | 'retain' | 'properties'>> {
+  /** A string is sent as UTF-8. Default: unchanged. */
+  readonly payload?: string | Uint8Array;
+}
 
 /** 'allow' or undefined accepts the request, 'deny' rejects it, and an object accepts it with changes. */
 export type PublishHookResult = Verdict | MessageChange | undefined;
 export type SubscribeHookResult = Verdict | Partial<SubscriptionRequest> | undefined;
 /** 'send' or undefined delivers the message, 'drop' skips this client, and an object delivers it with changes. */
-export type DeliverHookResult = 'send' | 'drop' | DeliveryChange | undefined;
+export type DeliverHookResult = 'send' | 'drop' | MessageChange | undefined;
 
 type HookResult<Answer> = Answer | Promise<Answer>;
 
@@ -58,7 +61,7 @@ export interface BrokerHooks {
   /**
    * Additional authenticators, tried in order after the configured ones. The first that recognizes the client decides.
    */
-  readonly authenticators?: readonly Authenticator[];
+  readonly authenticators?: readonly AuthenticatorHook[];
   /** Additional enhanced authentication (AUTH) methods. A method named SCRAM-SHA-256 replaces the built-in one. */
   readonly enhancedAuthenticators?: readonly EnhancedAuthenticator[];
   /** Called for every PUBLISH and topic filter, after the reserved-topic check. Default: allow. */

@@ -5,6 +5,7 @@
 //   - Every value must be one that a client could have sent. Otherwise storage or delivery would fail later.
 
 import { isDeepStrictEqual } from 'node:util';
+import { isUint8Array } from 'node:util/types';
 import { lowerQoS } from '../delivery/effective-qos.js';
 import type { DeliveredMessage, DeliveryChange } from '../delivery/in-process-message-types.js';
 import { decodeProperties } from '../protocol/decode-properties.js';
@@ -21,8 +22,9 @@ export function changedPacket(packet: PublishPacket, answer: unknown): PublishPa
   if (answer === undefined || answer === 'allow') return { ...packet };
   if (answer === 'deny') return answer;
   if (!isChangeOf(packet, answer, ['topicName', 'payload', 'retain', 'properties'])) return undefined;
-  const { topicName, payload, retain, properties } = { ...packet, ...answer };
-  if (typeof topicName !== 'string' || !Buffer.isBuffer(payload) || typeof retain !== 'boolean') return undefined;
+  const { topicName, payload: given, retain, properties } = { ...packet, ...answer };
+  const payload = bytesOf(given);
+  if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
   if (topicName !== packet.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
   if (properties !== packet.properties && !canBeSent(properties)) return undefined;
   return { ...packet, topicName, payload, retain, properties };
@@ -65,12 +67,21 @@ function isChangeOf<Packet extends object>(
 /** Returns an onDeliver hook's validated changes to a message. */
 export function changedDelivery(message: DeliveredMessage, answer: unknown): DeliveryChange | undefined {
   if (!isChangeOf<DeliveryChange>(message, answer, ['topicName', 'payload', 'retain', 'properties'])) return undefined;
-  const { topicName = message.topicName, payload = message.payload, retain = message.retain } = answer;
-  if (typeof topicName !== 'string' || !Buffer.isBuffer(payload) || typeof retain !== 'boolean') return undefined;
+  const { topicName = message.topicName, payload: given = message.payload, retain = message.retain } = answer;
+  const payload = bytesOf(given);
+  if (typeof topicName !== 'string' || payload === undefined || typeof retain !== 'boolean') return undefined;
   if (topicName !== message.topicName && checkTopicName(topicName, LIMITS) !== undefined) return undefined;
   if (!('properties' in answer) || answer.properties === message.properties) return { topicName, payload, retain };
   const { properties } = answer;
   return canBeSent(properties) ? { topicName, payload, retain, properties } : undefined;
+}
+
+/** Encodes a string as UTF-8. Returns undefined for a value that is not a payload. */
+export function bytesOf(payload: unknown): Buffer | undefined {
+  if (Buffer.isBuffer(payload)) return payload;
+  if (typeof payload === 'string') return Buffer.from(payload);
+  if (!isUint8Array(payload)) return undefined;
+  return Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
 }
 
 const isFilter = (text: string): boolean => parseTopicFilter(text, LIMITS).kind !== 'invalid';
@@ -80,6 +91,7 @@ const isUpToTwo = (value: unknown): boolean => value === 0 || value === 1 || val
 /** Returns whether a client could have sent these properties, by checking that they survive encoding and decoding. */
 export function canBeSent(properties: Properties | undefined): boolean {
   if (properties === undefined) return true;
+  if (typeof properties !== 'object' || properties === null) return false;
   const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
   const reader = new PacketReader();
   try {

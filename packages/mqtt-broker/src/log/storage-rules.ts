@@ -6,7 +6,7 @@
 //   - All rules for a storage share one message shard, so queued messages remain readable when rules change.
 
 import { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
-import { MqttError } from '../protocol/errors.js';
+import { checkOption, MqttError } from '../protocol/errors.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
 
 export interface StorageRule {
@@ -26,7 +26,10 @@ const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 export function resolveStorageRules(given: readonly (StorageRule | string)[], warn?: Warn): readonly StorageRule[] {
   if (given.length > RULES_MAX)
     throw new MqttError('INVALID_OPTION', `${given.length} storage rules: at most ${RULES_MAX} are allowed`);
-  const entries = given.map((one) => {
+  const entries = given.map((one, i) => {
+    if (typeof one !== 'string')
+      for (const field of ['storage', 'topicFilter'] as const)
+        checkOption.string(`storageRules[${i}].${field}`, one?.[field]);
     const line = typeof one === 'string' ? one : `${one.storage} ${quoteTopic(one.topicFilter)}`;
     const rule = typeof one === 'string' ? readEntry(one, RULE, warn) : checked(one, line);
     if (typeof rule === 'string') throw new MqttError('INVALID_OPTION', rule);

@@ -10,7 +10,7 @@
 import { parseByteSize } from '@robustmq/stdx/byte-size';
 import { milliseconds, parseDuration } from '@robustmq/stdx/duration';
 import { type EntrySyntax, readEntry, type Warn } from '../protocol/config-entry-parser.js';
-import { MqttError } from '../protocol/errors.js';
+import { checkOption, MqttError } from '../protocol/errors.js';
 import { overlaps, parseTopicFilter } from '../protocol/topic-filter.js';
 
 export interface StreamPolicy {
@@ -53,10 +53,10 @@ export function resolveStreamPolicies(
   given: readonly (StreamPolicy | string)[],
   warn?: Warn,
 ): readonly ResolvedStreamPolicy[] {
-  if (given.length > STREAMS_MAX)
+  if (checkOption.array('streams', given).length > STREAMS_MAX)
     throw new MqttError('INVALID_OPTION', `${given.length} streams: at most ${STREAMS_MAX} are allowed`);
-  const policies = given.map((policy) =>
-    resolvePolicy(typeof policy === 'string' ? parsePolicy(policy, warn) : policy),
+  const policies = given.map((policy, i) =>
+    resolvePolicy(typeof policy === 'string' ? parsePolicy(policy, warn) : checkOption.object(`streams[${i}]`, policy)),
   );
   for (const [i, one] of policies.entries())
     for (const other of policies.slice(i + 1)) {
@@ -86,13 +86,15 @@ function resolvePolicy({
   retentionBytes = 0,
   store = 'strict',
 }: StreamPolicy): ResolvedStreamPolicy {
+  for (const [field, text] of Object.entries({ name, topicFilter, store }))
+    checkOption.string(`a stream's ${field}`, text);
   const wrong = (why: string) => new MqttError('INVALID_OPTION', `the stream ${JSON.stringify(name)}: ${why}`);
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) throw wrong('a name must be 1 to 64 characters of A-Z a-z 0-9 _ -');
   const why = whyInvalid(topicFilter);
   if (why !== undefined) throw wrong(why);
   for (const [option, value] of Object.entries({ retentionMs, retentionBytes }))
     if (!Number.isSafeInteger(value) || value < 0)
-      throw wrong(`${option} is ${value}: expected a non-negative integer`);
+      throw wrong(`${option} is ${String(value)}: expected a non-negative integer`);
   if (!/^[A-Za-z0-9_-]{1,32}$/.test(store))
     throw wrong(`store is ${store}: expected one of ${STORES.join(', ')}, or the name of a storage`);
   return { name, topicFilter, retentionMs, retentionBytes, store };

@@ -121,6 +121,10 @@ export class ListenerProcesses {
     return this.stats;
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   /** Stops the processes. Remaining clients lose their connections. */
   async close(): Promise<void> {
     await Promise.all(this.#slots.map((place) => place.close()));

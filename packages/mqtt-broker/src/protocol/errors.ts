@@ -1,3 +1,4 @@
+import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { assert } from '@robustmq/stdx/assert';
 import { CodedError, type CodedErrorOptions, type ErrorKind } from '@robustmq/stdx/coded-error';
 import { isFailure, ReasonCode } from './reason-codes.js';
@@ -78,6 +79,11 @@ export const MQTT_ERRORS = {
   STREAM_NOT_KEPT: {
     next: 'never',
     when: 'a replay was requested for a filter that no single stream covers',
+    reasonCode: ReasonCode.implementationSpecificError,
+  },
+  INVALID_ARGUMENT: {
+    next: 'never',
+    when: 'an argument is missing or has the wrong type; the message names it, and the call has no effect',
     reasonCode: ReasonCode.implementationSpecificError,
   },
   INVALID_OPTION: {
@@ -168,4 +174,15 @@ export class MqttError extends CodedError<MqttErrorCode> {
     this.reasonCode = options.reasonCode ?? MQTT_ERRORS[code].reasonCode;
     this.clause = clause;
   }
+}
+
+/** Checks the arguments of public methods. */
+export const check = new ArgumentChecks((message) => new MqttError('INVALID_ARGUMENT', message));
+
+/** Checks the options of a broker. */
+export const checkOption = new ArgumentChecks((message) => new MqttError('INVALID_OPTION', message));
+
+/** Errors: INVALID_ARGUMENT. */
+export function checkStrings(name: string, list: readonly string[]): void {
+  for (const [i, item] of check.array(name, list).entries()) check.string(`${name}[${i}]`, item);
 }

@@ -6,6 +6,7 @@
 //   - A message's `position` is its offset in the stream. To resume, even in another process, start at the last handled
 //     position plus one.
 
+import { isDate } from 'node:util/types';
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -14,7 +15,7 @@ import type { CachedPageReader } from '../log/cached-page-reader.js';
 import { findStreamStarts } from '../log/find-replay-start.js';
 import type { StreamShards } from '../log/stream-shards.js';
 import type { UnreadRange } from '../log/unread-offset-tracker.js';
-import { MqttError } from '../protocol/errors.js';
+import { check, MqttError } from '../protocol/errors.js';
 import { expiryNow } from '../protocol/outgoing-message.js';
 import type { MessageProperties, QoS } from '../protocol/packets.js';
 import type { FixedPosition } from '../protocol/replay-position-parser.js';
@@ -78,10 +79,13 @@ export class InProcessConsumers {
    * during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT if no stream covers the whole filter (any more),
    * StorageError, the signal's abort reason.
    */
-  async *consume(
-    topicFilter: string,
-    { from = 'latest', until, include, signal }: ConsumeOptions,
-  ): AsyncGenerator<StreamMessage, void, void> {
+  async *consume(topicFilter: string, options: ConsumeOptions): AsyncGenerator<StreamMessage, void, void> {
+    const { from = 'latest', until, include, signal } = check.object('options', options);
+    const start = startOf(from);
+    check.string('topicFilter', topicFilter);
+    check.oneOf('until', until ?? 'now', ['now']);
+    check.oneOf('include', include ?? 'all', ['all', 'active']);
+    check.signal('signal', signal ?? undefined);
     const { streams, endOf } = this.#deps;
     const target = parseTopicFilter(topicFilter, LIMITS);
     if (target.kind !== 'plain')
@@ -90,7 +94,7 @@ export class InProcessConsumers {
     signal?.throwIfAborted();
     const known = streams.formerOf(topicFilter);
     const former = include === 'active' || from === 'latest' ? [] : known;
-    const cursors = await findStreamStarts(startOf(from), { active: shard, former }, this.#deps);
+    const cursors = await findStreamStarts(start, { active: shard, former }, this.#deps);
     const last = until === 'now' ? endOf(shard) : Number.POSITIVE_INFINITY;
     // A former stream's offsets mean nothing in the active one, so its messages get the position before all of them.
     let before = former.some((one) => one.shard === shard) ? at(cursors, shard) - 1 : -1;
@@ -189,6 +193,8 @@ export class InProcessConsumers {
 
 function startOf(from: NonNullable<ConsumeOptions['from']>): FixedPosition {
   if (from === 'earliest' || from === 'latest') return { kind: from };
-  if (from instanceof Date) return { kind: 'time', timestampMs: from.getTime() };
-  return { kind: 'offset', offset: from.position };
+  if (isDate(from))
+    return { kind: 'time', timestampMs: check.integer('the time of from', Math.max(0, from.getTime())) };
+  if (from?.position === undefined) throw check.error('from', from, '"earliest", "latest", a Date or { position }');
+  return { kind: 'offset', offset: check.integer('from.position', from.position, { low: -1 }) }; // -1: a former stream
 }

@@ -5,7 +5,7 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { Duration } from '@robustmq/stdx/duration';
-import type { Logger } from '@robustmq/stdx/logger';
+import { type LoggerOption, toLogger } from '@robustmq/stdx/logger';
 import { MemoryShardStorage, type ShardStorage } from '@robustmq/storage-adapter';
 import type { Broker } from '../broker.js';
 import type { StartBrokerDeps } from '../composition-root/start-broker.js';
@@ -29,7 +29,7 @@ export interface TestBrokerOptions extends BrokerOptions {
   /** Default: a new clock. Brokers that communicate with each other must share one. */
   readonly clock?: ManualClock;
   readonly hooks?: BrokerHooks;
-  readonly logger?: Logger;
+  readonly logger?: LoggerOption;
 }
 
 /** The options, including the metadata store that survives kill(). */
@@ -219,7 +219,7 @@ async function open(
       clock,
       newClientId: () => `assigned-${++assigned}`,
       ...(hooks === undefined ? {} : { hooks }),
-      ...(logger === undefined ? {} : { logger }),
+      logger: toLogger(logger),
     },
   );
   return { broker, storages: [storage, ...namedStorages.map(([, other]) => other)], meta };

@@ -5,9 +5,10 @@
 //   - A web application often runs behind a proxy on the same machine. A proxied client is treated as remote regardless
 //     of its address.
 
+import { EventEmitter } from 'node:events';
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { MqttError } from '../protocol/errors.js';
+import { check, checkStrings, MqttError } from '../protocol/errors.js';
 import type { Accept, OpenListenerDeps } from './listener-interface.js';
 import { peerOfSocket } from './socket-acceptor.js';
 import { TrustedAddressSet } from './trusted-address-set.js';
@@ -26,6 +27,11 @@ export interface AttachOptions {
    * address. Default: none, so proxied clients have the proxy's address.
    */
   readonly trustedProxies?: readonly string[];
+  /**
+   * Whether to hide requests for `path` from the server's other `upgrade` listeners. Set it if one of them closes the
+   * requests that it does not know, as a `WebSocketServer` of `ws` does. Default: only beside `@fastify/websocket`.
+   */
+  readonly exclusive?: boolean;
 }
 
 type Deps = Pick<OpenListenerDeps, 'refusals' | 'packetBytes' | 'limitReporter' | 'clock'>;
@@ -38,7 +44,11 @@ export function attachTo(
   options: AttachOptions,
   deps: Deps & { readonly accept: Accept },
 ): () => void {
-  const { path = '/mqtt', origins } = options;
+  const { path = '/mqtt', origins, exclusive } = check.object('options', options);
+  if (origins !== undefined && typeof origins !== 'string') checkStrings('origins', origins);
+  check.boolean('exclusive', exclusive ?? false);
+  checkStrings('trustedProxies', options.trustedProxies ?? []);
+  const trustedProxies = new TrustedAddressSet(options.trustedProxies ?? []);
   if (typeof path !== 'string' || !path.startsWith('/'))
     throw new MqttError(
       'INVALID_OPTION',
@@ -57,7 +67,6 @@ export function attachTo(
       `a broker is attached to ${path} of this server: close it first, or choose another path`,
     );
   taken.set(server, paths.add(asked));
-  const trustedProxies = new TrustedAddressSet(options.trustedProxies ?? []);
   const { refusals, clock } = deps;
   const take = upgradesTo(deps.accept, { ...messageLimits(deps), path, origins, trustedProxies, refusals, clock });
   const onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
@@ -71,9 +80,49 @@ export function attachTo(
     }
   };
   server.on('upgrade', onUpgrade);
+  const isExclusive = (request: IncomingMessage): boolean =>
+    withoutSlash(pathOf(request)) === asked && (exclusive ?? hasFastifyWebSocket(server));
+  const restore = divertUpgrades(server, isExclusive, onUpgrade);
   return () => {
+    restore();
     server.off('upgrade', onUpgrade);
     paths.delete(asked);
+  };
+}
+
+/**
+ * `@fastify/websocket` passes every upgrade to `fastify.routing()`, which answers 404 and closes the socket. The plug-in
+ * leaves no mark on the server, so its listener is recognized by that call. Requests are not hidden from listeners in
+ * general, because an application may use one to refuse clients.
+ */
+function hasFastifyWebSocket(server: WebServer): boolean {
+  const listeners = server instanceof EventEmitter ? server.listeners('upgrade') : [];
+  return listeners.some((listener) => String(listener).includes('.routing('));
+}
+
+/**
+ * Passes the selected upgrades to `onUpgrade` alone. Node cannot stop an event between two listeners, so this wraps
+ * emit(). Returns a function that undoes it.
+ */
+function divertUpgrades(
+  server: WebServer,
+  isSelected: (request: IncomingMessage) => boolean,
+  onUpgrade: (request: IncomingMessage, stream: Duplex, head: Buffer) => void,
+): () => void {
+  if (!(server instanceof EventEmitter)) return () => {};
+  const { emit } = server;
+  let isActive = true;
+  const divert = (event: unknown, ...values: unknown[]): boolean => {
+    const upgrade = values as Parameters<typeof onUpgrade>; // used only for that event
+    if (!isActive || event !== 'upgrade' || !isSelected(upgrade[0]))
+      return Reflect.apply(emit, server, [event, ...values]);
+    onUpgrade(...upgrade);
+    return true;
+  };
+  server.emit = divert;
+  return () => {
+    isActive = false; // a later wrapper still calls this one
+    if (server.emit === divert) server.emit = emit;
   };
 }
 

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { numberInWords } from '@robustmq/stdx/option-ranges';
-import { MqttError } from '../protocol/errors.js';
+import { checkOption, MqttError } from '../protocol/errors.js';
 import type { TlsOptions } from './tls-credentials.js';
 
 /**
@@ -134,7 +134,7 @@ export function resolveListeners(given: readonly ListenerOptions[]): ResolvedLis
   const names = new Set<string>();
   return given.map((options, index) => {
     const place = `listeners[${index}]`;
-    const listener = resolveListener(options, place);
+    const listener = resolveListener(checkOption.object(place, options), place);
     const { name = listener.auth && place } = listener;
     if (name === undefined) return listener;
     if (names.has(name))
