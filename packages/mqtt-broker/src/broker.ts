@@ -466,14 +466,15 @@ export class Broker implements AsyncDisposable {
   /**
    * Call this when your `hooks.authorizer` revokes a permission. The authorizer is called again for every subscription
    * of every connected client. Denied subscriptions are removed, along with their queued messages. Offline clients are
-   * rechecked when they reconnect. An asynchronous authorizer cannot revoke its first verdict, so disconnect the
-   * affected clients instead. Changes to access rules are rechecked automatically.
+   * rechecked when they reconnect. Changes to access rules are rechecked automatically.
+   *
+   * Resolves when every verdict has been applied, and never rejects.
    */
-  recheckPermissions(): void {
+  async recheckPermissions(): Promise<void> {
     const { permissions } = this.#connectionDeps;
     if (permissions === undefined) return;
     permissions.changed();
-    this.#engine.recheckSubscriptions();
+    await this.#engine.recheckSubscriptions();
   }
 
   /**
@@ -505,6 +506,11 @@ export class Broker implements AsyncDisposable {
   /** The state of the TLS files, the password files and the JWT key file, which the broker reloads. */
   get files(): readonly FileStatus[] {
     return [...this.#listeners.flatMap(({ files }) => files ?? []), ...(this.#access.files ?? [])];
+  }
+
+  /** The cause and remedy for each failing service: the JWKS URL, the HTTP authenticator and the HTTP authorizer. */
+  get accessProblems(): readonly string[] {
+    return this.#access.problems();
   }
 
   /** Reports and changes the streams at runtime. */

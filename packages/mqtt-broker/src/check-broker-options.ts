@@ -4,9 +4,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { nullLogger } from '@robustmq/stdx/logger';
 import { nullMetrics } from '@robustmq/stdx/metrics';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { type AclRule, parseConfiguredRule } from './access/acl-rule.js';
 import { ruleWarnings } from './access/acl-rule-warnings.js';
 import type { AuthOptions } from './access/auth-options.js';
@@ -101,9 +99,7 @@ async function checkAuth(
     () => passwordFile !== undefined && readPasswordFile(passwordFile),
     () => jwt && JwtAuthenticator.open(jwt, clock),
     () => http && new HttpAuthenticator(http, clock),
-    () =>
-      acl?.http &&
-      new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics, refusals: new RateLimitedLog(clock, nullLogger) }),
+    () => acl?.http && new HttpAuthorizer(acl.http, { clock, metrics: nullMetrics }),
     () => orderOf(options.order, options),
   ];
   warnOfUncheckedUsers(options, logger);

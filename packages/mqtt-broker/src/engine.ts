@@ -138,8 +138,8 @@ export class Engine implements SessionEngine {
 
   consume: SessionEngine['consume'] = (topicFilter, options = {}) => this.#deps.consumers.consume(topicFilter, options);
 
-  recheckSubscriptions(): void {
-    this.#deps.recheck.begin();
+  recheckSubscriptions(): Promise<void> {
+    return this.#deps.recheck.begin();
   }
 
   close(): Promise<void> {

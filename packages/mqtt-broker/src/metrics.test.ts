@@ -4,7 +4,6 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import type { MetricDescription, MetricsRegistry } from '@robustmq/stdx/metrics';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { BanEnforcer } from './access/ban-enforcer.js';
 import { HttpAuthorizer } from './access/http-authorizer.js';
 import { registerClusterMetrics } from './cluster-metrics.js';
@@ -30,8 +29,7 @@ describe('The metrics of the broker', () => {
     const meta = createMemoryMeta();
     const deps = { meta, tenant: 'default', clock, logger: nullLogger, metrics: registry };
     const bans = await BanEnforcer.open(resolveFlapping({}), deps);
-    const refusals = new RateLimitedLog(clock, nullLogger);
-    new HttpAuthorizer({ url: 'http://127.0.0.1/' }, { clock, refusals, metrics: registry });
+    new HttpAuthorizer({ url: 'http://127.0.0.1/' }, { clock, metrics: registry });
     registerBrokerMetrics(registry, {
       counters: newConnectionCounters(),
       flushScheduler: new FlushScheduler(clock),

@@ -7,7 +7,7 @@ import { mkdtemp, writeFile } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
@@ -133,7 +133,7 @@ describe('A token (attack 37)', () => {
     const jwt = await open();
     const password = await sign(claims());
     const expiresAtMs = (seconds() + 60) * 1000;
-    expect(await jwt.authenticate(credentials({ password }))).toEqual({
+    expect(await jwt.authenticate(credentials({ password }))).toMatchObject({
       kind: 'accepted',
       username: 'ann',
       expiresAtMs,
@@ -260,6 +260,7 @@ describe('A token (attack 37)', () => {
     ] as const) {
       answer = { status, body };
       expect(await jwt.authenticate(credentials({ password }))).toEqual(unavailable);
+      clock.advance('2s');
     }
     setKeys(others);
     // matches none of them
@@ -271,9 +272,8 @@ describe('A token (attack 37)', () => {
     ).toEqual(refused);
     setKeys([...others, await jwkOf('k1')]);
     expect(await jwt.authenticate(credentials({ password }))).toEqual(unavailable); // the keys were just fetched
-    const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 3000);
+    clock.advance('3s');
     expect(await jwt.authenticate(credentials({ password }))).toEqual(accepted('ann'));
-    now.mockRestore();
   });
 
   // [attack 37]

@@ -194,7 +194,7 @@ it('is denied if the permission is revoked while the peers are queried', async (
   client.subscribe('$exclusive/job/+');
   await strict.pass(50);
   rights.changes++;
-  life.engine.recheckSubscriptions();
+  void life.engine.recheckSubscriptions();
   await strict.pass(50);
   answer();
   await strict.pass(50);

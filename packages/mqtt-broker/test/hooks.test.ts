@@ -423,7 +423,7 @@ describe('An authorizer that throws', () => {
     await first.subscribe('t', { qos: 1 });
     state.isBroken = true;
     if (when === 'returns') first.disconnect();
-    else broker.broker.recheckPermissions();
+    else await broker.broker.recheckPermissions();
     await first.closed;
     await broker.broker.publish({ topicName: 't', payload: 'queued', qos: 1 });
     const second = broker.open({ version: 4 });

@@ -6,7 +6,6 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock, type Timer } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { type MetricSample, nullMetrics } from '@robustmq/stdx/metrics';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { ClientIdentity, Verdict } from '../src/access/authorizer.js';
 import { HttpAuthorizer, type HttpAuthorizerOptions } from '../src/access/http-authorizer.js';
 import { ReasonCode } from '../src/index.js';
@@ -31,21 +30,18 @@ class ImpatientClock extends ManualClock {
 function open(served: Served, options: Partial<HttpAuthorizerOptions> = {}) {
   const clock = new ImpatientClock();
   let read: () => number | readonly MetricSample[] = () => [];
-  const lines: string[] = [];
-  const logger = { ...nullLogger, info: (_fields: object, message: string) => lines.push(message) };
   const metrics = {
     ...nullMetrics,
     counter: (_description: object, reader: typeof read) => {
       read = reader;
     },
   };
-  const refusals = new RateLimitedLog(clock, logger as never);
-  const authorizer = new HttpAuthorizer({ url: served.url, ...options }, { clock, refusals, metrics });
+  const authorizer = new HttpAuthorizer({ url: served.url, ...options }, { clock, metrics });
   const count = (outcome: string) => {
     const samples = read();
     return typeof samples === 'number' ? samples : samples.find(({ labels }) => labels['outcome'] === outcome)?.value;
   };
-  return { authorizer, clock, lines, count };
+  return { authorizer, clock, count };
 }
 
 describe('An HTTP authorizer', () => {
@@ -79,7 +75,7 @@ describe('An HTTP authorizer', () => {
     expect([count('allow'), count('deny'), count('failed')]).toEqual([4, 1, 0]);
   });
 
-  it('with an invalid response denies, is logged, and is queried again', async () => {
+  it('with an invalid response decides nothing, is a health problem, and is queried again', async () => {
     const answers: readonly ((response: ServerResponse) => void)[] = [
       (response) => response.writeHead(404).end('{"result":"allow"}'),
       (response) => response.writeHead(302, { location: '/allow' }).end(),
@@ -93,11 +89,15 @@ describe('An HTTP authorizer', () => {
         answers++;
         answer(response);
       });
-      const { authorizer, lines, count } = open(served);
+      const { authorizer, count } = open(served);
       const client = newClient();
-      expect(await authorizer.mayPublish(client, 'a')).toBe('deny');
-      expect(await authorizer.mayPublish(client, 'a')).toBe('deny');
-      expect([answers, count('failed'), lines.length]).toEqual([2, 2, 2]);
+      await expect(authorizer.mayPublish(client, 'a')).rejects.toThrow('acl.http: ');
+      await expect(authorizer.mayPublish(client, 'a')).rejects.toThrow('acl.http: ');
+      expect([answers, count('failed'), authorizer.problem]).toEqual([
+        2,
+        2,
+        expect.stringContaining('mqtt.acl.http.url'),
+      ]);
     }
   });
 
@@ -119,6 +119,48 @@ describe('An HTTP authorizer', () => {
       await served.close();
       await expect(authorizer.mayPublish(newClient(), 'a')).rejects.toThrow('ECONNREFUSED');
     }
+  });
+
+  it('denies with the listed statuses, and names the setting for another one', async () => {
+    await using served = await serve(async (request, response) =>
+      response.writeHead(Number((await questionOf(request))['topic'])).end(),
+    );
+    const [{ authorizer: standard }, { authorizer: listed }] = [open(served), open(served, { denyStatuses: [404] })];
+    await expect(standard.mayPublish(newClient(), '404')).rejects.toThrow('mqtt.acl.http.deny_statuses');
+    expect([await standard.mayPublish(newClient(), '403'), standard.problem]).toEqual(['deny', undefined]);
+    expect(await listed.mayPublish(newClient(), '404')).toBe('deny');
+    await expect(listed.mayPublish(newClient(), '403')).rejects.toThrow('status 403');
+  });
+
+  it('is queried once for each of the many topics of a gateway', async () => {
+    await using served = await serve((_request, response) => response.end('{"result":"allow"}'));
+    const { authorizer, count } = open(served);
+    const client = newClient();
+    for (let i = 0; i < 300; i++) await authorizer.mayPublish(client, `tags/${i % 100}`);
+    expect(count('allow')).toBe(100);
+  });
+
+  it.each([
+    [403, 0],
+    [404, 1],
+    [302, 1],
+  ])('that answers %i when a session resumes leaves it %i queued messages', async (later, queued) => {
+    let status = 200;
+    await using served = await serve((_request, response) => response.writeHead(status).end('{"result":"allow"}'));
+    await using broker = await TestBroker.start({ auth: { acl: { http: { url: served.url } } } });
+    const durable = { clientId: 'c', cleanStart: false, version: 4 } as const;
+    const first = await broker.connect(durable);
+    await first.subscribe('t', { qos: 1 });
+    first.disconnect();
+    await first.closed;
+    await broker.broker.publish({ topicName: 't', payload: '', qos: 1 });
+    status = later;
+    const second = await broker.connect(durable);
+    await broker.idle();
+    expect([second.pending.length, broker.broker.accessProblems.length]).toEqual([queued, queued]);
+    status = 403;
+    await broker.broker.recheckPermissions();
+    expect([broker.broker.stats.subscriptions, broker.broker.accessProblems]).toEqual([0, []]);
   });
 
   it('that is briefly unavailable is retried', async () => {
@@ -192,12 +234,17 @@ describe('An HTTP authorizer', () => {
     expect((await broker.open().connect({ will })).reasonCode).toBe(ReasonCode.notAuthorized);
   });
 
-  it.each([4, 5] as const)(
-    'that is unavailable loses no message of a version %i client: it is unacknowledged, and accepted later',
-    async (version) => {
+  it.each([
+    [4, 503],
+    [5, 503],
+    [4, 404],
+    [5, 302],
+  ] as const)(
+    'that is unavailable loses no message of a version %i client after status %i: it is unacknowledged, and accepted later',
+    async (version, status) => {
       const service: { state: 'away' | 'there' } = { state: 'away' };
       await using served = await serve((_request, response) =>
-        response.writeHead(service.state === 'away' ? 503 : 200).end('{"result":"allow"}'),
+        response.writeHead(service.state === 'away' ? status : 200).end('{"result":"allow"}'),
       );
       await using broker = await TestBroker.start({
         meta: createMemoryMeta(),
@@ -239,6 +286,7 @@ describe('An HTTP authorizer', () => {
       { url: 'file:///etc/passwd' },
       { url: 'http://127.0.0.1/', timeoutMs: 0 },
       { url: 'http://127.0.0.1/', cacheMs: -1 },
+      { url: 'http://127.0.0.1/', denyStatuses: [200] },
       { url: 'http://127.0.0.1/', concurrencyMax: 0 },
     ]) {
       await expect(TestBroker.start({ meta: createMemoryMeta(), auth: { acl: { http } } })).rejects.toMatchObject({

@@ -110,36 +110,99 @@ it('An in-flight message is resent to a client that has unsubscribed [MQTT-3.10.
 
 describe("A permission that the application's authorizer revokes", () => {
   // [attack 16]
-  it('ends with recheckPermissions(), including queued messages; for an offline client, when it reconnects', async () => {
-    let denied = '';
+  it.each(['synchronous', 'asynchronous'])(
+    'ends with its queue after recheckPermissions() or a reconnect (%s)',
+    async (kind) => {
+      let denied = '';
+      const authorizer: Authorizer = {
+        mayPublish: () => 'allow',
+        maySubscribe: (_client, topicFilter) => {
+          const verdict = topicFilter === denied ? 'deny' : 'allow'; // matches filters literally
+          return kind === 'synchronous' ? verdict : Promise.resolve(verdict);
+        },
+      };
+      await using broker = await TestBroker.start({
+        meta: createMemoryMeta(),
+        hooks: { authorizer },
+        engine: { inflightMax: 1, messageShards: 1 },
+      });
+      const reader = await broker.connect();
+      const sleeper = await broker.connect(durable);
+      for (const client of [reader, sleeper]) await client.subscribe(['secret/#', 'open/#', '+/both'], { qos: 1 });
+      sleeper.link.cut();
+      const publish = (topicName: string) =>
+        broker.broker.publish({ topicName, payload: Buffer.alloc(0), qos: 1, retain: false });
+      for (const topicName of ['open/1', 'secret/1', 'secret/both', 'open/2']) await publish(topicName);
+      denied = 'secret/#';
+      await broker.broker.recheckPermissions();
+      await publish('secret/2');
+      for (const client of [reader, await broker.connect(durable)]) {
+        for (const topicName of ['open/1', 'secret/both', 'open/2']) {
+          const message = await client.receive('publish');
+          expect(message.topicName).toBe(topicName);
+          client.puback(message.packetId);
+        }
+        await broker.idle();
+        expect(seenBy(client)).toEqual([]);
+      }
+    },
+  );
+
+  it.each(['rejects', 'hangs'])(
+    'is not assumed while the authorizer %s: the queue is kept, and not sent',
+    async (how) => {
+      let isDown = false;
+      const fail = () => new Promise<never>((_, reject) => how === 'rejects' && reject(new Error('no database')));
+      const authorizer: Authorizer = {
+        mayPublish: () => 'allow',
+        maySubscribe: () => (isDown ? fail() : Promise.resolve('allow')),
+      };
+      await using broker = await TestBroker.start({ hooks: { authorizer } });
+      const first = await broker.connect(durable);
+      await first.subscribe('t', { qos: 1 });
+      isDown = true;
+      const rechecked = broker.broker.recheckPermissions();
+      while (first.isOpen) await broker.advance('1s');
+      await rechecked;
+      await broker.broker.publish({ topicName: 't', payload: '', qos: 1 });
+      const second = broker.open();
+      second.sendConnect(durable);
+      while (second.isOpen) await broker.advance('1s');
+      expect(seenBy(second)).not.toContain('t');
+      isDown = false;
+      expect(await (await broker.connect(durable)).receive('publish')).toMatchObject({ topicName: 't' });
+    },
+  );
+
+  it('is not granted by a verdict that was pending at that moment', async () => {
+    const answers: ((verdict: 'allow' | 'deny') => void)[] = [];
     const authorizer: Authorizer = {
       mayPublish: () => 'allow',
-      maySubscribe: (_client, topicFilter) => (topicFilter === denied ? 'deny' : 'allow'), // matches filters literally
+      maySubscribe: () => new Promise((resolve) => answers.push(resolve)),
     };
-    await using broker = await TestBroker.start({
-      meta: createMemoryMeta(),
-      hooks: { authorizer },
-      engine: { inflightMax: 1, messageShards: 1 },
-    });
-    const reader = await broker.connect();
-    const sleeper = await broker.connect(durable);
-    for (const client of [reader, sleeper]) await client.subscribe(['secret/#', 'open/#', '+/both'], { qos: 1 });
-    sleeper.link.cut();
-    const publish = (topicName: string) =>
-      broker.broker.publish({ topicName, payload: Buffer.alloc(0), qos: 1, retain: false });
-    for (const topicName of ['open/1', 'secret/1', 'secret/both', 'open/2']) await publish(topicName);
-    denied = 'secret/#';
-    broker.broker.recheckPermissions();
-    await publish('secret/2');
-    for (const client of [reader, await broker.connect(durable)]) {
-      for (const topicName of ['open/1', 'secret/both', 'open/2']) {
-        const message = await client.receive('publish');
-        expect(message.topicName).toBe(topicName);
-        client.puback(message.packetId);
-      }
-      await broker.idle();
-      expect(seenBy(client)).toEqual([]);
-    }
+    await using broker = await TestBroker.start({ hooks: { authorizer } });
+    const granted = (await broker.connect()).subscribe('t');
+    await broker.idle();
+    await broker.broker.recheckPermissions();
+    answers[0]?.('allow');
+    await broker.idle();
+    answers[1]?.('deny');
+    expect((await granted).reasonCodes).toEqual([0x87]);
+  });
+
+  it('is rechecked for a few clients at a time', async () => {
+    let [pending, most, isRevoked] = [0, 0, false];
+    const maySubscribe = async () => {
+      most = Math.max(most, ++pending);
+      await new Promise(setImmediate);
+      pending--;
+      return isRevoked ? 'deny' : 'allow';
+    };
+    await using broker = await TestBroker.start({ hooks: { authorizer: { mayPublish: () => 'allow', maySubscribe } } });
+    for (let i = 0; i < 40; i++) await (await broker.connect()).subscribe('t');
+    isRevoked = true;
+    await broker.broker.recheckPermissions();
+    expect([broker.broker.stats.subscriptions, most < 20]).toEqual([0, true]);
   });
 
   it('also applies to a will when the result is invalid', async () => {

@@ -4,7 +4,6 @@ import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
-import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { ListenerAuth, ListenerOptions } from '../transport/listener-options.js';
@@ -57,6 +56,9 @@ export interface Access extends AuthMethods {
   readonly acl: Acl;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
+  readonly httpAuthorizer?: Authorizer | undefined;
+  /** Returns a message for each external service that is failing. */
+  problems(): string[];
   /**
    * Replaces the configured rules and rereads `files`. Errors: INVALID_OPTION, in which case nothing has
    * changed.
@@ -106,21 +108,11 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
   const { rules = [], http } = aclOptions;
   const acl = new Acl(rules.map(parseConfiguredRule), aclOptions);
   const { meta, tenant, clock, logger, metrics, onProgress } = deps;
-  const refusals = new RateLimitedLog(clock, logger);
   warnOfUncheckedUsers(options, logger);
   const inTime = { setting: 'acl.http', timeoutMsMax: deps.permissionTimeoutMs, logger };
-  const authorizer =
-    http === undefined ? acl : both(acl, new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics, refusals }));
+  const httpAuthorizer = http && new HttpAuthorizer(withTimeout(http, inTime), { clock, metrics });
+  const services: Opening['services'] = httpAuthorizer ? [httpAuthorizer] : [];
   let sets: RuleSets = new Map();
-  const rulesWith: Access['rulesWith'] = (name, lines) => {
-    const before = sets.get(name) ?? [];
-    const rules = lines.map(parseStoredRule);
-    const [old, given] = [before, rules].map((some) => new Set(some.map(({ line }) => line)));
-    return {
-      acl: acl.with(sortedByName(new Map([...sets, [name, rules]]))),
-      changed: [...before.filter(({ line }) => !given?.has(line)), ...rules.filter(({ line }) => !old?.has(line))],
-    };
-  };
   const listeners: (() => void)[] = [];
   let warnings: readonly string[] = [];
   const rulesChanged = (): void => {
@@ -148,7 +140,7 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       }),
     );
     const removedUsers = new RemovedUserTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
-    const opening: Opening = { options, deps, closers, files, removedUsers, opened: new Map() };
+    const opening: Opening = { options, deps, closers, files, services, removedUsers, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
     return {
       authenticators,
@@ -157,10 +149,12 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
       files,
       removedUsers,
       acl,
-      authorizer,
+      authorizer: httpAuthorizer ? both(acl, httpAuthorizer) : acl,
+      httpAuthorizer,
+      problems: () => services.flatMap(({ problem }) => problem ?? []),
       close,
       reload,
-      rulesWith,
+      rulesWith: (name, lines) => previewRules(acl, sets, name, lines),
       warnings: () => warnings,
       onRules: (listener) => listeners.push(listener),
     };
@@ -168,6 +162,21 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
     close();
     throw error;
   }
+}
+
+function previewRules(
+  acl: Acl,
+  sets: RuleSets,
+  name: string,
+  lines: readonly string[],
+): ReturnType<Access['rulesWith']> {
+  const before = sets.get(name) ?? [];
+  const rules = lines.map(parseStoredRule);
+  const [old, given] = [before, rules].map((some) => new Set(some.map(({ line }) => line)));
+  return {
+    acl: acl.with(sortedByName(new Map([...sets, [name, rules]]))),
+    changed: [...before.filter(({ line }) => !given?.has(line)), ...rules.filter(({ line }) => !old?.has(line))],
+  };
 }
 
 /** Warns about users whose passwords are never checked. This is not an error, because earlier versions accepted it. */
@@ -239,6 +248,7 @@ interface Opening {
   readonly deps: AccessDeps;
   readonly closers: { close(): void }[];
   readonly files: (FileStatus & { reload(): Promise<unknown> })[];
+  readonly services: { readonly problem: string | undefined }[];
   readonly removedUsers: RemovedUserTracker;
   /** The methods that listeners share, with their caches and queues. */
   readonly opened: Map<string, OpenedMethod>;
@@ -277,10 +287,14 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
   if (method === 'certificate') return { authenticator: new CertificateAuthenticator(policy.certificate, policy.psk) };
   if (method === 'jwt' && jwt !== undefined) return { authenticator: await openJwt(jwt, opening) };
-  if (method === 'http' && http !== undefined)
-    return {
-      authenticator: new HttpAuthenticator(withTimeout(http, { setting: 'auth.http', timeoutMsMax, logger }), clock),
-    };
+  if (method === 'http' && http !== undefined) {
+    const authenticator = new HttpAuthenticator(
+      withTimeout(http, { setting: 'auth.http', timeoutMsMax, logger }),
+      clock,
+    );
+    opening.services.push(authenticator);
+    return { authenticator };
+  }
   if (policy.listenerFile === undefined) return await openUsers(opening);
   const file = await openPasswordFile(policy.listenerFile, opening);
   file.hasHadUsers = true; // unknown names are refused even while the file is empty
@@ -288,12 +302,13 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   return { authenticator: new PasswordAuthenticator([file]) };
 }
 
-async function openJwt(jwt: JwtOptions, { deps, closers, files }: Opening): Promise<Authenticator> {
+async function openJwt(jwt: JwtOptions, { deps, closers, files, services }: Opening): Promise<Authenticator> {
   const authenticator = await JwtAuthenticator.open(jwt, deps.clock, deps.logger);
+  closers.push(authenticator);
+  services.push(authenticator);
   const { keyFile } = authenticator;
   if (keyFile === undefined) return authenticator;
   keyFile.watch();
-  closers.push(keyFile);
   files.push(keyFile);
   return authenticator;
 }

@@ -27,6 +27,8 @@ export type Authentication =
       readonly username: string | undefined;
       /** When the credentials expire and the client is disconnected (0xA0), in Unix milliseconds. Default: never. */
       readonly expiresAtMs?: number | undefined;
+      /** @internal The key that signed the client's token. Its removal disconnects the client. */
+      readonly keyId?: string | undefined;
     }
   | {
       readonly kind: 'refused';
@@ -108,7 +110,7 @@ export function authenticateInOrder(
     if (credentials.username && (hint !== '' || authenticators.some(checksNames))) {
       return { kind: 'refused', reasonCode: ReasonCode.badUserNameOrPassword, why: `unknown user name${hint}` };
     }
-    return anonymous;
+    return anonymous.kind === 'refused' ? { ...anonymous, why: anonymous.why + hint } : anonymous;
   };
 }
 

@@ -37,7 +37,7 @@ export interface Authorizer {
   mayPublish(client: ClientIdentity, topicName: string, packet: PublishPacket): Verdict | Promise<Verdict>;
   /**
    * `topicFilter` excludes `$share/<group>/`. Also called for existing subscriptions, on reconnect and by
-   * `broker.recheckPermissions()`. If such a recheck returns a promise, the first verdict applies.
+   * `broker.recheckPermissions()`. A denial then removes the subscription and its queued messages.
    */
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Verdict | Promise<Verdict>;
 }

@@ -6,7 +6,7 @@
 // `password` is decoded as UTF-8. Fields that are absent from CONNECT are null. `ignore` passes the client to the next
 // authenticator.
 //
-//   - Status 401 or 403 refuses the client with a CONNACK, unless a later authenticator accepts it.
+//   - One of `denyStatuses` refuses the client with a CONNACK, unless a later authenticator accepts it.
 //   - Any other status, a malformed response, a redirect, a timeout or a connection error is also a refusal. Later
 //     authenticators may still accept the client, so local users can connect while the service is down.
 //   - Only `allow` is cached, for a short time, under an HMAC of the whole request.
@@ -15,11 +15,13 @@ import { createHmac, randomBytes } from 'node:crypto';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { LRUCache } from 'lru-cache';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
-import { AuthHttpClient, DeniedByStatus, fieldOf } from './auth-http-client.js';
+import { AuthHttpClient } from './auth-http-client.js';
 import type { Authentication, Authenticator, Credentials } from './authenticator.js';
+import { fieldOf } from './fetch-json.js';
 
 export interface HttpAuthOptions {
   readonly url: string;
@@ -27,6 +29,8 @@ export interface HttpAuthOptions {
   readonly timeoutMs?: number | undefined;
   /** How long `allow` is cached, in milliseconds, up to an hour. Default 0, so that revocations apply immediately. */
   readonly cacheMs?: number | undefined;
+  /** The statuses that the service uses as a denial. Any other status but 200 is an outage. Default 401 and 403. */
+  readonly denyStatuses?: readonly number[] | undefined;
 }
 
 const TIMEOUT_MS = 5000;
@@ -40,17 +44,24 @@ export class HttpAuthenticator implements Authenticator {
   readonly #cacheMs: number;
   readonly #clock: Clock;
   readonly #hashKey = randomBytes(32);
-  readonly #cache = new Map<string, { readonly result: Authentication; readonly untilMs: number }>();
+  readonly #cache = new LRUCache<string, { readonly result: Authentication; readonly untilMs: number }>({
+    max: CACHE_ENTRIES_MAX,
+  });
   #inFlight = 0;
 
   /** Errors: INVALID_OPTION. */
-  constructor({ url, timeoutMs = TIMEOUT_MS, cacheMs = 0 }: HttpAuthOptions, clock: Clock) {
-    this.#http = new AuthHttpClient({ setting: 'http', url, timeoutMs }, clock);
+  constructor({ url, timeoutMs = TIMEOUT_MS, cacheMs = 0, denyStatuses }: HttpAuthOptions, clock: Clock) {
+    this.#http = new AuthHttpClient({ setting: 'auth.http', url, timeoutMs, denyStatuses }, clock);
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000)) {
       throw new MqttError('INVALID_OPTION', 'http: the cache duration must be at most one hour');
     }
     this.#cacheMs = cacheMs;
     this.#clock = clock;
+  }
+
+  /** Set while the service is failing. */
+  get problem(): string | undefined {
+    return this.#http.health.problem;
   }
 
   async authenticate(credentials: Credentials): Promise<Authentication> {
@@ -63,14 +74,11 @@ export class HttpAuthenticator implements Authenticator {
     }
     this.#inFlight++;
     try {
-      const result = read(await this.#http.request(query), credentials);
-      if (result.kind === 'accepted') this.#cacheResult(key, result);
+      const result = await this.#http.request(query, { body: (json) => read(json, credentials), denial });
+      if (result.kind === 'accepted' && this.#cacheMs > 0)
+        this.#cache.set(key, { result, untilMs: this.#clock.now() + this.#cacheMs });
       return result;
     } catch (error) {
-      if (error instanceof DeniedByStatus) {
-        const why = `the HTTP authenticator responded with ${error.message}`;
-        return { kind: 'refused', reasonCode: error.reasonCode, why, decision: 'fallback' };
-      }
       const why = `the HTTP authenticator did not respond: ${errorMessage(error)}`;
       return unavailable(ReasonCode.serverUnavailable, why);
     } finally {
@@ -78,14 +86,12 @@ export class HttpAuthenticator implements Authenticator {
       assert(this.#inFlight >= 0, 'the in-flight count must not be negative');
     }
   }
+}
 
-  #cacheResult(key: string, result: Authentication): void {
-    if (this.#cacheMs === 0) return;
-    const { done, value: oldest } = this.#cache.keys().next();
-    if (this.#cache.size >= CACHE_ENTRIES_MAX && done !== true) this.#cache.delete(oldest);
-    this.#cache.set(key, { result, untilMs: this.#clock.now() + this.#cacheMs });
-    assert(this.#cache.size <= CACHE_ENTRIES_MAX, 'the cache must stay bounded');
-  }
+function denial(status: number): Authentication {
+  const reasonCode = status === 401 ? ReasonCode.badUserNameOrPassword : ReasonCode.notAuthorized;
+  const why = `the HTTP authenticator responded with status ${status}`;
+  return { kind: 'refused', reasonCode, why, decision: 'fallback' };
 }
 
 function unavailable(reasonCode: ReasonCode, why: string): Authentication {
@@ -104,7 +110,7 @@ function queryOf({ clientId, username, password, peer, version }: Credentials) {
   };
 }
 
-function read(answer: unknown, { username }: Credentials): Authentication {
+function read(answer: unknown, { username }: Credentials): Authentication | undefined {
   const result = fieldOf(answer, 'result');
   const given = fieldOf(answer, 'username') ?? undefined; // null means absent, as in the request
   if (result === 'ignore') return { kind: 'unknown' };
@@ -113,5 +119,5 @@ function read(answer: unknown, { username }: Credentials): Authentication {
   }
   if (result === 'allow' && given === undefined) return { kind: 'accepted', username };
   if (result === 'allow' && typeof given === 'string' && given !== '') return { kind: 'accepted', username: given };
-  throw new MqttError('NOT_AUTHORIZED', 'a response in an unknown format');
+  return undefined;
 }

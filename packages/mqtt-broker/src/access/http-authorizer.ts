@@ -6,24 +6,25 @@
 // `topic` is a topic name, or a filter without `$share/<group>/`. `username` is null for an anonymous client. `ignore`
 // defers to the access rules, which have already allowed the request.
 //
-//   - A malformed response or an unexpected status is a denial, and is not cached.
-//   - If the service is unavailable or the queue is full, the promise rejects and the request is undecided, so the
-//     client must resend its message (fail-closed-authorizer.ts). Before that, a request to an unavailable service is
-//     retried with the delays in RETRY_PAUSES_MS.
+//   - One of `denyStatuses` is also a denial.
+//   - After any other outcome, the promise rejects and the request is undecided, so the client must resend its message
+//     (fail-closed-authorizer.ts). A transient failure is first retried with the delays in RETRY_PAUSES_MS.
 //   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
-//   - At most `concurrencyMax` requests are in flight and WAITING_MAX are queued. Identical requests of a client are merged.
+//   - At most `concurrencyMax` requests are in flight and WAITING_MAX are queued. Identical ones are merged.
 
 import { assert } from '@robustmq/stdx/assert';
 import { BoundedQueue } from '@robustmq/stdx/bounded-queue';
+import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { MetricsRegistry } from '@robustmq/stdx/metrics';
 import { pause } from '@robustmq/stdx/pause';
-import type { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { LRUCache } from 'lru-cache';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
-import { AuthHttpClient, fieldOf, isUnavailable } from './auth-http-client.js';
+import { AuthHttpClient } from './auth-http-client.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
+import { fieldOf, ServiceError } from './fetch-json.js';
 import { registerHttpAuthorizerMetrics } from './metrics.js';
 
 export interface HttpAuthorizerOptions {
@@ -38,6 +39,8 @@ export interface HttpAuthorizerOptions {
    * minute, and a revocation applies within ten seconds.
    */
   readonly cacheMs?: number | undefined;
+  /** The statuses that the service uses as a denial. Any other status but 200 is an outage. Default 401 and 403. */
+  readonly denyStatuses?: readonly number[] | undefined;
   /**
    * Maximum concurrent requests, 1 to 4,096. Default 64, which allows thousands of requests a second without
    * overloading the service.
@@ -49,7 +52,6 @@ export interface HttpAuthorizerOptions {
 
 export interface HttpAuthorizerDeps {
   readonly clock: Clock;
-  readonly refusals: RateLimitedLog;
   readonly metrics: MetricsRegistry;
 }
 
@@ -66,8 +68,9 @@ const RETRY_PAUSES_MS = [100, 400];
 assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retry must fit in the permission timeout');
 /** Maximum queued requests. Further requests are undecided. */
 const WAITING_MAX = 4096;
-/** Maximum cached verdicts per connection and action. Most publishers use few topics. */
-const CACHED_VERDICTS_MAX = 64;
+/** The cache of all connections. It holds about half a million verdicts. */
+const CACHE_BYTES_MAX = 128 * MiB;
+const ENTRY_OVERHEAD_BYTES = 200;
 
 export class HttpAuthorizer implements Authorizer {
   readonly #http: AuthHttpClient;
@@ -75,10 +78,13 @@ export class HttpAuthorizer implements Authorizer {
   readonly #cacheMs: number;
   readonly #concurrencyMax: number;
   readonly #deps: HttpAuthorizerDeps;
-  readonly #verdicts = {
-    publish: new WeakMap<ClientIdentity, Map<string, CachedVerdict>>(),
-    subscribe: new WeakMap<ClientIdentity, Map<string, CachedVerdict>>(),
-  };
+  readonly #verdicts = new LRUCache<string, CachedVerdict>({
+    maxSize: CACHE_BYTES_MAX,
+    sizeCalculation: (_, key) => ENTRY_OVERHEAD_BYTES + key.length,
+  });
+  /** Identifies each connection in the keys of the cache. */
+  readonly #connectionIds = new WeakMap<ClientIdentity, number>();
+  #lastConnectionId = 0;
   readonly #waiting = new BoundedQueue<() => void>(WAITING_MAX);
   readonly #outcomes = { allow: 0, deny: 0, failed: 0, busy: 0 };
   #inFlight = 0;
@@ -86,7 +92,10 @@ export class HttpAuthorizer implements Authorizer {
   /** Errors: INVALID_OPTION. */
   constructor(options: HttpAuthorizerOptions, deps: HttpAuthorizerDeps) {
     const { url, timeoutMs = TIMEOUT_MS, cacheMs = 10_000, concurrencyMax = options.atOnceMax ?? 64 } = options;
-    this.#http = new AuthHttpClient({ setting: 'acl.http', url, timeoutMs }, deps.clock);
+    this.#http = new AuthHttpClient(
+      { setting: 'acl.http', url, timeoutMs, denyStatuses: options.denyStatuses },
+      deps.clock,
+    );
     if (!(cacheMs >= 0 && cacheMs <= 3_600_000) || !(concurrencyMax >= 1 && concurrencyMax <= 4096)) {
       throw new MqttError(
         'INVALID_OPTION',
@@ -100,6 +109,11 @@ export class HttpAuthorizer implements Authorizer {
     registerHttpAuthorizerMetrics(deps.metrics, this.#outcomes);
   }
 
+  /** Set while the service is failing. */
+  get problem(): string | undefined {
+    return this.#http.health.problem;
+  }
+
   mayPublish(client: ClientIdentity, topicName: string): Verdict | Promise<Verdict> {
     return this.#may(client, 'publish', topicName);
   }
@@ -109,50 +123,41 @@ export class HttpAuthorizer implements Authorizer {
   }
 
   #may(client: ClientIdentity, action: Action, topic: string): Verdict | Promise<Verdict> {
-    const verdicts = this.#verdictsOf(client, action);
-    const known = verdicts.get(topic);
+    if (!this.#connectionIds.has(client)) this.#connectionIds.set(client, ++this.#lastConnectionId);
+    const key = `${this.#connectionIds.get(client)} ${action} ${topic}`;
+    const known = this.#verdicts.get(key);
     const nowMs = this.#deps.clock.now();
-    // Reuse a cached verdict or an in-flight request.
-    if (known !== undefined && (typeof known.verdict !== 'string' || known.untilMs > nowMs)) return known.verdict;
-    const verdict = this.#decide(client, { action, topic, verdicts });
-    if (verdicts.size >= CACHED_VERDICTS_MAX) verdicts.clear();
-    verdicts.set(topic, { verdict, untilMs: Number.POSITIVE_INFINITY });
-    assert(verdicts.size <= CACHED_VERDICTS_MAX, 'the verdict cache must stay bounded');
+    if (known !== undefined && known.untilMs > nowMs) return known.verdict; // cached or in flight
+    this.#evictExpired(nowMs);
+    const verdict = this.#decide(client, { action, topic, key });
+    this.#verdicts.set(key, { verdict, untilMs: Number.POSITIVE_INFINITY });
     return verdict;
   }
 
-  #verdictsOf(client: ClientIdentity, action: Action): Map<string, CachedVerdict> {
-    const known = this.#verdicts[action].get(client);
-    if (known !== undefined) return known;
-    const made = new Map<string, CachedVerdict>();
-    this.#verdicts[action].set(client, made);
-    return made;
+  /** Evicts two entries for each new one, so that the cache shrinks to the verdicts in use. */
+  #evictExpired(nowMs: number): void {
+    for (let left = 2; left > 0; left--) {
+      const [oldest] = this.#verdicts.rvalues();
+      if (oldest !== undefined && oldest.untilMs <= nowMs) this.#verdicts.pop();
+    }
   }
 
   async #decide(
     client: ClientIdentity,
-    asked: { readonly action: Action; readonly topic: string; readonly verdicts: Map<string, CachedVerdict> },
+    { action, topic, key }: { readonly action: Action; readonly topic: string; readonly key: string },
   ): Promise<Verdict> {
-    const { action, topic, verdicts } = asked;
     const { clientId, username, peer } = client;
     try {
       const query = { action, topic, clientId, username: username ?? null, address: peer.address };
       const verdict = await this.#request(JSON.stringify(query));
       this.#outcomes[verdict]++;
-      const untilMs = this.#deps.clock.now() + this.#cacheMs;
-      if (verdicts.size < CACHED_VERDICTS_MAX || verdicts.has(topic)) verdicts.set(topic, { verdict, untilMs });
+      this.#verdicts.set(key, { verdict, untilMs: this.#deps.clock.now() + this.#cacheMs });
       return verdict;
     } catch (error) {
-      verdicts.delete(topic); // failures are not cached
+      this.#verdicts.delete(key); // failures are not cached
       const busy = error instanceof MqttError && error.code === 'QUOTA_EXCEEDED';
       this.#outcomes[busy ? 'busy' : 'failed']++;
-      const why = errorMessage(error);
-      if (busy || isUnavailable(error)) throw new MqttError('NOT_AUTHORIZED', `acl.http: ${why}`, { cause: error });
-      this.#deps.refusals.log(
-        { clientId, action, topic, error: why },
-        'the HTTP authorizer responded in an unknown format: denied',
-      );
-      return 'deny';
+      throw new MqttError('NOT_AUTHORIZED', `acl.http: ${errorMessage(error)}`);
     }
   }
 
@@ -162,7 +167,8 @@ export class HttpAuthorizer implements Authorizer {
       try {
         return await this.#limited(query);
       } catch (error) {
-        if (!isUnavailable(error) || this.#deps.clock.now() + pauseMs >= untilMs) throw error;
+        if (!(error instanceof ServiceError && error.isTransient) || this.#deps.clock.now() + pauseMs >= untilMs)
+          throw error;
       }
       await pause(this.#deps.clock, pauseMs);
     }
@@ -174,7 +180,7 @@ export class HttpAuthorizer implements Authorizer {
     else await this.#wait(); // a finished request hands over its slot
     assert(this.#inFlight > 0 && this.#inFlight <= this.#concurrencyMax, 'in-flight requests must be within the limit');
     try {
-      return read(await this.#http.request(query));
+      return await this.#http.request<Verdict>(query, { body: read, denial: () => 'deny' });
     } finally {
       const next = this.#waiting.shift();
       if (next === undefined) this.#inFlight--;
@@ -190,9 +196,8 @@ export class HttpAuthorizer implements Authorizer {
   }
 }
 
-function read(answer: unknown): Verdict {
+function read(answer: unknown): Verdict | undefined {
   const result = fieldOf(answer, 'result');
   if (result === 'allow' || result === 'ignore') return 'allow';
-  if (result === 'deny') return 'deny';
-  throw new MqttError('NOT_AUTHORIZED', 'a response in an unknown format');
+  return result === 'deny' ? 'deny' : undefined;
 }

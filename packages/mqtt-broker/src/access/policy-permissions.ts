@@ -1,13 +1,14 @@
-// Rechecks permissions that were granted earlier and may since have been revoked. All rechecks are synchronous.
+// Rechecks permissions that were granted earlier and may since have been revoked.
 //
-//   - The access rules always apply. The application's authorizer applies only if it returns synchronously, because a
-//     will must be published on time and in order. If it returns a promise, the original verdict applies. The HTTP
-//     authorizer is not called again.
+//   - The access rules always apply. Subscriptions also wait for the application's authorizer and the HTTP authorizer.
+//   - A will must be published on time and in order. So for a due message, the application's authorizer applies only if
+//     it returns synchronously, and the HTTP authorizer is not called again.
 //   - An invalid verdict is 'deny'. If the authorizer throws, a subscription is 'undecided'. A due message is still
 //     published, because it was allowed when it was accepted.
 //   - Queued and redelivered messages are checked against the access rules only. An authorizer approves filters and may
 //     compare them literally, so it could wrongly deny a topic that matches an approved filter.
 
+import type { Clock } from '@robustmq/stdx/clock';
 import type { SubscriptionRequest, Will } from '../protocol/packets.js';
 import type { Acl } from './acl.js';
 import {
@@ -20,10 +21,32 @@ import {
   type Verdict,
 } from './authorizer.js';
 import { isBridge } from './bridge-client-id.js';
-import { isThenable } from './safe-callbacks.js';
+import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
 /** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
 export const OFFLINE_CLIENT = { peer: { address: '', port: 0, scope: 'remote' }, version: 5 } as const;
+
+/** Never throws or rejects. `topicFilter` excludes the prefix. */
+export type SubscriptionCheck = (
+  client: ClientIdentity,
+  topicFilter: string,
+  request: SubscriptionRequest,
+) => Decision | Promise<Decision>;
+
+/** The checks of an existing subscription. */
+export interface SubscriptionChecks {
+  /** The access rules, which decide synchronously. */
+  readonly rules: SubscriptionCheck;
+  /** The access rules, and then the authorizers of the application and its plug-ins. */
+  readonly local: SubscriptionCheck;
+  readonly http: SubscriptionCheck | undefined;
+}
+
+interface AsyncCheckDeps {
+  readonly http: Authorizer | undefined;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+}
 
 /** Rechecks permissions that may have been revoked since they were granted. */
 export interface CurrentPermissions {
@@ -31,7 +54,9 @@ export interface CurrentPermissions {
   readonly changes: number;
   /** Decides whether a will or delayed message that is now due may be published. */
   mayPublish(who: Pick<ClientIdentity, 'clientId' | 'username' | 'due'>, message: Will): Verdict;
-  /** Decides whether a client may keep a subscription. `topicFilter` excludes the prefix. */
+  /** Undefined if there is no authorizer to wait for, so that maySubscribe() is final. */
+  readonly checks?: SubscriptionChecks | undefined;
+  /** Decides whether a client may keep a subscription, ignoring asynchronous verdicts. `topicFilter` has no prefix. */
   maySubscribe(client: ClientIdentity, topicFilter: string, request: SubscriptionRequest): Decision;
   /** Decides whether a queued or redelivered message may still be sent. */
   mayRead(client: ClientIdentity, topicName: string): Verdict;
@@ -43,18 +68,32 @@ export class PolicyPermissions implements CurrentPermissions {
   readonly #acl: Acl;
   readonly #application: Authorizer | undefined;
   #authorizer: Authorizer;
+  readonly #checks: SubscriptionChecks | undefined;
+  #hasAuthorizer: boolean;
   #changes = 0;
 
-  constructor(acl: Acl, application: Authorizer | undefined) {
+  constructor(acl: Acl, application: Authorizer | undefined, deps?: AsyncCheckDeps) {
     const ruled = both(reservedTopicsAuthorizer, acl);
     this.#acl = acl;
     this.#application = application;
     this.#authorizer = application === undefined ? ruled : both(ruled, application);
+    const http = deps?.http;
+    this.#hasAuthorizer = application !== undefined || http !== undefined;
+    this.#checks = deps && {
+      rules: checkWith(() => ruled, deps),
+      local: checkWith(() => this.#authorizer, deps),
+      http: http && checkWith(() => http, deps),
+    };
+  }
+
+  get checks(): SubscriptionChecks | undefined {
+    return this.#hasAuthorizer ? this.#checks : undefined;
   }
 
   /** Appends an authorizer to the chain. */
   add(authorizer: Authorizer): void {
     this.#authorizer = both(this.#authorizer, authorizer);
+    this.#hasAuthorizer = true;
   }
 
   /** Returns the permissions that clients would have under another ACL. */
@@ -102,6 +141,21 @@ export class PolicyPermissions implements CurrentPermissions {
   readsPart(client: ClientIdentity): boolean {
     return !isBridge(client.clientId) && this.#acl.readsPart(client);
   }
+}
+
+function checkWith(authorizer: () => Authorizer, deps: AsyncCheckDeps): SubscriptionCheck {
+  const read = (verdict: unknown): Decision => (verdict === 'allow' ? verdict : 'deny');
+  return (client, topicFilter, request) => {
+    if (isBridge(client.clientId)) return 'allow';
+    try {
+      const verdict = authorizer().maySubscribe(client, topicFilter, request);
+      return isThenable(verdict)
+        ? settleWithTimeout<Decision>(verdict, deps, { read, failed: () => 'undecided' })
+        : read(verdict);
+    } catch {
+      return 'undecided';
+    }
+  };
 }
 
 function synchronously(question: () => unknown): Decision {

@@ -168,7 +168,14 @@ export function authorizerFor(owner: ClientOwner, find: FindClient, wills: WillC
       if (client?.connecting !== true || isExempt(owner, client.id)) return 'allow';
       const asked = asSubscription({ ...request, topicFilter }, client.version);
       resumed.add(asked);
-      return callSubscribe(client, asked, (error, granted) => (error || !isSubscription(granted) ? 'deny' : 'allow'));
+      let isAsync = false;
+      const verdict = callSubscribe<Verdict>(client, asked, (error, granted) => {
+        // The error of a failed lookup looks like a refusal, and must not delete the session's queue.
+        if (error && isAsync) throw error;
+        return error || !isSubscription(granted) ? 'deny' : 'allow';
+      });
+      isAsync = true;
+      return verdict;
     },
   };
 }

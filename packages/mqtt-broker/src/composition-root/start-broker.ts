@@ -255,7 +255,11 @@ async function openBroker(
   opened.access = access;
   opened.bans = bans;
   // Checks whether an earlier permission still holds.
-  const permissions = new PolicyPermissions(access.acl, hooks.authorizer);
+  const permissions = new PolicyPermissions(access.acl, hooks.authorizer, {
+    http: access.httpAuthorizer,
+    clock,
+    timeoutMs: permissionTimeoutMs,
+  });
 
   // The message path and the sessions, from create-engine.ts.
   const engine: Engine = await createEngine(options.engine, {
@@ -282,7 +286,7 @@ async function openBroker(
   access.onRules(() => {
     reportWarnings();
     permissions.changed();
-    engine.recheckSubscriptions();
+    void engine.recheckSubscriptions();
   });
 
   const { durability } = storage.capabilities;

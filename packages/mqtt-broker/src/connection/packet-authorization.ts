@@ -110,6 +110,17 @@ export function reauthorized(
   return { request, answer: permissions.maySubscribe(client, withoutPrefix(request.topicFilter), request) };
 }
 
+/** Like reauthorized(), but waits for an asynchronous authorizer. Never rejects. */
+export async function reauthorizedAsync(
+  permissions: PolicyPermissions,
+  client: SessionPort,
+  authorized: AuthorizedRequest,
+): Promise<AuthorizedRequest> {
+  const { request, answer } = authorized;
+  if (answer !== 'allow' || permissions.checks === undefined) return reauthorized(permissions, client, authorized);
+  return { request, answer: await permissions.checks.local(client, withoutPrefix(request.topicFilter), request) };
+}
+
 /** Returns the reason code for a rejected subscription, or undefined if it is allowed. */
 export function refusalOf({ answer }: AuthorizedRequest): ReasonCode | undefined {
   return answer === 'allow' ? undefined : REFUSALS[answer];

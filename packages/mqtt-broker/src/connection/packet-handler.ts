@@ -35,6 +35,7 @@ import {
   mayPublish,
   type PublishVerdict,
   reauthorized,
+  reauthorizedAsync,
   refusalOf,
   reportDenied,
   reportRefused,
@@ -456,13 +457,19 @@ export class PacketHandler implements ServerPacketHandler, RatedReader, DecoderP
 
   #authorizeSubscribe(link: LinkToSession, packet: SubscribePacket): void {
     const { permissions } = this.#deps;
-    const asOf = permissions?.changes;
+    let asOf = permissions?.changes;
     const judged = packet.subscriptions.map((written) => authorizeSubscription(this.#deps, this.#owner, written));
     const settled = judged.filter((one): one is AuthorizedRequest => !(one instanceof Promise));
+    // Recheck if permissions changed while the authorization was pending.
+    const recheck = (all: AuthorizedRequest[]) => {
+      if (permissions === undefined || permissions.changes === asOf) return all;
+      asOf = permissions.changes;
+      return Promise.all(all.map((one) => reauthorizedAsync(permissions, this.#owner, one)));
+    };
     if (settled.length === judged.length) this.#subscribe(link, packet, settled);
     else
-      this.#afterPermission(Promise.all(judged), (live, all) => {
-        // Recheck if permissions changed while the authorization was pending.
+      this.#afterPermission(Promise.all(judged).then(recheck), (live, all) => {
+        // After a further change, only synchronous verdicts apply, so that repeated changes cannot block a client.
         const isStale = permissions !== undefined && permissions.changes !== asOf;
         this.#subscribe(live, packet, isStale ? all.map((one) => reauthorized(permissions, this.#owner, one)) : all);
       });

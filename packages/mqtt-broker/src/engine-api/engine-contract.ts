@@ -243,7 +243,7 @@ export interface SessionEngine {
    * Removes the subscriptions of connected clients that the policy now denies. Offline clients are rechecked when they
    * reconnect.
    */
-  recheckSubscriptions(): void;
+  recheckSubscriptions(): Promise<void>;
   readonly stats: EngineStats;
   readonly streams: StreamControl;
   /** The brokers of the cluster; undefined for a standalone broker. */

@@ -5,13 +5,18 @@
 //     rules.
 //   - A reconnecting client is checked before anything is sent to it. A client with many subscriptions is checked in
 //     batches before it is attached. If permissions change meanwhile, the check is repeated.
+//   - The access rules never wait for an asynchronous authorizer, which is asked about a few clients at a time.
+//   - Only a denial removes a subscription. If the application's authorizer fails, the client is disconnected and keeps
+//     its queue. If the HTTP authorizer fails, its earlier verdict stands.
 //   - A client's queued messages are checked once all its subscriptions have been checked.
 //   - A client that may read only part of a subscription is checked for each message while it is connected.
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
-import { forEachTimeSliced, TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
-import type { CurrentPermissions } from '../access/policy-permissions.js';
+import { nextTurn } from '@robustmq/stdx/pause';
+import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
+import type { Decision } from '../access/authorizer.js';
+import type { CurrentPermissions, SubscriptionCheck } from '../access/policy-permissions.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
@@ -28,6 +33,8 @@ const STEP_SUBSCRIPTIONS = 256;
  * After that, the client is checked in one pass.
  */
 const ROUNDS_MAX = 4;
+/** Connected clients that wait for an asynchronous authorizer at the same time. */
+const CONCURRENCY_MAX = 16;
 
 /** Limit on the events logged for one client's revoked subscriptions, of which there may be thousands. */
 const EVENTS_MAX = 10;
@@ -43,12 +50,35 @@ interface SubscriptionRecheckDeps {
   readonly onCapacity: (session: Session) => void;
 }
 
+type SyncCheck = (...request: Parameters<SubscriptionCheck>) => Decision;
+
+interface CheckOutcome {
+  /** The filters of the subscriptions that were removed. */
+  readonly ended: string[];
+  isUndecided: boolean;
+}
+
+interface Client {
+  readonly session: Session;
+  readonly port: SessionPort;
+  /** Whether the session still belongs to this connection. */
+  readonly isCurrent: () => boolean;
+}
+
 export class SubscriptionRecheck {
   readonly #deps: SubscriptionRecheckDeps;
   readonly #loop: TimeSlicedLoop<void>;
   #changes = 0;
-  /** For each connection, the value that `#changes` had when precheck() checked the connection's subscriptions. */
-  readonly #prechecked = new WeakMap<SessionPort, number>();
+  /** The result of precheck() for each connection, and the value that `#changes` had then. */
+  readonly #prechecked = new WeakMap<SessionPort, CheckOutcome & { readonly asOf: number }>();
+  /** The value of `#changes` at the start of the last completed pass. */
+  #passed = 0;
+  /** Whether an authorizer has returned a promise since the last change. */
+  #isAsync = false;
+  /** Clients whose asynchronous check has not started. */
+  readonly #waiting = new Set<Session>();
+  #workers = 0;
+  readonly #onDone: (() => void)[] = [];
 
   constructor(deps: SubscriptionRecheckDeps) {
     this.#deps = deps;
@@ -57,37 +87,110 @@ export class SubscriptionRecheck {
 
   /**
    * Starts revoking the subscriptions that connected clients may no longer read. Messages already sent are unaffected.
+   * Resolves when all are checked.
    */
-  begin(): void {
+  begin(): Promise<void> {
     this.#changes++;
+    this.#isAsync = false;
+    const done = new Promise<void>((resolve) => this.#onDone.push(resolve));
     this.#loop.begin();
+    return done;
   }
 
   /**
-   * Checks a reconnecting client's subscriptions in batches before it is attached. Returns undefined if they are few
-   * enough to check in one pass.
+   * Checks a reconnecting client's subscriptions in batches before it is attached. Returns undefined if they can be
+   * checked in one synchronous pass.
    */
   precheck(session: Session, port: SessionPort): Promise<void> | undefined {
-    if (session.subscriptionCount <= STEP_SUBSCRIPTIONS) return undefined;
-    return this.#checkInBatches(session, port);
+    if (session.subscriptionCount <= (this.#deps.permissions.checks ? 0 : STEP_SUBSCRIPTIONS)) return undefined;
+    return this.#checkBeforeAttach({ session, port, isCurrent: () => true }); // the caller holds the client lock
   }
 
-  async #checkInBatches(session: Session, port: SessionPort): Promise<void> {
-    for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port) !== this.#changes; round++) {
+  async #checkBeforeAttach(client: Client): Promise<void> {
+    const { session, port } = client;
+    const { permissions } = this.#deps;
+    const { local = permissions.maySubscribe.bind(permissions), http } = permissions.checks ?? {};
+    const ended: string[] = [];
+    // More requests could exceed the admission timeout, so those are sent after CONNACK.
+    if (http && session.subscriptionCount <= STEP_SUBSCRIPTIONS) await this.#checkInBatches(client, http, ended);
+    for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port)?.asOf !== this.#changes; round++) {
       const asOf = this.#changes;
-      await forEachTimeSliced(this.#deps.clock, stepsThrough(session), (some) => this.#withdraw(session, port, some));
-      this.#prechecked.set(port, asOf);
+      const { isUndecided } = await this.#checkInBatches(client, local, ended);
+      this.#prechecked.set(port, { asOf, ended, isUndecided });
     }
+  }
+
+  /** Awaits the verdicts of one batch at a time, and stops after a failure. Adds the removed filters to `ended`. */
+  async #checkInBatches(
+    { session, port, isCurrent }: Client,
+    check: SubscriptionCheck,
+    ended: string[],
+  ): Promise<CheckOutcome> {
+    const outcome = { ended, isUndecided: false };
+    for (const some of stepsThrough(session)) {
+      const asked = some.flatMap((filter) => session.subscriptions.get(filter) ?? []);
+      const decisions = await Promise.all(asked.map(({ target, record }) => check(port, target.filter, record)));
+      if (!isCurrent()) break;
+      const byFilter = new Map(asked.map(({ record }, index) => [record.topicFilter, decisions[index]]));
+      const decide: SyncCheck = (_port, _filter, { topicFilter }) => byFilter.get(topicFilter) ?? 'allow';
+      this.#withdraw({ session, port }, some, decide, outcome);
+      if (outcome.isUndecided) break;
+      if (some.length === STEP_SUBSCRIPTIONS) await nextTurn(this.#deps.clock);
+    }
+    return outcome;
+  }
+
+  /** Decides without waiting. After an authorizer has returned a promise, it is left to the asynchronous check. */
+  readonly #decideNow: SyncCheck = (port, filter, request) => {
+    const { permissions } = this.#deps;
+    const { checks } = permissions;
+    if (checks === undefined) return permissions.maySubscribe(port, filter, request);
+    const decision = (this.#isAsync ? checks.rules : checks.local)(port, filter, request);
+    if (typeof decision === 'string') return decision;
+    this.#isAsync = true;
+    return 'allow';
+  };
+
+  #scheduleAsyncCheck(session: Session): void {
+    if (session.subscriptionCount === 0 || !(this.#isAsync || this.#deps.permissions.checks?.http)) return;
+    this.#waiting.add(session);
+    if (this.#workers < CONCURRENCY_MAX) void this.#checkWaiting();
+  }
+
+  async #checkWaiting(): Promise<void> {
+    const { permissions, clock } = this.#deps;
+    this.#workers++;
+    for (const session of this.#waiting) {
+      this.#waiting.delete(session);
+      await nextTurn(clock);
+      const [port, checks] = [session.link?.port, permissions.checks];
+      if (port === undefined || checks === undefined) continue;
+      const client = { session, port, isCurrent: () => session.link?.port === port };
+      if (this.#isAsync) this.#finish(session, port, await this.#checkInBatches(client, checks.local, []));
+      const ended: string[] = [];
+      if (checks.http) await this.#checkInBatches(client, checks.http, ended);
+      if (ended.length > 0) this.#finish(session, port, { ended, isUndecided: false });
+    }
+    this.#workers--;
+    this.#resolveIfDone();
+  }
+
+  #resolveIfDone(): void {
+    if (this.#workers === 0 && this.#passed === this.#changes) for (const resolve of this.#onDone.splice(0)) resolve();
   }
 
   /** Checks all subscriptions of a client in one pass, unless `precheck()` has done so. */
   recheck(session: Session): void {
     const port = session.link?.port;
     if (port === undefined) return;
-    if (this.#prechecked.get(port) !== this.#changes) {
-      const ended = this.#withdraw(session, port, [...session.subscriptions.keys()]);
-      this.#finish(session, port, ended);
-    }
+    const prechecked = this.#prechecked.get(port);
+    this.#prechecked.delete(port);
+    const outcome = prechecked ?? { ended: [], isUndecided: false };
+    const isChecked = prechecked?.asOf === this.#changes;
+    if (!isChecked) this.#withdraw({ session, port }, [...session.subscriptions.keys()], this.#decideNow, outcome);
+    this.#finish(session, port, outcome);
+    if (!isChecked || session.subscriptionCount + outcome.ended.length > STEP_SUBSCRIPTIONS)
+      this.#scheduleAsyncCheck(session);
     this.#stopCheckingPerMessage(port);
     this.granting(port);
   }
@@ -112,11 +215,14 @@ export class SubscriptionRecheck {
   }
 
   *#stepsOfAll(): Generator<void> {
+    const asOf = this.#changes;
     for (const session of this.#deps.sessions()) {
       if (session.subscriptionCount > STEP_SUBSCRIPTIONS) yield* this.#stepsOf(session);
       else this.recheck(session);
       yield;
     }
+    this.#passed = asOf;
+    this.#resolveIfDone();
   }
 
   *#stepsOf(session: Session): Generator<void> {
@@ -124,23 +230,28 @@ export class SubscriptionRecheck {
     const port = session.link?.port;
     if (port === undefined) return; // offline: checked on reconnect
     this.#checkPerMessage(port);
-    const ended: string[] = [];
+    const outcome: CheckOutcome = { ended: [], isUndecided: false };
     for (const some of stepsThrough(session)) {
-      if (session.link?.port !== port) break;
-      for (const filter of this.#withdraw(session, port, some)) ended.push(filter);
+      if (session.link?.port !== port || outcome.isUndecided) break;
+      this.#withdraw({ session, port }, some, this.#decideNow, outcome);
       yield;
     }
-    this.#finish(session, port, ended);
+    this.#finish(session, port, outcome);
+    this.#scheduleAsyncCheck(session);
     this.#stopCheckingPerMessage(port);
     onCapacity(session); // a share group may have withheld messages
   }
 
-  #withdraw(session: Session, port: SessionPort, topicFilters: readonly string[]): readonly string[] {
-    const { permissions, subscriptions, logger, events } = this.#deps;
-    let isUndecided = false;
+  #withdraw(
+    { session, port }: Omit<Client, 'isCurrent'>,
+    topicFilters: readonly string[],
+    decide: SyncCheck,
+    outcome: CheckOutcome,
+  ): void {
+    const { subscriptions, logger, events } = this.#deps;
     const ended = subscriptions.withdrawWhere(session, topicFilters, ({ record, target }) => {
-      const decision = permissions.maySubscribe(port, target.filter, record);
-      isUndecided ||= decision === 'undecided';
+      const decision = decide(port, target.filter, record);
+      outcome.isUndecided ||= decision === 'undecided';
       return decision === 'deny';
     });
     const { clientId: client, username: user } = port;
@@ -148,13 +259,13 @@ export class SubscriptionRecheck {
       events.add('refused', { client, user, topic, action: 'subscribe', reason: WITHDRAWN });
     // After a crash before this write, the subscriptions are restored and checked again.
     if (ended.length > 0 && session.lifetime === 'durable') void session.writeChanges(logger, 'subscriptions');
-    // The session keeps its queue, but nothing is delivered until the authorizer responds.
-    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'the authorizer threw while it checked a subscription');
-    return ended;
+    for (const filter of ended) outcome.ended.push(filter);
   }
 
-  #finish(session: Session, port: SessionPort, ended: readonly string[]): void {
+  #finish(session: Session, port: SessionPort, { ended, isUndecided }: CheckOutcome): void {
     const { permissions } = this.#deps;
+    // The session keeps its queue, but nothing is delivered until the authorizer responds.
+    if (isUndecided) port.disconnect(ReasonCode.serverBusy, 'the authorizer failed while it checked a subscription');
     if (session.link?.port !== port) return;
     // Runs even if no subscription was revoked, because messages may still be queued for filters that the client
     // unsubscribed from.

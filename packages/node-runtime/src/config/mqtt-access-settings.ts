@@ -10,12 +10,15 @@ const users = z.record(
 
 const text = z.string().min(1, 'must not be empty').optional();
 
+/** The items of a list in a flag or an environment variable are text. */
+const denyStatuses = z.array(z.coerce.number().int().min(201).max(599)).prefault([401, 403]);
+
 const jwt = z
   .strictObject({
     jwks_url: setting(text, 'The JWKS URL of the token issuer. It must use https, unless it is on this machine.'),
     key_file: setting(
       text,
-      'A file with the public key that verifies tokens, as PEM or JWKS, or with the secret for HS256, HS384 and HS512. It is reloaded every 10 seconds.',
+      'A file with the public keys that verify tokens, as PEM or JWKS, or with the secret for HS256, HS384 and HS512. It is reloaded every 10 seconds.',
     ),
     algorithms: setting(
       z.array(z.string()).prefault([]),
@@ -40,6 +43,10 @@ const http = z
     cache_ms: setting(
       z.int().min(0).max(HOUR_MS).prefault(0),
       'How long a successful authentication is cached, in milliseconds.',
+    ),
+    deny_statuses: setting(
+      denyStatuses,
+      'The HTTP statuses with which the service denies a client. Any other status except 200 is an outage: the connection is closed, and the client retries.',
     ),
   })
   .prefault({});
@@ -122,6 +129,10 @@ const httpAuthorizer = z
     cache_ms: setting(
       z.int().min(0).max(HOUR_MS).prefault(10_000),
       'How long a decision is cached per connection, in milliseconds.',
+    ),
+    deny_statuses: setting(
+      denyStatuses,
+      'The HTTP statuses with which the service denies a request. Any other status except 200 is an outage: a message is not acknowledged, and the client sends it again.',
     ),
     max_at_once: setting(
       z.int().min(1).max(4096).prefault(64),

@@ -259,9 +259,12 @@ function healthOf(
   if (broker.addresses.length === 0 && enabledListeners(config.mqtt.listeners).length > 0)
     return { ok: false, reason: 'no listener is open' };
   const losses = broker.stats.lossesUnconfirmed;
-  if (losses === 0)
-    return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
-  return { ok: true, detail: `DATA_LOSS: ${losses} unconfirmed losses: ${app.name} losses list` };
+  const dataLoss = losses === 0 ? [] : [`DATA_LOSS: ${losses} unconfirmed losses: ${app.name} losses list`];
+  const detail = [...broker.accessProblems, ...dataLoss].join('; ');
+  // The node stays ready, because its peers depend on the same services.
+  if (broker.accessProblems.length > 0) return { ok: true, degraded: true, detail };
+  if (losses > 0) return { ok: true, detail };
+  return missing.length === 0 ? { ok: true } : { ok: true, detail: `being replaced: ${missing.join(', ')}` };
 }
 
 /** Adds the name of the setting to an error about an address that cannot be bound. */
@@ -367,7 +370,10 @@ function authOf({ anonymous, users, order, ...auth }: Config['mqtt']['auth']): N
           usernameClaim: jwt.username_claim,
         }
       : undefined,
-    http: http.url === undefined ? undefined : { url: http.url, timeoutMs: http.timeout_ms, cacheMs: http.cache_ms },
+    http:
+      http.url === undefined
+        ? undefined
+        : { url: http.url, timeoutMs: http.timeout_ms, cacheMs: http.cache_ms, denyStatuses: http.deny_statuses },
   };
 }
 
@@ -383,7 +389,11 @@ function aclOf({
   ...acl
 }: Config['mqtt']['acl']): NonNullable<NonNullable<BrokerOptions['auth']>['acl']> {
   const { url, timeout_ms: timeoutMs, cache_ms: cacheMs, max_at_once: concurrencyMax } = http;
-  return { ...acl, shareRules, http: url === undefined ? undefined : { url, timeoutMs, cacheMs, concurrencyMax } };
+  return {
+    ...acl,
+    shareRules,
+    http: url === undefined ? undefined : { url, timeoutMs, cacheMs, denyStatuses: http.deny_statuses, concurrencyMax },
+  };
 }
 
 /**
