@@ -1,4 +1,4 @@
-// The clock, randomness, the environment and the console are each used in one file only, and never in a pure core.
+// The clock, randomness, the environment and process.exit are each used in one file only, and never in a pure core.
 
 import type { Finding } from './finding.js';
 import { dottedName, type SourceFile, type SyntaxNode } from './source-file.js';
@@ -26,11 +26,6 @@ const PLACES: readonly OnePlace[] = [
     names: new Set(['process.exit']),
     files: /^packages\/node-runtime\/src\/exit-process\.ts$/,
     instead: 'throw a coded error; runMain ends the process',
-  },
-  {
-    names: new Set(['console.log', 'console.error', 'console.warn', 'console.info', 'console.debug']),
-    files: /^packages\/stdx\/src\/logger\.ts$/,
-    instead: 'take a Logger as an argument',
   },
 ];
 

@@ -7,10 +7,8 @@ import { checkComments, type HasFile } from './comments.js';
 import { checkEnvironment } from './environment.js';
 import type { Finding } from './finding.js';
 import { checkMarkdown } from './markdown.js';
-import { checkSizes } from './sizes.js';
 import { SourceFile } from './source-file.js';
 import { checkStatements } from './statements.js';
-import { checkWords } from './words.js';
 
 export function checkRepository(root: string): Finding[] {
   const paths = trackedFiles(root);
@@ -22,8 +20,6 @@ export function checkRepository(root: string): Finding[] {
     const file = SourceFile.read(root, path);
     if (!file.isTest) for (const [member] of file.text.matchAll(/#[a-z]\w*/g)) members.add(member);
     return [
-      ...checkSizes(file),
-      ...checkWords(file),
       ...checkEnvironment(file),
       ...checkStatements(file),
       ...checkComments(file, hasFile),

@@ -11,8 +11,7 @@ export interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-/** A comment line or a test title. */
-export interface Remark {
+interface CommentLine {
   readonly line: number;
   readonly text: string;
 }
@@ -24,17 +23,15 @@ export class SourceFile {
   /** Relative to the repository, with forward slashes. */
   readonly path: string;
   readonly text: string;
-  readonly lines: readonly string[];
   readonly #bytes: Buffer;
   #module: SyntaxNode | undefined;
   #nodes: readonly SyntaxNode[] | undefined;
   #lineEnds: readonly number[] | undefined;
-  #comments: readonly Remark[] | undefined;
+  #comments: readonly CommentLine[] | undefined;
 
   constructor(path: string, text: string) {
     this.path = path;
     this.text = text;
-    this.lines = text.split('\n');
     this.#bytes = Buffer.from(text);
   }
 
@@ -75,25 +72,13 @@ export class SourceFile {
   }
 
   /** Every line of every comment. */
-  get comments(): readonly Remark[] {
+  get comments(): readonly CommentLine[] {
     this.#comments ??= [...this.#findComments()];
     return this.#comments;
   }
 
-  /** The titles of the tests in this file. */
-  get testTitles(): readonly Remark[] {
-    const titles: Remark[] = [];
-    for (const node of this.nodes) {
-      if (node.type !== 'CallExpression' || !/^(it|test|describe)\b/.test(dottedName(node['callee']) ?? '')) continue;
-      const [first] = node['arguments'] as { expression?: { value?: unknown } }[]; // every call has arguments
-      if (typeof first?.expression?.value === 'string')
-        titles.push({ line: this.firstLine(node), text: first.expression.value });
-    }
-    return titles;
-  }
-
   /** Finds comments by their opening characters, outside strings and regular expressions. */
-  *#findComments(): Generator<Remark> {
+  *#findComments(): Generator<CommentLine> {
     const texts = this.nodes
       .filter(({ type }) => /^(StringLiteral|TemplateElement|RegExpLiteral)$/.test(type))
       .map(({ span }) => span)
@@ -122,21 +107,6 @@ export class SourceFile {
 
   firstLine(node: SyntaxNode): number {
     return this.lineAt(node.span.start);
-  }
-
-  lastLine(node: SyntaxNode): number {
-    return this.lineAt(node.span.end);
-  }
-
-  /** A reason may be on the line above, on the same line, or on a later line of the same statement. */
-  hasReasonAt(line: number): boolean {
-    if (/^\s*(\/\/|\*|\/\*\*)/.test(this.lines[line - 2] ?? '')) return true;
-    for (let at = line - 1; at < this.lines.length; at++) {
-      const text = this.lines[at] ?? '';
-      if (/\/\/|\*\//.test(text)) return true;
-      if (/[;{]\s*$/.test(text)) return false;
-    }
-    return false;
   }
 }
 
