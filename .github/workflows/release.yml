@@ -9,14 +9,9 @@ concurrency: release
 
 jobs:
   test:
-    runs-on: ubuntu-24.04
-    container: node:24-bookworm # .ci/run installs Debian packages as root
-    timeout-minutes: 90
+    uses: ./.github/workflows/ci.yml
+    with: { require-all-tests: true }
     permissions: { contents: read }
-    steps:
-      - uses: actions/checkout@v6
-        with: { persist-credentials: false, fetch-depth: 0 } # the upgrade tests build earlier releases
-      - run: git config --global --add safe.directory "$PWD" && bash .ci/run
 
   build:
     strategy:
