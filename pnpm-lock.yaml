@@ -961,6 +961,9 @@ importers:
       jest:
         specifier: 'catalog:'
         version: 30.5.2(@types/node@20.19.43)
+      kafkajs:
+        specifier: 2.2.4
+        version: 2.2.4
       mqtt:
         specifier: 'catalog:'
         version: 5.16.0

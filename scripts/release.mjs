@@ -63,11 +63,31 @@ function setNextVersion() {
     console.error(`The release commit would include these changes. Commit or discard them first:\n${changes}`);
     process.exit(1);
   }
-  const next = applyChangesets(root);
-  // Records the HTTP API, which later releases may only extend.
-  const test = [join(root, 'scripts/jest.mjs'), 'test/dashboard-openapi.test.ts'];
-  run('env', ['RELEASE=1', process.execPath, ...test], join(root, 'packages/admin'));
-  return next;
+  recordRelease();
+  return applyChangesets(root);
+}
+
+/** Records what later releases must stay compatible with. The release commit has the same code as HEAD. */
+function recordRelease() {
+  const commit = git('rev-parse', '--short=8', 'HEAD').trim();
+  const build = [join(root, 'tests/e2e/build-earlier.mjs'), commit];
+  const launcher = execFileSync(process.execPath, build, { encoding: 'utf8' }).trim();
+  run(process.execPath, [join(root, 'scripts/bootstrap.mjs'), 'build']);
+  const tests = {
+    'tools/tidy': 'promised-names',
+    'packages/admin': 'dashboard-openapi',
+    'tests/e2e': 'api-v2-responses',
+  };
+  const runTests = (...env) => {
+    for (const [folder, test] of Object.entries(tests))
+      run('env', [...env, process.execPath, join(root, 'scripts/jest.mjs'), test], join(root, folder));
+  };
+  runTests(); // against the previous recordings, so that a new recording cannot hide a breaking change
+  writeFileSync(join(root, 'tests/e2e/last-release.txt'), `${commit}\n`);
+  runTests('RELEASE=1');
+  run(join(root, 'node_modules/.bin/biome'), ['format', '--write', 'tools/tidy/test/promised-names.json'], root);
+  run(process.execPath, [join(root, 'tests/acceptance/write-past.mjs'), commit, launcher]);
+  git('add', 'tests/acceptance/past');
 }
 
 /** Returns false if the tool is not installed. Exits if the check fails. */

@@ -1,9 +1,11 @@
 #!/usr/bin/env node
 // Aggregates the Jest results of all packages, prints the failures, and ends with a one-line summary.
+// With REQUIRE_ALL_TESTS=true, as for a release, an unexpected skip is a failure.
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
+import { unexpectedSkips } from './expected-skips.mjs';
 import { resultFiles } from './long-tests.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -23,6 +25,10 @@ function add(file) {
   if (!file.endsWith('.peers.json')) total.skipped += results.numPendingTests;
   for (const suite of results.testResults) {
     if (suite.status === 'failed') report(suite);
+    const skips = unexpectedSkips(suite);
+    if (skips.length === 0) continue;
+    console.log(`skipped in ${relative(root, suite.name)}: ${skips.length}, such as "${skips[0]}"`);
+    if (process.env.REQUIRE_ALL_TESTS === 'true') total.failed += skips.length;
   }
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // node tests/acceptance/write-past.mjs NAME LAUNCHER
 //
-// Populates a data directory with the earlier server that LAUNCHER starts (built by tests/e2e/build-earlier.mjs), and
+// Populates a data directory with the server that LAUNCHER starts (tests/e2e/build-earlier.mjs builds one), and
 // stores it in past/ four times: NAME-killed, NAME-stopped (after a graceful shutdown), NAME-imported (the directory
 // began as the import of a Mosquitto, which must be installed) and NAME-backup. test/data-directories.test.ts opens them.
 import { execFileSync, spawn } from 'node:child_process';
@@ -29,10 +29,10 @@ await build({
   format: 'esm',
   target: 'node20.19',
   conditions: ['@robustmq/source'],
-  external: ['mqtt', 'mqtt-packet'],
+  external: ['kafkajs', 'mqtt', 'mqtt-packet'],
   logLevel: 'warning',
 });
-const { clientPrograms, deploy, freePort, leaveBehind, leaveInMosquitto, PAST_SETTINGS } = await import(
+const { clientPrograms, deploy, freePort, leaveBehind, leaveInMosquitto, PAST_SETTINGS, TOKEN_FILE } = await import(
   pathToFileURL(join(bundles, 'write-past.mjs')).href
 );
 
@@ -51,7 +51,7 @@ for (const [variant, { signal, prepare, directory = '1' }] of Object.entries(var
   await deployment.process.end(signal);
   const archive = join(here, 'past', `${name}-${variant}.tar.gz`);
   // Ballast files reserve disk space with megabytes of random bytes; a start creates them again.
-  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, directory]);
+  execFileSync('tar', ['-czf', archive, '--exclude=ballast', '-C', deployment.root, directory, TOKEN_FILE]);
   await deployment.stop();
 }
 await Promise.all(clients.map((client) => client.close()));

@@ -1,5 +1,8 @@
 // Populates a data directory with typical state. test/data-directories.test.ts checks that later versions recover it.
 
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import kafkajs from 'kafkajs';
 import type { BrokerAddress, ClientProgram, Login } from './client.js';
 import type { Deployment, Settings } from './deployment.js';
 import { PacketClient } from './packet-client.js';
@@ -9,6 +12,7 @@ export const PAST_SETTINGS: Settings = {
   'journal.retention_ms': '0',
   'mqtt.limits.session_expiry_max_seconds': '4294967295',
   'mqtt.topics.streams': 'readings keep=36500d readings/#',
+  'kafka.bind': '127.0.0.1:0',
 };
 
 export const ANN: Login = { username: 'ann', password: 'correct horse' };
@@ -50,6 +54,26 @@ export const IMPORTED = ['boiler', 'pump'].map((name) => ({
   queued: [`start ${name}`, `stop ${name}`],
 }));
 
+/** Beside the data directory: the secret of its API token. Releases before 0.3.0 had no tokens and no Kafka groups. */
+export const TOKEN_FILE = 'api-token';
+
+/** Reads the stream in a Kafka group up to the payload `last`, commits, and returns the payloads. */
+export async function consumeInGroup(deployment: Deployment, last: string): Promise<string[]> {
+  const { kafka = '' } = await deployment.process.ready();
+  const sasl = { mechanism: 'plain', ...ANN } as const;
+  const client = new kafkajs.Kafka({ brokers: [kafka], sasl, logLevel: kafkajs.logLevel.NOTHING });
+  const consumer = client.consumer({ groupId: 'lake', maxWaitTimeInMs: 100 });
+  await consumer.connect();
+  await consumer.subscribe({ topic: 'readings', fromBeginning: true });
+  const payloads: string[] = [];
+  await new Promise<void>((resolve, reject) => {
+    consumer.on(consumer.events.COMMIT_OFFSETS, () => payloads.includes(last) && resolve());
+    consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || reject(payload.error));
+    consumer.run({ eachMessage: async ({ message }) => void payloads.push(String(message.value)) }).catch(reject);
+  }).finally(() => consumer.disconnect());
+  return payloads;
+}
+
 export async function leaveInMosquitto(broker: BrokerAddress, client: ClientProgram): Promise<void> {
   for (const { session, queued } of IMPORTED) {
     await (await client.listen(broker, session)).leave();
@@ -59,7 +83,8 @@ export async function leaveInMosquitto(broker: BrokerAddress, client: ClientProg
 
 /**
  * Leaves sessions with queued messages for each of the programs, and one of everything else: a shared subscription with
- * a backlog, unfinished QoS 2 handshakes, a delayed message, a delayed will, and a connected client with a will.
+ * a backlog, unfinished QoS 2 handshakes, a delayed message, a delayed will, a connected client with a will, a Kafka
+ * group and an API token.
  */
 export async function leaveBehind(deployment: Deployment, clients: readonly ClientProgram[]): Promise<void> {
   const { broker } = deployment;
@@ -79,6 +104,9 @@ export async function leaveBehind(deployment: Deployment, clients: readonly Clie
   await client.publish(broker, { topic: 'jobs/1', payloads: JOBS.slice(0, 5), login });
   await worker.inbox.count(5);
   await worker.leave();
+  await consumeInGroup(deployment, '21');
+  const created = await deployment.command(['tokens', 'create', 'deploy', '--role', 'operate', '--json']);
+  await writeFile(join(deployment.root, TOKEN_FILE), JSON.parse(created).token);
   // Data written before a graceful shutdown is stored in other files than data written after it.
   await deployment.restart('SIGTERM', { settings: PAST_SETTINGS });
   await client.publish(broker, { topic: 'plant/1', payloads: WAITING.slice(10), qos: 2, login });

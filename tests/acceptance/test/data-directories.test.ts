@@ -2,8 +2,8 @@
 // messages. write-past.mjs creates the archives in past/.
 
 import { execFile } from 'node:child_process';
-import { readdirSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { existsSync, readdirSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -15,12 +15,14 @@ import { PacketClient } from '../src/packet-client.js';
 import {
   ANN,
   BANNED,
+  consumeInGroup,
   EVE,
   IMPORTED,
   JOBS,
   leaveBehind,
   PAST_SETTINGS,
   sessionOf,
+  TOKEN_FILE,
   UNRELEASED,
   WAITING,
   WORKER,
@@ -118,6 +120,15 @@ async function findAgain(deployment: Deployment, clients: readonly ClientProgram
     await worker.leave();
   }
   await finishHandshakes(deployment);
+  if (existsSync(join(deployment.root, TOKEN_FILE))) await findGroupAndToken(deployment);
+}
+
+async function findGroupAndToken(deployment: Deployment): Promise<void> {
+  expect(await consumeInGroup(deployment, '22')).toEqual(['22']);
+  const { http } = await deployment.process.ready();
+  const authorization = `Bearer ${await readFile(join(deployment.root, TOKEN_FILE), 'utf8')}`;
+  const response = await fetch(`http://${http}/api/v2/whoami`, { headers: { authorization } });
+  expect(await response.json()).toMatchObject({ role: 'operate' });
 }
 
 async function finishHandshakes({ broker }: Deployment): Promise<void> {

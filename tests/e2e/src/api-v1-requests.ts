@@ -23,7 +23,7 @@ type Step =
 const as = (user: string) => ({ authorization: `Basic ${btoa(`${user}:secret`)}` });
 const ODD_ID = encodeURIComponent('a/b%ü');
 
-async function connectClients(url: string): Promise<void> {
+export async function connectClients(url: string): Promise<void> {
   const session = {
     protocolVersion: 5,
     clean: false,
@@ -200,7 +200,7 @@ export async function sendRequests(server: { http: string; mqtt: string; code: s
 }
 
 /** Of an event stream, returns the first event. */
-async function send(url: string, options: object, body: string | undefined) {
+export async function send(url: string, options: object, body: string | undefined) {
   for (;;) {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>
       request(url, { ...options, agent: false }, resolve)

@@ -1,7 +1,11 @@
 // Helpers for rolling upgrades: the server of an earlier release, and the wait between two nodes.
 
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+
+/** The commit of the last release, as `npm run release` records it. */
+export const LAST_RELEASE = readFileSync(new URL('../last-release.txt', import.meta.url), 'utf8').trim();
 
 /** Builds the release once. If build-earlier.mjs cannot, reports why the test is skipped and returns undefined. */
 export function launcherOf(commit: string): string | undefined {

@@ -32,6 +32,7 @@ export interface LogLine {
 }
 
 export interface ReadyAddresses {
+  readonly kafka?: string;
   readonly mqtt: string | undefined;
   readonly ws: string | undefined;
   readonly http: string | undefined;

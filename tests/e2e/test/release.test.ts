@@ -1,7 +1,8 @@
-// The versioning step of `npm run release`, on a copy of the files that it changes, and the release workflow.
+// The versioning step of `npm run release`, on a copy of the files that it changes, its check for skipped tests, and
+// the workflows.
 
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
@@ -41,6 +42,20 @@ it('changesets become the next version in every file that names it, and a sectio
   expect(readdirSync(join(copy, '.changeset'))).toEqual(['config.json']);
 });
 
-itWith('actionlint', 'a check of the release workflow')('the workflow passes actionlint', () => {
-  expect(inRepository('actionlint', '.github/workflows/release.yml')).toBe('');
+it.each([
+  ['true', 'PostgreSQL as a target inserts a row', 1],
+  ['true', 'counts keys [alone: peers add keys]', 0],
+  ['', 'PostgreSQL as a target inserts a row', 0],
+])('with REQUIRE_ALL_TESTS=%j, skipping "%s" exits with %i', (REQUIRE_ALL_TESTS, fullName, status) => {
+  cpSync(join(repositoryRoot, 'scripts'), join(copy, 'scripts'), { recursive: true });
+  for (const folder of ['packages', 'apps', 'tools']) mkdirSync(join(copy, folder), { recursive: true });
+  const testResults = [{ name: 'a.test.ts', assertionResults: [{ status: 'pending', fullName }] }];
+  const counts = { numPassedTests: 1, numFailedTests: 0, numRuntimeErrorTestSuites: 0, numPendingTests: 1 };
+  writeFileSync(join(copy, '.test-results.json'), JSON.stringify({ ...counts, testResults }));
+  const summary = spawnSync(process.execPath, ['scripts/summary.mjs'], { cwd: copy, env: { REQUIRE_ALL_TESTS } });
+  expect([summary.status, String(summary.stderr)]).toEqual([status, '']);
+});
+
+itWith('actionlint', 'a check of the workflows')('the workflows pass actionlint', () => {
+  expect(inRepository('actionlint', '.github/workflows/ci.yml', '.github/workflows/release.yml')).toBe('');
 });

@@ -1,26 +1,26 @@
-// Three nodes of the last release, which all serve clients, are replaced one after the other by the built server, while
+// Three nodes of an earlier release, which all serve clients, are replaced one after the other by the built server, while
 // stock clients publish and consume. upgrade-from-active-standby.test.ts upgrades a release in which one node serves.
 
 import { afterEach, expect, it } from '@jest/globals';
 import { CheckedLoad, LIGHT } from '../src/checked-load.js';
 import { cleanUp, connect, DASHBOARD, resume } from '../src/clients.js';
-import { launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
+import { LAST_RELEASE, launcherOf, untilReplicated, untilUpdated } from '../src/earlier-server.js';
 import { runCommand } from '../src/server-process.js';
 import { ServingTogether } from '../src/serving-together.js';
 
 const NODES = [1, 2, 3];
-const LAST_RELEASE = 'fbbe0072';
+const WITHOUT_API_V2 = 'fbbe0072';
 /** A node that shuts down disconnects its clients at once. */
 const SETTINGS = { 'mqtt.cluster.drain_delay_seconds': '0' };
 const WORKER = { ...DASHBOARD, clientId: 'worker' };
 
-const launcher = launcherOf(LAST_RELEASE);
+const releases = [LAST_RELEASE, WITHOUT_API_V2].map((release) => [release, launcherOf(release)]);
 
 afterEach(cleanUp);
 
-(launcher === undefined ? it.skip : it)(
-  `a cluster of ${LAST_RELEASE} is upgraded node by node under load, and no message is lost`,
-  async () => {
+(releases.every(([, launcher]) => launcher) ? it : it.skip).each(releases)(
+  'a cluster of %s is upgraded node by node under load, and no message is lost',
+  async (release, launcher) => {
     await using cluster = await ServingTogether.prepare(NODES);
     await Promise.all(NODES.map((node) => cluster.run(node, SETTINGS, { launcher: launcher ?? '' })));
     // These two stay offline throughout: one with a subscription of its own, one with a shared subscription.
@@ -54,7 +54,10 @@ afterEach(cleanUp);
         );
       expect((await run(1, 'clients', 'kick', 'pump-2')).stdout).toMatch(/on node 2 is disconnected/);
       expect((await run(2, 'clients', 'kick', 'pump-1')).stdout).toMatch(/on node 1 is disconnected/);
-      expect((await run(2, 'reload')).stderr).toContain('runs an older version: restart it');
+      const reload = await run(2, 'reload');
+      if (release === WITHOUT_API_V2) expect(reload.stderr).toContain('runs an older version: restart it');
+      else expect(reload).toMatchObject({ code: 0 });
+      expect(await run(1, 'status')).toMatchObject({ code: 0 });
     };
 
     await using load = await CheckedLoad.start(cluster.addresses, 1, LIGHT);

@@ -1,15 +1,16 @@
 // Applications, configuration files, scripts and dashboards depend on these names, so each must remain, at least as an
-// alias. promised-names.json lists the names of all releases. Names may be added to it, but never removed.
+// alias. promised-names.json lists the names of all releases. A release adds its own, by running this with RELEASE=1.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { describe, expect, it } from '@jest/globals';
+import { afterAll, describe, expect, it } from '@jest/globals';
 import { SourceFile, type SyntaxNode } from '../src/source-file.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const promised = JSON.parse(read('tools/tidy/test/promised-names.json'));
+const LIST = 'tools/tidy/test/promised-names.json';
+const promised = JSON.parse(read(LIST));
 
 interface Name {
   readonly value: string;
@@ -23,12 +24,12 @@ interface Declaration {
 }
 
 /** Returns the source file of an export path such as `mqtt-broker/access` or `stdx/clock`. */
-function sourceOf(door: string): string {
-  const [name = '', ...inner] = door.split('/');
+function sourceOf(entryPoint: string): string {
+  const [name = '', ...inner] = entryPoint.split('/');
   const { exports } = JSON.parse(read(`packages/${name}/package.json`));
   const exact = exports[inner.length === 0 ? '.' : `./${inner.join('/')}`];
   const source = exact?.['@robustmq/source'] ?? exports['./*']?.['@robustmq/source'].replace('*', inner.join('/'));
-  return join('packages', name, source ?? 'no such door');
+  return join('packages', name, source ?? 'missing');
 }
 
 function exportsOf(path: string): string[] {
@@ -49,37 +50,65 @@ function exportsOf(path: string): string[] {
   });
 }
 
+/** Returns the export paths of the published packages. */
+function entryPoints(): string[] {
+  return readdirSync(join(root, 'packages')).flatMap((name) => {
+    const manifest = JSON.parse(read(`packages/${name}/package.json`));
+    const paths = manifest.private ? [] : Object.keys(manifest.exports);
+    return paths.filter((path) => !['./package.json', './internal'].includes(path)).map((path) => name + path.slice(1));
+  });
+}
+
+const matches = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, name = '']) => name);
+const missing = (names: string[], today: string[] = []) => names.filter((name) => !today.includes(name));
+
+const configuration = read('docs/reference/configuration.md');
+const settings = matches(configuration, /^\| `([^`]+)`/gm);
+const addresses = Object.fromEntries(
+  [...configuration.matchAll(/^\| `([\w.]+\.bind)` .*\| `"(.*)"` \|$/gm)].map(([, name, address]) => [name, address]),
+);
+// The reference has one row for both write-ahead logs.
+const metrics = matches(read('docs/reference/metrics.md'), /^\| ([^|]+) \|/gm)
+  .flatMap((cell) => matches(cell, /`([^`{]+)[^`]*`/g))
+  .flatMap((name) => [name, name.replace('meta_wal_', 'journal_wal_')]);
+
+/** The flags of each command. A flag with a row of its own is listed under the name of its program. */
+const commands: Record<string, string[]> = {};
+for (const section of read('docs/reference/commands.md').split(/^## /m).slice(1)) {
+  commands[section.slice(0, section.indexOf('\n'))] = matches(section, /^\| `--([\w-]+)/gm);
+  for (const [row, name = ''] of section.matchAll(/^\| `(\w[\w -]*?)(?: [<[].*?)?` .*/gm))
+    commands[name] = [...(commands[name] ?? []), ...matches(row, /(?:\| |<br>)`--([\w-]+)`/g)];
+}
+
 describe('released names still exist', () => {
-  it.each(Object.entries<string[]>(promised.exports))('exports of %s', (door, names) => {
-    const today = exportsOf(sourceOf(door));
-    expect(names.filter((name) => !today.includes(name))).toEqual([]);
+  it.each(Object.entries<string[]>(promised.exports))('exports of %s', (entryPoint, names) => {
+    expect(missing(names, exportsOf(sourceOf(entryPoint)))).toEqual([]);
   });
 
   it('settings, including the default addresses', () => {
-    const rows = read('docs/reference/configuration.md').split('\n');
-    const rowOf = (name: string) => rows.find((row) => row.includes(`\`${name}\``) && /^(\||#)/.test(row));
-    expect(promised.settings.filter((name: string) => rowOf(name) === undefined)).toEqual([]);
-    const moved = Object.entries<string>(promised.addresses).filter(
-      ([name, address]) => !rowOf(name)?.endsWith(`| \`"${address}"\` |`),
-    );
-    expect(moved).toEqual([]);
+    expect(missing(promised.settings, settings)).toEqual([]);
+    expect(addresses).toMatchObject(promised.addresses);
   });
 
   it('metrics', () => {
-    const rows = read('docs/reference/metrics.md');
-    const documented = rows + rows.replaceAll('meta_wal_', 'journal_wal_'); // one row for both logs
-    expect(promised.metrics.filter((name: string) => !documented.includes(name))).toEqual([]);
+    expect(missing(promised.metrics, metrics)).toEqual([]);
   });
 
-  it('commands and their flags', () => {
-    const rows = read('docs/reference/commands.md').split('\n');
-    // The reference lists it once. The command table test of admin shows that each command has it.
-    const common = rows.some((row) => row.startsWith('| `--json`')) ? ['json'] : [];
-    const missing = Object.entries<string[]>(promised.commands).flatMap(([command, flags]) => {
-      const row = rows.find((each) => each.startsWith(`| \`${command}\``) || each.startsWith(`| \`${command} `));
-      if (row === undefined) return [command];
-      return flags.filter((flag) => !common.includes(flag) && !row.includes(`\`--${flag}\``));
-    });
-    expect(missing).toEqual([]);
+  it.each(Object.entries<string[]>(promised.commands))('the command %s and its flags', (command, flags) => {
+    expect(commands).toHaveProperty([command]);
+    expect(missing(missing(flags, commands[command]), commands['robust-server'])).toEqual([]);
   });
+});
+
+afterAll(() => {
+  if (!process.env['RELEASE']) return;
+  const add = (lists: Record<string, string[]>, key: string, names: string[]) => {
+    lists[key] = [...new Set([...(lists[key] ?? []), ...names])];
+  };
+  for (const entryPoint of entryPoints()) add(promised.exports, entryPoint, exportsOf(sourceOf(entryPoint)));
+  for (const [command, flags] of Object.entries(commands)) add(promised.commands, command, flags);
+  add(promised, 'settings', settings);
+  add(promised, 'metrics', metrics);
+  promised.addresses = { ...addresses, ...promised.addresses };
+  writeFileSync(join(root, LIST), `${JSON.stringify(promised, undefined, 2)}\n`);
 });
