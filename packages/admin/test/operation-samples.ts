@@ -172,6 +172,23 @@ const ofNode = (output: object = { message }) => ({ input: { nodeId: 2 }, output
 const ofBridge = { input: { name: 'cloud' }, output: { message } };
 const member = { input: { nodeId: 4, address: 'node4:1228' }, output: { message } };
 
+const STARTED_REASSIGNMENT = {
+  message: 'Started.',
+  reassignment: {
+    message: 'All replicas are in place.',
+    done: true,
+    replicationFactor: 3,
+    rebalancing: false,
+    shardsToUpdate: 0,
+    replicasToCopy: 0,
+    bytesToCopy: 0,
+    replicasToDelete: 0,
+    blockedSegments: 0,
+    unavailableNodeIds: [],
+    nodes: [],
+  },
+};
+
 /** The effects are tested in node-removal.test.ts, api-tokens.test.ts and end to end. */
 const CLUSTER: Samples = {
   listBridges: { input: {} },
@@ -220,6 +237,10 @@ const CLUSTER: Samples = {
   drainJournalNode: ofNode(),
   resumeJournalNode: ofNode(),
   removeJournalNode: ofNode(),
+  getReassignment: { input: {} },
+  setReplicationFactor: { input: { replicationFactor: 3 }, output: STARTED_REASSIGNMENT },
+  rebalanceReplicas: { input: {}, output: STARTED_REASSIGNMENT },
+  cancelReplicaRebalance: { input: {} },
   listBackups: { input: {} },
   getBackup: { input: { name: 'a' }, output: { name: 'a', createdAt: '2026-01-01T00:00:00Z', clusterId: '7f' } },
   getBackupStatus: { input: {} },

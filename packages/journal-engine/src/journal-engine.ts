@@ -313,10 +313,11 @@ export class JournalEngine {
 
   async #createOn(disk: JournalDisk, id: ShardId, { config, by }: ShardRequest): Promise<void> {
     const { registry, options } = this.#deps;
-    const { replicationFactor: replication, firstOffset } = options;
-    const isReplicated = replication > 1;
+    const { firstOffset } = options;
+    const replication = this.replicationFactor;
+    const isReplicated = replication > 1 || this.replication.directory.policy.replicationFactor !== undefined;
     const own = { replicas: [disk.replica], writer: undefined };
-    const { replicas, writer } = isReplicated ? await this.replication.placeFirst(disk.replica) : own;
+    const { replicas, writer } = isReplicated ? await this.replication.placeFirst(disk.replica, replication) : own;
     const epoch = 1;
     const first: SegmentRecord = { epoch, state: 'open', base: firstOffset, generation: 0, replicas };
     const shared = writer ? { replication, writer } : {};
@@ -422,7 +423,7 @@ export class JournalEngine {
   }
 
   get replicationFactor(): number {
-    return this.#deps.options.replicationFactor;
+    return this.replication.directory.policy.replicationFactor ?? this.#deps.options.replicationFactor;
   }
 
   listShards(prefix: string): ShardId[] {

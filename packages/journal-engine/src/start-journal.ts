@@ -26,6 +26,7 @@ import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
 import { enableReplication } from './recovery/enable-replication.js';
 import { recoverShards } from './recovery/recover-shards.js';
 import { JournalMetadataStore } from './registry/journal-metadata-store.js';
+import { applyRaisedOption } from './registry/replication-policy.js';
 import type { ObjectStore } from './segment/object-store.js';
 import type { ServedClaims } from './service/journal-grpc-server.js';
 import { WriterFencing } from './shard/writer-fencing.js';
@@ -166,10 +167,13 @@ async function recoverEngine(
     const [first] = present;
     assert(first !== undefined, 'a node starts with a disk');
     const { incarnation } = first;
+    await applyRaisedOption(meta, loaded.node?.configuredFactor, options.replicationFactor);
     await registry.registerNode({
       incarnation: first.incarnation,
       disks: registered,
       mode: loaded.node?.mode ?? 'serves',
+      configuredFactor: options.replicationFactor,
+      ...(options.zone ? { zone: options.zone } : {}),
       ...(options.leftAlone === 'goes on' ? { leftAlone: options.leftAlone } : {}),
     });
     assert(registered.length >= disks.length, 'every healthy disk is registered');

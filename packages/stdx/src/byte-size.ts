@@ -14,3 +14,9 @@ export function parseByteSize(text: string): number | undefined {
   // the pattern matches only these units
   return amount === undefined ? undefined : Math.round(Number(amount) * UNITS[unit as keyof typeof UNITS]);
 }
+
+/** Formats a size in the largest unit that fits, such as `1.5 GiB`. */
+export function formatByteSize(bytes: number): string {
+  const [unit, size] = Object.entries(UNITS).findLast(([, unitBytes]) => bytes >= unitBytes) ?? ['', 1];
+  return `${Number((bytes / size).toFixed(1))} ${unit || 'B'}`;
+}

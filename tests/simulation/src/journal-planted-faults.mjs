@@ -161,6 +161,25 @@ export const JOURNAL_PLANTED_FAULTS = [
     changes: [['assertEnd(this.id, this.#nextOffset, ifEnd)', 'assertEnd(this.id, this.committedEnd, ifEnd)']],
   },
   {
+    name: 'keeps-the-old-quorum',
+    what: 'a writer records a new replication factor, but keeps the quorum of the old one',
+    from: 5,
+    file: `${JOURNAL}/replication/replicator.ts`,
+    changes: [['continueIn(local, replicas, replication);', 'continueIn(local, replicas, quorum.replication);']],
+  },
+  {
+    name: 'moves-without-a-copy',
+    what: 'a moved replica is deleted before its replacement is durable',
+    from: 5,
+    file: `${JOURNAL}/cluster/re-replication-controller.ts`,
+    changes: [
+      [
+        'const outcome = await this.#fetch(repair, target, silent);',
+        "const outcome = repair.kind === 'move' ? 'done' : await this.#fetch(repair, target, silent);",
+      ],
+    ],
+  },
+  {
     name: 'stale-page',
     what: 'a subscriber whose demand changes is sent a page from before its log end',
     file: `${JOURNAL}/service/tail-stream.ts`,

@@ -21,6 +21,7 @@ describe('the replicated journal under chaos', () => {
     expect(share(({ epochs }) => epochs > 3)).toBeGreaterThan(0.5);
     expect(share(({ repaired }) => repaired > 0)).toBeGreaterThan(0.3);
     expect(share(({ swaps }) => swaps > 0)).toBeGreaterThan(0.1);
+    expect(share(({ policyChanges }) => policyChanges > 2)).toBeGreaterThan(0.15);
     expect(share(({ tiered }) => tiered > 0)).toBeGreaterThan(0.3);
     for (const fault of ['store away', 'store slow', 'rotten object'])
       expect([fault, share(({ faults }) => (faults[fault] ?? 0) > 0) > 0.05]).toEqual([fault, true]);

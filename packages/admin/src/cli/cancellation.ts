@@ -30,7 +30,9 @@ export function cancellable<Result>(
   return commands.map((command) => {
     const name = command.typed.replace(/ [<[].*/, '');
     if (WATCH_THE_SIGNAL.includes(name)) return command;
-    const isReadOnly = /^(status|audit|events|topics|why|dashboard)$| (list|show|nodes|check|try)$/.test(name);
+    const isReadOnly = /^(status|audit|events|topics|why|dashboard)$| (list|show|nodes|replication|check|try)$/.test(
+      name,
+    );
     const outcome = isReadOnly ? NOTHING_CHANGED : MAYBE_CHANGED;
     return { ...command, run: (given) => unlessInterrupted(stop, outcome, () => command.run(given)) };
   });

@@ -5,6 +5,7 @@ import type { JournalNode } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
 import { PREVIEW_FLAGS } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
+import { replicationCommands } from './replication-commands.js';
 
 const operations = () => import('../operations/journal.js');
 
@@ -53,6 +54,7 @@ export const journalCommands: readonly AdminCommand[] = [
       return result(output, [output.message, ...(output.warnings ?? [])].map(asLine));
     },
   }),
+  ...replicationCommands,
 ];
 
 /** `journal nodes --json` has each field under two names. */

@@ -25,6 +25,7 @@ const OfNode = z.strictObject({ nodeId });
 
 const toJournalNode = (holdings: JournalNodeHoldings): JournalNode => ({
   nodeId: holdings.node,
+  zone: holdings.zone,
   online: holdings.standing === 'live',
   draining: holdings.mode === 'drains',
   segmentReplicaCount: holdings.segments,

@@ -18,6 +18,7 @@ import { nodeOperations } from './nodes.js';
 import type { Operation } from './operation.js';
 import { overviewOperations } from './overview.js';
 import { publish } from './publish.js';
+import { replicationOperations } from './replication.js';
 import { retainedMessageOperations } from './retained-messages.js';
 import { rewindSession } from './rewind.js';
 import { storedMessageOperations } from './stored-messages.js';
@@ -55,6 +56,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...nodeOperations,
   ...memberOperations,
   ...journalOperations,
+  ...replicationOperations,
   ...backupOperations,
   ...tokenOperations,
 };

@@ -1,3 +1,6 @@
+export { readClusterState } from '../cluster/cluster-state.js';
+export { reassignmentProgress } from '../cluster/reassignment-progress.js';
+export type { ClusterState } from '../cluster/replica-plan.js';
 export {
   forgetLostRanges,
   giveUpNodes,
@@ -27,7 +30,13 @@ export {
   restoreJournal,
 } from '../lost-nodes/restore-journal.js';
 export { firstOffsetAt } from '../lost-nodes/restored-offset.js';
-export { decodeSegment, decodeShard, JOURNAL_KEYS, type LostRange } from '../model/meta-records.js';
+export {
+  decodeSegment,
+  decodeShard,
+  JOURNAL_KEYS,
+  type LostRange,
+  type ReplicationPolicy,
+} from '../model/meta-records.js';
 export { countGoingOnAlone, plannedCopies } from '../model/replica-placement.js';
 export {
   forgetJournalNode,
@@ -37,6 +46,7 @@ export {
   mostCopiesOfShards,
   setJournalNodeMode,
 } from '../registry/node-admin.js';
+export { readReplicationPolicy, updateReplicationPolicy } from '../registry/replication-policy.js';
 export type { DiskDamage, LostRecords } from '../repair/corruption-scan.js';
 export {
   inspectJournal,

@@ -11,7 +11,7 @@ const neighbours = {
   self: () => undefined,
   maintainLocalReplicas: nothing,
   resignOvertaken: nothing,
-  directory: { load: nothing, known: [] },
+  directory: { policy: {}, load: nothing, known: [] },
   auditor: { runRound: nothing, repair: nothing },
 };
 
@@ -94,7 +94,7 @@ async function end({ clock, meta, rounds }: ReturnType<typeof roundsOf>) {
 }
 
 it('reads the node list only if the metadata has changed', async () => {
-  const directory = { load: jest.fn(nothing), known: [] };
+  const directory = { policy: {}, load: jest.fn(nothing), known: [] };
   const { clock, meta, rounds } = roundsOf({ self: () => record, directory });
   await rounds.start();
   await clock.advanceAndSettle(750);
@@ -131,7 +131,7 @@ it('stays live for its peers while the write of its status is pending', async ()
 
 it('registers as live again if its lease was lost while it registered, even during a round', async () => {
   let open = 0;
-  const directory = { load: nothing, known: [] };
+  const directory = { policy: {}, load: nothing, known: [] };
   const { clock, meta, rounds } = roundsOf({ self: () => ({ ...record, open }), directory });
   await rounds.start();
   directory.load = () => new Promise(() => {});
@@ -173,7 +173,7 @@ it('does not register as live if it was stopped while it acquired its lease', as
   const meta = createMemoryMeta({ clock });
   const self = () => ({ incarnation: 'a', freeBytes: 0, open: 0, leads: 0 });
   const load = () => new Promise<void>((resolve) => clock.setTimer(100, resolve)); // rounds run between renewals
-  const directory = { load, known: [] };
+  const directory = { policy: {}, load, known: [] };
   // see above
   const deps = { clock, logger: nullLogger, meta, ...neighbours, self, directory } as unknown as NodeHeartbeatDeps;
   const rounds = new NodeHeartbeat({ nodeId: 1, livenessMs: 3000 }, deps);
@@ -205,7 +205,7 @@ it.each([
   ['serves', 0],
 ])('a node that %s scans for orphaned files %i times a minute', async (mode, times) => {
   const removal = { removeTombstoned: nothing, sweep: jest.fn(nothing) };
-  const directory = { load: nothing, known: [{ replica: { node: 1 }, mode }] };
+  const directory = { policy: {}, load: nothing, known: [{ replica: { node: 1 }, mode }] };
   const parts = roundsOf({ self: () => record, removal, directory });
   await parts.rounds.start();
   for (let beats = 0; beats < 80; beats++) await parts.clock.advanceAndSettle(750);

@@ -42,6 +42,8 @@ export interface NodeHeartbeatDeps {
   readonly prng: Prng;
   /** Reconciles the local shards with their assignments in the metadata. */
   readonly maintainLocalReplicas: () => Promise<void>;
+  /** Converts this node's unreplicated shards, if the cluster's factor requires it. */
+  readonly convertShards: (replicationFactor: number) => Promise<void>;
   /** Resigns from the shards that another node has taken over. */
   readonly resignOvertaken: () => Promise<void>;
 }
@@ -224,6 +226,8 @@ export class NodeHeartbeat {
       this.#inBackground('removal', () => this.#deps.removal.removeTombstoned());
       this.#inBackground('shard reconciliation', () => this.#deps.maintainLocalReplicas());
     }
+    const { replicationFactor } = this.#deps.directory.policy;
+    if (replicationFactor) this.#inBackground('shard conversion', () => this.#deps.convertShards(replicationFactor));
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
     // Sweep a draining node more often. If a file is left on its disk, the node cannot start again once it has been

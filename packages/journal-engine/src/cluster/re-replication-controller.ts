@@ -1,5 +1,6 @@
-// The auditor runs on one node and maintains all replicated shards. It reassigns shards whose writer is down,
-// re-replicates under-replicated closed segments, and moves data off draining nodes.
+// The auditor runs on one node and maintains all replicated shards. It reassigns shards whose writer is down, and
+// adds, moves and removes the replicas of closed segments as replica-plan.ts decides. All its inputs are in the
+// metadata, so the next auditor resumes the work after a crash.
 //
 // Invariants:
 //   - A new replica is valid only after its digest matches the segment record. The replica set changes by a transaction
@@ -8,6 +9,8 @@
 //     short. A replaced disk gets no grace period, because its data is lost.
 //   - A replica is removed only after its replacement is valid. Each new replica replaces one old replica. A draining
 //     node keeps its replicas while there are too few other nodes.
+//   - Surplus replicas are removed only after the remaining ones have been verified.
+//   - Missing replicas are created before any others are moved or removed.
 //   - Copying runs concurrently with the audit rounds, so it never delays a writer reassignment.
 //   - A failed copy blocks neither other copies nor writer balancing.
 //   - Shards are reassigned only by a transaction that checks that this node is still the auditor. Otherwise a
@@ -20,27 +23,25 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import {
+  isReplicated,
   isSameRecord,
   JOURNAL_KEYS,
   type Replica,
   type SegmentRecord,
   type ShardRecord,
 } from '../model/meta-records.js';
-import {
-  countLive,
-  countNodes,
-  countReliable,
-  isSameDisk,
-  type NodeView,
-  placeReplacement,
-} from '../model/replica-placement.js';
+import { isRebalancing } from '../model/open-segment-placement.js';
+import { countNodes, countReliable, isSameDisk, type NodeView } from '../model/replica-placement.js';
 import type { ReplicaAnswer } from '../model/replica-transport.js';
 import type { JournalMetadataStore, LoadedRegistry } from '../registry/journal-metadata-store.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
+import { updateReplicationPolicy } from '../registry/replication-policy.js';
 import { OPERATIONS_MAX } from '../registry/transaction-builders.js';
 import type { ReplicaClient } from '../replica/replica-client.js';
 import { segmentFileName } from '../segment/segment.js';
+import { reassignmentProgress } from './reassignment-progress.js';
 import { RepairFailureTracker, type WantedCopy } from './repair-failure-tracker.js';
+import { type ClusterState, planReplicaChanges, type ReplicaChange } from './replica-plan.js';
 import { planBalance, type WriterMove } from './writer-balance.js';
 import { selectWriter, viewOf } from './writer-selection.js';
 
@@ -61,16 +62,12 @@ export interface AuditorDeps {
   readonly access: ReplicaClient;
 }
 
-/** An under-replicated closed segment. */
-interface UnderReplicated extends WantedCopy {
+interface Repair extends WantedCopy, Omit<ReplicaChange, 'shard'> {
   readonly shardUid: number;
-  readonly segment: SegmentRecord;
-  /** The replicas that are still valid. */
-  readonly kept: readonly Replica[];
-  readonly target: Replica;
-  /** The target number of replicas. */
-  readonly replication: number;
 }
+
+/** `later`: a node did not respond. Its copy may still be in progress, and the next request waits for the same copy. */
+type Outcome = 'done' | 'failed' | 'later';
 
 export class ReReplicationController {
   readonly #options: AuditorOptions;
@@ -80,10 +77,12 @@ export class ReReplicationController {
   #lastStandings = '';
   #auditedAtMs = Number.NEGATIVE_INFINITY;
   #nextRepairMs = 0;
-  /**
-   * The under-replicated segments that the last round found and that are still to be copied. Each has a target disk.
-   */
-  #repairs: UnderReplicated[] = [];
+  /** The changes that the last round planned and that are still to be made. */
+  #repairs: Repair[] = [];
+  /** The revision of the policy that the last round saw. */
+  #policyRevision = 0;
+  /** Whether writers are closing segments for a change of the policy, so that rounds should be more frequent. */
+  #isReassigning = false;
   /** Whether to run the next round early because there may be more to copy. */
   #hasMore = false;
   /** When the state of the nodes last changed. */
@@ -103,14 +102,16 @@ export class ReReplicationController {
   /** Runs one audit round. Throws metadata errors. */
   async runRound(): Promise<void> {
     const { clock, directory, registry } = this.#deps;
-    const nodes = directory.known;
+    const { known: nodes, policy, policyRevision } = directory;
     this.#trackDownNodes(nodes);
     const standings = nodes
       .map(({ replica, standing, mode, full, isUnreached, missesOthers }) =>
         [replica.node, standing, mode, full, isUnreached, missesOthers].join(' '),
       )
       .join();
-    const due = this.#hasMore || clock.now() - this.#auditedAtMs >= this.#options.auditIntervalMs;
+    const intervalMs = this.#options.auditIntervalMs / (this.#isReassigning ? REASSIGNMENT_SPEEDUP : 1);
+    const isNewPolicy = policyRevision !== this.#policyRevision;
+    const due = this.#hasMore || isNewPolicy || clock.now() - this.#auditedAtMs >= intervalMs;
     const hasChanged = standings !== this.#lastStandings;
     if (hasChanged) this.#steadySinceMs = clock.now();
     else if (!due) return;
@@ -120,12 +121,29 @@ export class ReReplicationController {
     this.belowAttainable = this.underReplicated === 0 ? 0 : this.#countUnderReplicated(loaded, nodes, serving);
     const replaced = await this.#replaceWriters(loaded, nodes);
     if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
-    this.#repairs = this.#failed.due(await this.#findUnderReplicated(loaded, nodes));
-    const isRepaired = this.#repairs.every((lacking) => this.#failed.has(lacking));
-    const isSteady = clock.now() - this.#steadySinceMs >= this.#options.spreadAfterMs;
-    if (isSteady && replaced === 'all stay' && isRepaired) await this.#balanceWriters(loaded, nodes);
+    await this.#clearLostTieredReplicas(loaded, nodes);
+    const state = { shards: loaded.shards, segments: loaded.segments, nodes, policy };
+    const rebalances = isRebalancing(policy, nodes);
+    const isSteady = rebalances || clock.now() - this.#steadySinceMs >= this.#options.spreadAfterMs;
+    this.#repairs = this.#failed.due(this.#plan(state).filter(({ kind }) => isSteady || kind !== 'move'));
+    this.#policyRevision = policyRevision;
+    this.#isReassigning = rebalances || hasOtherFactor(state);
+    if (isNewPolicy) this.#nextRepairMs = Math.min(this.#nextRepairMs, clock.now() + REPAIR_BURST_MS); // a new rate applies at once
+    const isRepaired = this.#repairs.every((repair) => repair.kind !== 'add' || this.#failed.has(repair));
+    if (isSteady && replaced === 'all stay' && isRepaired) {
+      const moves = planBalance(loaded, nodes, rebalances ? 'any node' : 'followers');
+      await this.#requestTakeovers(moves, 'moving a shard to a less loaded node');
+    }
+    if (this.#repairs.length === 0) await this.#completeReassignment(state, policyRevision);
     this.#lastStandings = standings;
     this.#auditedAtMs = clock.now();
+  }
+
+  /** Ends a rebalance, and lifts the rate limit of a change, which would otherwise slow down later repairs. */
+  async #completeReassignment(state: ClusterState, seenRevision: number): Promise<void> {
+    const { rebalance, bytesPerSecond, ...lasting } = state.policy;
+    if (!(rebalance || bytesPerSecond) || !reassignmentProgress(state).isComplete) return;
+    await updateReplicationPolicy(this.#deps.meta, (_, revision) => (revision === seenRevision ? lasting : undefined));
   }
 
   /**
@@ -145,7 +163,7 @@ export class ReReplicationController {
       else await meta.delete({ key });
     }
     const moves = loaded.shards.flatMap(({ record }): WriterMove[] => {
-      if ((record.replication ?? 1) === 1 || pending.has(record.name)) return [];
+      if (!isReplicated(record) || pending.has(record.name)) return [];
       const to = selectWriter(record, loaded.segments.get(record.uid)?.at(-1), nodes);
       return to === undefined ? [] : [{ record, to }];
     });
@@ -175,56 +193,39 @@ export class ReReplicationController {
     return 'asked';
   }
 
-  /** Moves shards to less loaded nodes, for example after a node has joined or restarted. */
-  async #balanceWriters(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<void> {
-    await this.#requestTakeovers(planBalance(loaded, nodes), 'moving a shard to a less loaded node');
-  }
-
-  /**
-   * Creates the replicas that the last round found missing, one at a time and at a limited rate. Throws metadata
-   * errors.
-   */
+  /** Makes the changes that the last round planned, one at a time and at a limited rate. Throws metadata errors. */
   async repair(): Promise<void> {
+    const { clock, directory } = this.#deps;
     this.#hasMore = false;
     const silent = new Set<number>();
-    for (const lacking of this.#repairs.splice(0)) {
-      const { node } = lacking.target;
-      if (silent.has(node)) continue; // carry on with the other nodes
-      const isAhead = this.#nextRepairMs - this.#deps.clock.now() >= REPAIR_BURST_MS;
-      const outcome = isAhead ? 'later' : await this.#copy(lacking);
-      if (outcome !== 'failed' && !this.#failed.has(lacking)) this.#hasMore = true;
-      if (isAhead) return;
-      if (outcome === 'later') silent.add(node);
+    const [policyRevision, steadySinceMs] = [this.#policyRevision, this.#steadySinceMs];
+    for (const repair of this.#repairs.splice(0)) {
+      const { kind, target, replicas } = repair;
+      if ((target ? [target] : replicas).some(({ node }) => silent.has(node))) continue; // carry on with the other nodes
+      const isStale =
+        directory.policyRevision !== policyRevision || (kind !== 'add' && this.#steadySinceMs !== steadySinceMs);
+      const mustWait = isStale || this.#nextRepairMs - clock.now() >= REPAIR_BURST_MS;
+      let outcome: Outcome = 'later';
+      if (!mustWait) outcome = await (target ? this.#copy(repair, target, silent) : this.#trim(repair, silent));
+      if (outcome !== 'failed' && !this.#failed.has(repair)) this.#hasMore = true;
+      if (mustWait) return;
     }
   }
 
-  async #findUnderReplicated(loaded: LoadedRegistry, nodes: readonly NodeView[]): Promise<UnderReplicated[]> {
-    const withSpace = nodes.filter(({ full }) => !full);
-    const found: UnderReplicated[] = [];
-    for (const { record: shard } of loaded.shards) {
-      if ((shard.replication ?? 1) === 1) continue;
-      const replication = this.#deps.directory.plannedFor(shard.replication ?? 1);
-      for (const segment of loaded.segments.get(shard.uid) ?? []) {
-        if (segment.state !== 'closed' || hasNoReplicas(segment)) continue;
-        const kept = segment.replicas.filter((replica) => this.#isValid(replica, nodes));
-        if (kept.length >= replication) {
-          if (segment.replicas.length > replication) await this.#dropDrainedReplicas(shard, segment, kept);
-          continue;
-        }
-        if (segment.tier && segment.replicas.every((replica) => isReplaced(replica, nodes))) {
+  #plan(state: ClusterState): Repair[] {
+    const repairs = planReplicaChanges(state, (disk) => this.#isValid(disk)).map((change) => {
+      const { uid: shardUid, name } = change.shard;
+      const sources = change.segment.replicas.filter((replica) => isLive(replica, state.nodes));
+      return { ...change, file: segmentFileName({ ...change.segment, shardUid }), shard: name, shardUid, sources };
+    });
+    return repairs.sort((a, b) => Number(b.kind === 'add') - Number(a.kind === 'add'));
+  }
+
+  async #clearLostTieredReplicas({ shards, segments }: LoadedRegistry, nodes: readonly NodeView[]): Promise<void> {
+    for (const { record: shard } of shards.filter(({ record }) => isReplicated(record)))
+      for (const segment of segments.get(shard.uid) ?? [])
+        if (segment.tier && !hasNoReplicas(segment) && segment.replicas.every((replica) => isReplaced(replica, nodes)))
           await this.#clearTieredReplicas(shard, segment);
-          continue;
-        }
-        const sources = segment.replicas.filter((replica) => isLive(replica, nodes));
-        const target = placeReplacement(segment.replicas, withSpace) ?? placeReplacement(kept, withSpace);
-        // Without a target or a source, skip the segment until a node is available.
-        if (!target || sources.length === 0) continue;
-        const { uid: shardUid, name } = shard;
-        const file = segmentFileName({ ...segment, shardUid });
-        found.push({ file, shard: name, shardUid, segment, kept, sources, target, replication });
-      }
-    }
-    return found;
   }
 
   /**
@@ -243,60 +244,70 @@ export class ReReplicationController {
       );
   }
 
-  /**
-   * Removes surplus replicas from draining nodes. Replicas are surplus if the target replica count has dropped since
-   * they were created.
-   */
-  async #dropDrainedReplicas({ uid }: ShardRecord, segment: SegmentRecord, kept: readonly Replica[]): Promise<void> {
-    const { registry, directory } = this.#deps;
-    if (countLive(kept, directory.known) < kept.length) return;
-    const found = await registry.findSegment(uid, segment.epoch);
-    if (found && isSameRecord(found.record, segment)) await registry.copies.swap(uid, found, { replicas: kept });
+  /** Removes surplus replicas. A remaining replica that is damaged is first repaired from the others. */
+  async #trim(repair: Repair, silent: Set<number>): Promise<Outcome> {
+    const { access, registry } = this.#deps;
+    const { shardUid, segment, replicas } = repair;
+    this.#throttle(segment);
+    for (const replica of replicas) {
+      const answer = await access.request(replica, { kind: 'verify', shardUid, record: segment }, segment.bytes);
+      if (!answer) {
+        silent.add(replica.node);
+        return 'later';
+      }
+      const outcome = answer.kind === 'done' ? 'done' : await this.#fetch(repair, replica, silent);
+      if (outcome !== 'done') return outcome;
+    }
+    const found = await registry.findSegment(shardUid, segment.epoch);
+    if (found && isSameRecord(found.record, segment)) await registry.copies.swap(shardUid, found, { replicas });
+    return 'done';
   }
 
-  /**
-   * Asks a disk to copy a segment. Returns `later` if there was no response. The copy may then still be in progress,
-   * and the next request waits for the same copy.
-   */
-  async #copy(lacking: UnderReplicated): Promise<'copied' | 'failed' | 'later'> {
-    const { access, registry, clock } = this.#deps;
-    const { file, shardUid: uid, segment, kept, sources, target } = lacking;
-    assert(!kept.some(({ node }) => node === target.node), 'a node holds at most one replica of a segment');
-    const life = await registry.copies.instanceOf(target.node);
+  /** Asks a disk to copy the segment. Adds its node to `silent` if there is no response. */
+  async #fetch(repair: Repair, target: Replica, silent: Set<number>): Promise<Outcome> {
+    const { shardUid, segment: record, sources } = repair;
     let answer: ReplicaAnswer | undefined;
     let isDamaged = true;
     for (const source of sources) {
-      answer = await access.request(target, { kind: 'fetch', shardUid: uid, record: segment, source }, segment.bytes);
+      answer = await this.#deps.access.request(target, { kind: 'fetch', shardUid, record, source }, record.bytes);
       if (!answer || answer.kind === 'done') break;
       isDamaged &&= answer.kind === 'corrupt';
     }
-    this.#nextRepairMs =
-      Math.max(this.#nextRepairMs, clock.now()) + ((segment.bytes ?? 0) / this.#options.repairBytesPerSecond) * 1000;
-    if (!answer) return 'later';
-    if (answer.kind !== 'done') {
-      this.#failed.record(lacking, isDamaged ? 'damaged' : answer.kind);
-      return 'failed';
-    }
-    const found = (await registry.segmentsOf(uid)).find(({ record }) => record.epoch === segment.epoch);
+    this.#throttle(record);
+    if (answer?.kind === 'done') return 'done';
+    if (answer) this.#failed.record(repair, isDamaged ? 'damaged' : answer.kind);
+    else silent.add(target.node);
+    return answer ? 'failed' : 'later';
+  }
+
+  #throttle({ bytes = 0 }: SegmentRecord): void {
+    const { clock, directory } = this.#deps;
+    const { bytesPerSecond = this.#options.repairBytesPerSecond } = directory.policy;
+    this.#nextRepairMs = Math.max(this.#nextRepairMs, clock.now()) + (bytes / bytesPerSecond) * 1000;
+  }
+
+  /** Creates a replica. One transaction then lists it and removes the replica that it replaces, if any. */
+  async #copy(repair: Repair, target: Replica, silent: Set<number>): Promise<Outcome> {
+    const { registry } = this.#deps;
+    const { file, shardUid: uid, segment, replicas } = repair;
+    assert(countNodes(replicas) === replicas.length, 'a node holds at most one replica of a segment');
+    const life = await registry.copies.instanceOf(target.node);
+    const outcome = await this.#fetch(repair, target, silent);
+    if (outcome !== 'done') return outcome;
+    const found = await registry.findSegment(uid, segment.epoch);
     if (!found || found.record.generation !== segment.generation || hasNoReplicas(found.record)) {
       // The segment or its replicas were removed during the copy. The existing tombstones do not cover the new replica,
       // so add a tombstone for it.
       await registry.addTombstones([{ node: target.node, file }]);
-    } else if (
-      isSameRecord(found.record, segment) &&
-      (await registry.copies.swap(uid, found, { replicas: withNewReplica(lacking), life }))
-    ) {
+    } else if (isSameRecord(found.record, segment) && (await registry.copies.swap(uid, found, { replicas, life }))) {
       this.repaired++;
     }
-    return 'copied';
+    return 'done';
   }
 
-  /**
-   * Returns whether a replica is still valid: its disk is registered, and its node is live or within the grace period.
-   */
-  #isValid(replica: Replica, nodes: readonly NodeView[]): boolean {
-    const view = nodes.find((one) => isSameDisk(one.replica, replica));
-    if (!view || view.mode === 'drains') return false;
+  /** Returns whether the replicas on a disk count: its node is not draining, and is live or within the grace period. */
+  #isValid({ replica, mode }: NodeView): boolean {
+    if (mode === 'drains') return false;
     const since = this.#goneSinceMs.get(keyOf(replica));
     return since === undefined || this.#deps.clock.now() - since < this.#options.repairGraceMs;
   }
@@ -309,7 +320,7 @@ export class ReReplicationController {
     let count = 0;
     for (const { record } of shards) {
       const { replication = 1, uid } = record;
-      if (replication === 1) continue;
+      if (!isReplicated(record)) continue;
       const planned = Math.min(this.#deps.directory.plannedFor(replication), replicasMax);
       for (const segment of segments.get(uid) ?? [])
         if (!hasNoReplicas(segment) && countReliable(segment.replicas, nodes) < planned) count++;
@@ -328,15 +339,12 @@ export class ReReplicationController {
 
 /** How far copying may run ahead of the throttle. */
 const REPAIR_BURST_MS = 1_000;
+/** How many times more often rounds run while writers apply a change of the policy. */
+const REASSIGNMENT_SPEEDUP = 10;
 
-/**
- * Returns the replica set with the target added. Invalid replicas stay in the set until there are enough valid ones.
- */
-function withNewReplica({ kept, sources, target, replication }: UnderReplicated): readonly Replica[] {
-  const counted = [...kept, target];
-  assert(counted.length <= replication, 'a fully replicated segment gets no further replica');
-  const isSpare = ({ node }: Replica) => !counted.some((replica) => replica.node === node);
-  return [...counted, ...sources.filter(isSpare).slice(0, replication - counted.length)];
+function hasOtherFactor({ shards, policy: { replicationFactor } }: ClusterState): boolean {
+  if (replicationFactor === undefined) return false;
+  return shards.some(({ record }) => isReplicated(record) && record.replication !== replicationFactor);
 }
 
 /** Returns whether the disk is lost. That is the case if its node is registered, but without this disk. */

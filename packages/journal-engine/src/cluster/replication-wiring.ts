@@ -10,12 +10,13 @@ import { type ShardId, StorageError } from '@robustmq/storage-adapter';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import { assertNotGivenUp } from '../lost-nodes/declare-nodes-lost.js';
 import { JournalError } from '../model/errors.js';
-import type { NodeMode, Replica, ShardRecord, ShardWriter } from '../model/meta-records.js';
+import type { LiveRecord, NodeMode, Replica, ShardRecord, ShardWriter } from '../model/meta-records.js';
 import type { ResolvedJournalOptions } from '../model/options.js';
 import { ackQuorum } from '../model/quorum.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
 import { assembleShard } from '../recovery/assemble-shard.js';
+import { ShardConverter } from '../recovery/shard-converter.js';
 import type { TakenShard } from '../recovery/writer-takeover.js';
 import type { JournalMetadataStore, LoadedRegistry, RegisteredShard } from '../registry/journal-metadata-store.js';
 import { NodeListCache } from '../registry/node-list-cache.js';
@@ -130,6 +131,7 @@ export class NodeReplication {
     this.queue = new TakeoverQueue({ clock, logger, prng, takeOver, taken: (shard) => this.#taken(shard) });
     this.auditor = new ReReplicationController(options, { clock, logger, meta, registry, directory, access });
     const { auditor, queue, removal } = this;
+    const converter = this.#newConverter();
     this.#rounds = new NodeHeartbeat(options, {
       clock,
       logger,
@@ -139,7 +141,8 @@ export class NodeReplication {
       auditor,
       queue,
       removal,
-      self: () => disks.live,
+      self: () => this.#liveRecord(),
+      convertShards: (factor) => converter.run(factor),
       maintainLocalReplicas: () => this.maintainLocalReplicas(),
       resignOvertaken: async () => {
         await this.#failLostDisks();
@@ -156,6 +159,27 @@ export class NodeReplication {
       queue,
       rounds: this.#rounds,
     });
+  }
+
+  #newConverter(): ShardConverter {
+    const { registry, shards, disks } = this.#deps;
+    return new ShardConverter({
+      registry,
+      shards,
+      disks,
+      newToken: () => this.newToken(),
+      isStopped: () => this.#stopped,
+      converted: (log, record) => {
+        for (const listener of this.left) listener(log.id);
+        this.takeBack(record);
+      },
+    });
+  }
+
+  #liveRecord(): LiveRecord | undefined {
+    const { live } = this.#deps.disks;
+    const { zone } = this.#options;
+    return live && zone ? { ...live, zone } : live;
   }
 
   /** Starts a graceful shutdown. Resolves when peers have taken over or cannot take over. */
@@ -195,8 +219,8 @@ export class NodeReplication {
   }
 
   /** Queues a takeover of a shard that is assigned to this node but not open here. */
-  takeBack({ name, writer, replication = 1 }: ShardRecord): void {
-    if (replication > 1 && writer?.node === this.#options.nodeId) this.queue.add(name, new Set([writer.token]));
+  takeBack({ name, writer }: ShardRecord): void {
+    if (writer?.node === this.#options.nodeId) this.queue.add(name, new Set([writer.token]));
   }
 
   /**
@@ -286,8 +310,11 @@ export class NodeReplication {
   }
 
   /** Selects the disks for a shard's first segment. Throws StorageError UNAVAILABLE if there are too few. */
-  async placeFirst(own: Replica): Promise<{ readonly replicas: readonly Replica[]; readonly writer: ShardWriter }> {
-    const { replicationFactor: count, nodeId: node } = this.#options;
+  async placeFirst(
+    own: Replica,
+    count: number,
+  ): Promise<{ readonly replicas: readonly Replica[]; readonly writer: ShardWriter }> {
+    const { nodeId: node } = this.#options;
     const replicas = await this.directory.place(own, count);
     if (!replicas)
       throw new StorageError(
@@ -352,6 +379,8 @@ export class NodeReplication {
     if (this.#stopped || !disk) return;
     // Another node took the shard over earlier, and this node may still have the old handle open.
     const overtaken = shards.find(state.id);
+    if (overtaken?.log.isReplicated === false)
+      throw new JournalError('UNAVAILABLE', `shard ${state.id} is still being converted on this node`);
     if (overtaken) this.replicator.resign(overtaken.log);
     const handle = open(state, taken.registered, disk);
     if (this.replicator.lead(handle, taken.open.replicas) === 'deposed') return;

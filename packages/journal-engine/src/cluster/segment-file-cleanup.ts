@@ -48,6 +48,7 @@ export class SegmentFileCleanup {
     const tombstones = await registry.tombstones();
     const deleted = deletedShards(tombstones);
     const staying = await this.#removeShards(deleted);
+    await this.#revokeConfirmations(tombstones);
     for (const name of tombstones) {
       const key = parseSegmentFileName(name);
       const isOfDeleted = key !== undefined && deleted.has(key.shardUid);
@@ -88,6 +89,20 @@ export class SegmentFileCleanup {
     for (const { disk, names } of copies)
       for (const key of obsoleteFiles(names, loaded)) if (!this.#segmentInUse(key)) this.#forget(key, disk);
     await this.#deps.registry.addOwnTombstones([...surplus]); // the tombstone keeps the replica invalid until it is deleted
+  }
+
+  /** A replica that was copied here and then moved on is still confirmed, which would keep its file until a sweep. */
+  async #revokeConfirmations(tombstones: readonly string[]): Promise<void> {
+    const keys = tombstones.flatMap((name) => parseSegmentFileName(name) ?? []);
+    const { registry } = this.#deps;
+    for (const { copier } of this.#working) {
+      const moved: SegmentName[] = [];
+      // Skip the files of deleted and rewritten segments: a revocation would abort running compactions for nothing.
+      for (const key of keys.filter((one) => copier.keeps(one)))
+        if ((await registry.findSegment(key.shardUid, key.epoch))?.record.generation === key.generation)
+          moved.push(key);
+      await copier.takeBackAll(moved, () => registry.startInstance());
+    }
   }
 
   get #working(): readonly JournalDisk[] {

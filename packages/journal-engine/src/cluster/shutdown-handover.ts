@@ -13,6 +13,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
+import { isReplicated } from '../model/meta-records.js';
 import { ackQuorum } from '../model/quorum.js';
 import { isOneOfTwo } from '../model/replica-count.js';
 import { countReliable, type NodeView } from '../model/replica-placement.js';
@@ -103,8 +104,9 @@ export class ShutdownHandover {
     for (const { log, registration } of shards.all())
       if (log.isReplicated) return isReplaceable(copiesWithout(registration.current.record.replication), others);
     const loaded = await registry.load();
-    return loaded.shards.some(({ record: { uid, replication = 1 } }) => {
-      if (replication === 1) return false; // peers never take over an unreplicated shard
+    return loaded.shards.some(({ record }) => {
+      const { uid, replication = 1 } = record;
+      if (!isReplicated(record)) return false; // peers never take over an unreplicated shard
       const open = loaded.segments.get(uid)?.at(-1);
       const isHeld = open?.state === 'open' && open.replicas.some((replica) => replica.node === node);
       if (!isHeld || !isReplaceable(copiesWithout(replication), others)) return false;

@@ -1,9 +1,10 @@
 // Plans moves that balance the number of shards written by each node. Pure.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { Replica, ShardRecord } from '../model/meta-records.js';
+import { isReplicated, type Replica, type ShardRecord } from '../model/meta-records.js';
 import { isSameDisk, type NodeView } from '../model/replica-placement.js';
 import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
+import { viewOf } from './writer-selection.js';
 
 export interface WriterMove {
   readonly record: ShardRecord;
@@ -23,10 +24,14 @@ interface Load {
 }
 
 /**
- * Returns the next moves. A shard moves only to a node that has a replica of its open segment. Little data then has to
- * be copied while writes are paused.
+ * Returns the next moves. By default a shard moves only to a node that has a replica of its open segment. Little data
+ * then has to be copied while writes are paused.
  */
-export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]): readonly WriterMove[] {
+export function planBalance(
+  loaded: Pick<LoadedRegistry, 'shards' | 'segments'>,
+  nodes: readonly NodeView[],
+  targets: 'followers' | 'any node' = 'followers',
+): readonly WriterMove[] {
   const serving = nodes.filter(
     ({ standing, mode, full, isUnreached }) => standing === 'live' && mode === 'serves' && !full && !isUnreached,
   );
@@ -53,7 +58,7 @@ export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]):
     for (const load of loads) {
       if (!most || most.count <= load.count * IMBALANCE_MAX + 1) return undefined;
       for (const [at, record] of most.shards.entries()) {
-        const to = replicaOn(record, load.node);
+        const to = targets === 'followers' ? replicaOn(record, load.node) : viewOf(serving, load.node)?.replica;
         if (!to) continue;
         most.shards.splice(at, 1);
         most.count--;
@@ -66,10 +71,10 @@ export function planBalance(loaded: LoadedRegistry, nodes: readonly NodeView[]):
   }
 }
 
-function loadsOf({ shards }: LoadedRegistry, nodes: ReadonlySet<number>): Load[] {
+function loadsOf({ shards }: Pick<LoadedRegistry, 'shards'>, nodes: ReadonlySet<number>): Load[] {
   const loads = new Map([...nodes].map((node): [number, Load] => [node, { node, count: 0, shards: [] }]));
   for (const { record } of shards) {
-    const load = (record.replication ?? 1) > 1 && record.writer ? loads.get(record.writer.node) : undefined;
+    const load = isReplicated(record) && record.writer ? loads.get(record.writer.node) : undefined;
     if (!load) continue;
     load.count++;
     load.shards.push(record);

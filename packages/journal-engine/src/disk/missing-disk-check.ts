@@ -100,7 +100,7 @@ function soleReplicas(nodeId: number, { shards, segments }: LoadedRegistry): Nee
     .filter(({ record }) => (record.replication ?? 1) === 1)
     .flatMap(({ record }) =>
       (segments.get(record.uid) ?? [])
-        .filter(({ tier }) => tier === undefined)
+        .filter(({ tier, replicas }) => tier === undefined && replicas.length === 1)
         .flatMap(({ replicas }) => replicas.filter(({ node }) => node === nodeId))
         .map(({ incarnation }) => ({ incarnation, directory: 'an unknown directory', shard: record.name })),
     );

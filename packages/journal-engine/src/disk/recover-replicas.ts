@@ -8,7 +8,7 @@
 
 import { readHeader } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
-import type { Replica, SegmentRecord } from '../model/meta-records.js';
+import { isReplicated, type Replica, type SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { LocalReplica, type LocalReplicaOptions } from '../replica/local-replica.js';
@@ -37,7 +37,7 @@ export async function recoverReplicas(
   const present = new Set(await context.files.list());
   for (const [index, { record }] of loaded.shards.entries()) {
     context.onProgress?.(`checking the replicas on this disk, ${index} of ${loaded.shards.length} shards so far`);
-    if ((record.replication ?? 1) === 1) continue;
+    if (!isReplicated(record)) continue;
     for (const segment of loaded.segments.get(record.uid) ?? []) {
       if (!segment.replicas.some((replica) => isSameDisk(replica, context.replica))) continue;
       const copy = await recoverReplica(context, { shardUid: record.uid, record: segment, replayed, present });

@@ -27,6 +27,7 @@ import {
 } from '../model/meta-records.js';
 import { type RetentionPause, withPause } from '../model/retention-pauses.js';
 import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
+import { updateReplicationPolicy } from '../registry/replication-policy.js';
 import { OPERATIONS_MAX, withMetaErrors } from '../registry/transaction-builders.js';
 import { closedRecordAt } from '../segment/closed-segment-metadata.js';
 import { segmentFileName } from '../segment/segment.js';
@@ -94,6 +95,7 @@ export async function restoreJournal(
     await registerDisk(meta, { node, directory, incarnation });
     if (options.replicationFactor > 1)
       await withMetaErrors(() => meta.put(JOURNAL_KEYS.recovered, encodeRecord({ atMs: clock.wallTime() })));
+    await restorePolicy(meta, options.replicationFactor);
     const restorer = new ShardRestorer(files, {
       home: { node, incarnation },
       replication: options.replicationFactor,
@@ -124,6 +126,14 @@ async function clearNodeRecords(meta: MetaClient): Promise<void> {
   const then: Operation[] = [auditor, recovered].map((key) => ({ delete: { key } }));
   then.push(...prefixes.map((prefix) => ({ delete: { prefix } })));
   await withMetaErrors(() => meta.transact({ when: [], then }));
+}
+
+/** Keeps a cluster-wide factor in line with the restored shards, and drops a change that was in progress. */
+async function restorePolicy(meta: MetaClient, replicationFactor: number): Promise<void> {
+  await updateReplicationPolicy(meta, (policy, revision) => {
+    if (revision === 0) return undefined;
+    return policy.replicationFactor !== undefined && replicationFactor > 1 ? { replicationFactor } : {};
+  });
 }
 
 /** Registers the new disk, so that the node recognizes its files at startup. */

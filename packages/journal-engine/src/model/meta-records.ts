@@ -195,8 +195,8 @@ export interface ShardRecord {
  * Returns whether the shard uses the replication protocol, so that any node can take it over. It still does after its
  * factor was lowered to 1.
  */
-export function isReplicated({ replication }: Pick<ShardRecord, 'replication'>): boolean {
-  return replication !== undefined;
+export function isReplicated({ replication = 1, writer }: Pick<ShardRecord, 'replication' | 'writer'>): boolean {
+  return replication > 1 || writer !== undefined;
 }
 
 /** A disk that an operator has declared permanently lost. */

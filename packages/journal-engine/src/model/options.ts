@@ -21,6 +21,8 @@ export interface JournalOptions {
   readonly clusterName?: string;
   /** The node id. A directory of another node is rejected. Default: 1. */
   readonly nodeId?: number;
+  /** The node's availability zone or rack. Replicas are spread across zones. Default: a zone of its own. */
+  readonly zone?: string;
 
   /**
    * The size at which a segment is closed, in bytes. A segment is the unit of retention and repair. Default: 256 MiB.
@@ -219,7 +221,7 @@ export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory' |
 
 type NumericOption = Exclude<
   keyof JournalOptions,
-  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'leftAlone'
+  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'zone' | 'leftAlone'
 >;
 
 const DAY_MS = 86_400_000;
@@ -292,16 +294,17 @@ assert(
 
 /** Applies the defaults. Throws INVALID_OPTION for a value that is out of range. */
 export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOptions {
-  const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, leftAlone = 'waits' } = given;
+  const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, zone = '', leftAlone = 'waits' } = given;
   const directories = [given.directory].flat().map((directory) => (directory === '' ? '' : resolve(directory)));
   if (directories.length === 0 || directories.includes('')) throw invalid('directory', 'must not be empty');
   const twice = directories.find((directory, at) => directories.indexOf(directory) !== at);
   if (twice !== undefined) throw invalid('directory', `lists ${twice} twice`);
   if (clusterName === '') throw invalid('clusterName', 'must not be empty');
   if (!Number.isSafeInteger(nodeId) || nodeId < 0) throw invalid('nodeId', 'must be an integer');
+  if (typeof zone !== 'string') throw invalid('zone', 'must be a string');
   const resolved = resolveRanges(RANGES, given, refused);
   const missingDirectories = typeof given.directory === 'string' ? 'created' : 'refused';
-  return { directories, missingDirectories, lostDisks, clusterName, nodeId, leftAlone, ...resolved };
+  return { directories, missingDirectories, lostDisks, clusterName, nodeId, zone, leftAlone, ...resolved };
 }
 
 function refused(problem: string): JournalError {

@@ -27,6 +27,8 @@ export interface NodeView extends DiskCapacity {
   readonly standing: 'live' | 'gone';
   readonly mode: NodeMode;
   readonly zone?: string | undefined;
+  /** Whether the node's version ignores zones and the replication policy. */
+  readonly isOutdated?: boolean;
   /** Set if the node continues alone when its only peer is down. */
   readonly leftAlone?: 'goes on' | undefined;
   /** The number of shards that the node writes. */

@@ -14,6 +14,7 @@ import { ackQuorum } from '../model/quorum.js';
 import { countNodes } from '../model/replica-placement.js';
 import type { JournalMetadataStore, LoadedRegistry, ShardChange } from '../registry/journal-metadata-store.js';
 import { NodeListCache } from '../registry/node-list-cache.js';
+import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import type { RecoveredShard } from './recover-shards.js';
 
 export interface EnableReplicationDeps {
@@ -33,20 +34,23 @@ export interface StartedShards {
 }
 
 /**
- * Converts the shards to replicated shards, with two exceptions:
+ * Two kinds of shards stay unreplicated:
  *   - Relaxed shards, because their durability is defined for one disk.
  *   - Corrupt shards, because only this node can continue them.
- *
- * Does nothing if too few peers are live, because a replicated shard needs a quorum to accept appends.
  */
+export function canBeReplicated({ config, segments }: Pick<ShardLogState, 'config' | 'segments'>): boolean {
+  const last = segments.at(-2); // the segment before the open one
+  return config.durability?.kind !== 'relaxed' && (last === undefined || last.corrupt.length === 0);
+}
+
+/** Does nothing if too few peers are live, because a replicated shard needs a quorum to accept appends. */
 export async function enableReplication(found: StartedShards, deps: EnableReplicationDeps): Promise<StartedShards> {
   const { meta, registry, logger, options } = deps;
-  const shared = found.alone.filter(({ state: { config, segments } }) => {
-    const last = segments.at(-2); // the segment before the open one
-    return config.durability?.kind !== 'relaxed' && (last === undefined || last.corrupt.length === 0);
-  });
+  const shared = found.alone.filter(({ state }) => canBeReplicated(state));
   if (shared.length === 0 || options.replicationFactor === 1) return found;
-  const others = (await new NodeListCache(meta).load()).filter(({ replica }) => replica.node !== options.nodeId);
+  const directory = new NodeListCache(meta);
+  const others = (await directory.load()).filter(({ replica }) => replica.node !== options.nodeId);
+  if (directory.policy.replicationFactor !== undefined) return found; // it overrides the option (shard-converter.ts)
   const live = countNodes(others.filter(({ standing }) => standing === 'live').map(({ replica }) => replica));
   if (live + 1 < ackQuorum(options.replicationFactor)) return found;
   const shards = await registry.changeAll(shared.map((shard) => changeOf(shard, options)));

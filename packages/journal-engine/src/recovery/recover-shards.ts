@@ -19,7 +19,7 @@ import { recoverSegment } from '../disk/recover-segment.js';
 import { writeSidecar } from '../disk/segment-flusher.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
-import type { Replica, SegmentRecord } from '../model/meta-records.js';
+import { isReplicated, type Replica, type SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type {
   JournalMetadataStore,
@@ -85,7 +85,7 @@ interface Chain {
 export async function recoverShards(context: RecoveryContext, loaded: LoadedRegistry): Promise<RecoveredShard[]> {
   await removeTombstoned(context, loaded);
   const present = new Set(await context.files.list());
-  const alone = loaded.shards.filter(({ record }) => (record.replication ?? 1) === 1);
+  const alone = loaded.shards.filter(({ record }) => !isReplicated(record));
   const owned = alone.filter(({ record }) => isOwn(context, loaded.segments.get(record.uid)));
   let done = 0;
   const chains = await mapConcurrently(owned, async (registered) => {

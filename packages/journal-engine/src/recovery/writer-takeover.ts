@@ -25,7 +25,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { splitBatches } from '../batch/split-batches.js';
 import { holeOf, OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
-import type { Replica, SegmentRecord, ShardWriter } from '../model/meta-records.js';
+import { isReplicated, type Replica, type SegmentRecord, type ShardWriter } from '../model/meta-records.js';
 import { ackQuorum } from '../model/quorum.js';
 import { countRegistered, placeAdded, placeSegment } from '../model/replica-placement.js';
 import type { ReplicaAnswer, Vote } from '../model/replica-transport.js';
@@ -112,7 +112,7 @@ export class WriterTakeover {
   async run(from?: ReadonlySet<string>): Promise<TakeoverOutcome> {
     const { registry } = this.#deps;
     const found = await registry.findShard(this.#name);
-    if (!found || (found.record.replication ?? 1) === 1) return { kind: 'not ours' };
+    if (!found || !isReplicated(found.record)) return { kind: 'not ours' };
     if (from !== undefined && !from.has(found.record.writer?.token ?? '')) return { kind: 'not ours' };
     this.#ownDisk(); // fail before changing anything
     await registry.change({
@@ -139,7 +139,10 @@ export class WriterTakeover {
     if (last?.state !== 'open')
       throw new JournalError('CORRUPT', `shard ${this.#name} has no open segment in the metadata`);
     const closing = { bumped, segments, last, present: last.replicas.length };
-    return last.replicas.length < (bumped.record.replication ?? 1) ? await this.#widen(closing) : closing;
+    if (last.replicas.length < (bumped.record.replication ?? 1)) return await this.#widen(closing);
+    if (last.replicas.length % 2 === 1) return closing;
+    // Half of an even set can determine the end, and must not wait for disks that are permanently lost.
+    return { ...closing, present: countRegistered(last.replicas, await this.#deps.directory.load()) };
   }
 
   /**
@@ -291,7 +294,7 @@ export class WriterTakeover {
   async #open({ closing: { bumped, segments, last }, record: closed }: Closed): Promise<TakenShard> {
     const { registry, access } = this.#deps;
     const { record } = bumped;
-    const replicas = await this.#place(record.replication ?? 1);
+    const replicas = await this.#place(record.replication ?? 1, record.uid);
     const end = closed.end ?? closed.base;
     assert(record.epoch > closed.epoch, 'a takeover opens a new segment');
     const isEmpty = end === closed.base;
@@ -318,9 +321,9 @@ export class WriterTakeover {
     return { registered, open, segments: [...kept, ...ended, open] };
   }
 
-  async #place(count: number): Promise<readonly Replica[]> {
+  async #place(count: number, uid: number): Promise<readonly Replica[]> {
     return await this.#retry(async () => {
-      const replicas = await this.#deps.directory.place(this.#ownDisk(), count);
+      const replicas = await this.#deps.directory.place(this.#ownDisk(), count, uid);
       if (replicas) return replicas;
       throw tooFewNodes(this.#name, count);
     });

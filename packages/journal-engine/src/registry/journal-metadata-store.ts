@@ -17,6 +17,7 @@ import {
   decodeSegment,
   decodeShard,
   encodeRecord,
+  isReplicated,
   isSameRecord,
   JOURNAL_KEYS,
   type JournalNodeRecord,
@@ -272,7 +273,7 @@ export class JournalMetadataStore {
 
   /** Deletes a shard and its segments. Throws FENCED if the shard has changed in the meantime. */
   async deleteShard(shard: RegisteredShard): Promise<void> {
-    const { name, uid, replication = 1 } = shard.record;
+    const { name, uid } = shard.record;
     const key = JOURNAL_KEYS.shard(name);
     await withMetaErrors(async () => {
       // Write the tombstones first, so that a crash cannot leave orphaned files. Write them for all nodes, because a
@@ -284,8 +285,9 @@ export class JournalMetadataStore {
       //   - A node that sees them while the shard still exists keeps its listed replicas.
       //   - A node that was down may hold segments that the metadata no longer has.
       // An unreplicated shard needs no such tombstone, because its node deletes the files itself.
-      const all =
-        replication === 1 ? [] : replicas.map(({ node }) => putTombstone({ node, file: shardTombstoneName(uid) }));
+      const all = isReplicated(shard.record)
+        ? replicas.map(({ node }) => putTombstone({ node, file: shardTombstoneName(uid) }))
+        : [];
       const then = [{ delete: { key } }, { delete: { prefix: JOURNAL_KEYS.segmentsOf(uid) } }, ...all];
       const { succeeded } = await this.#meta.transact({
         when: [{ key, target: 'modRevision', is: 'equal', than: shard.revision }],

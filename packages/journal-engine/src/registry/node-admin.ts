@@ -5,6 +5,7 @@ import {
   decodeLive,
   decodeNode,
   disksOf,
+  isReplicated,
   JOURNAL_KEYS,
   type NodeMode,
   type SegmentRecord,
@@ -16,6 +17,7 @@ import { withMetaErrors } from './transaction-builders.js';
 export interface JournalNodeHoldings {
   readonly node: number;
   readonly mode: NodeMode;
+  readonly zone?: string | undefined;
   /** Whether the node is currently running. */
   readonly standing: 'live' | 'gone';
   /** The number of segment replicas on the node, including open ones. */
@@ -60,6 +62,7 @@ export async function listJournalNodes(meta: MetaClient): Promise<readonly Journ
     return {
       node,
       mode: record.mode ?? 'serves',
+      zone: record.zone ?? own?.zone,
       standing: isAlone || alive.has(node) ? ('live' as const) : ('gone' as const),
       segments: copies.filter((replica) => replica.node === node).length,
       shards: writers.filter((writer) => writer === node).length,
@@ -67,8 +70,8 @@ export async function listJournalNodes(meta: MetaClient): Promise<readonly Journ
         (segments.get(uid) ?? []).every((segment) => isSpareIn(segment, { node, staying, copies: replication })),
       ),
       alone: shards.filter(
-        ({ record: { uid, replication = 1 } }) =>
-          replication === 1 && segments.get(uid)?.some(({ replicas }) => replicas[0]?.node === node),
+        ({ record: shard }) =>
+          !isReplicated(shard) && segments.get(shard.uid)?.some(({ replicas }) => replicas[0]?.node === node),
       ).length,
       filesToRemove: tombstones.count,
       deadDisks: disksOf(record).flatMap((disk) => (works(disk) ? [] : disk.directory)),

@@ -1,4 +1,5 @@
 // A cached view of the journal nodes in the metadata: their registered disks and which of them are live.
+// It includes the replication policy, the other input to placement.
 
 import type { MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -6,12 +7,15 @@ import { JournalError } from '../model/errors.js';
 import {
   decodeLive,
   decodeNode,
+  decodePolicy,
   disksOf,
   JOURNAL_KEYS,
   type JournalNodeRecord,
   type LiveRecord,
   type Replica,
+  type ReplicationPolicy,
 } from '../model/meta-records.js';
+import { isRebalancing } from '../model/open-segment-placement.js';
 import { newSegmentReplicas } from '../model/replica-count.js';
 import {
   countGoingOnAlone,
@@ -30,6 +34,8 @@ export class NodeListCache {
   #goingOnAlone: number | undefined;
   /** Whether nodes were ever declared lost in this cluster. */
   #isRecovered = false;
+  #policy: ReplicationPolicy = {};
+  #policyRevision = 0;
   /**
    * The segments placed on each disk since its node last reported its open count. The reported count alone would be
    * stale, because a node creates all its shards at once.
@@ -49,10 +55,24 @@ export class NodeListCache {
     return this.#isRecovered;
   }
 
+  /** The newest policy that was loaded. A stale read never brings back an older one. */
+  get policy(): ReplicationPolicy {
+    return this.#policy;
+  }
+
+  get policyRevision(): number {
+    return this.#policyRevision;
+  }
+
+  /** Returns the seed for placeSegment(). */
+  seedFor(shardUid: number | undefined): number | undefined {
+    return isRebalancing(this.#policy, this.#known) ? shardUid : undefined;
+  }
+
   /** Reloads the view and selects the disks for a new segment with placeSegment(). Throws like load(). */
-  async place(writer: Replica, count: number): Promise<readonly Replica[] | undefined> {
+  async place(writer: Replica, count: number, shardUid?: number): Promise<readonly Replica[] | undefined> {
     const disks = (await this.load()).map((view) => ({ ...view, open: view.open + this.#begunOn(view) }));
-    const placement = placeSegment(writer, disks, this.copiesFor(count));
+    const placement = placeSegment(writer, disks, this.copiesFor(count), this.seedFor(shardUid));
     for (const view of this.#known) {
       if (!placement?.some((replica) => isSameDisk(replica, view.replica))) continue;
       this.#begun.set(view.replica.incarnation, { reported: view.open, segments: this.#begunOn(view) + 1 });
@@ -78,13 +98,18 @@ export class NodeListCache {
   /** Reloads the view. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
   async load(options: Pick<RangeOptions, 'consistency'> = {}): Promise<readonly NodeView[]> {
     try {
-      const [nodes, live, unreached, recovered] = await Promise.all([
+      const [nodes, live, unreached, settings] = await Promise.all([
         this.#meta.range({ prefix: NODES }, options),
         this.#meta.range({ prefix: JOURNAL_KEYS.live }, options),
         this.#meta.range({ prefix: JOURNAL_KEYS.unreached }, options),
-        this.#meta.get(JOURNAL_KEYS.recovered, options),
+        this.#meta.range({ prefix: JOURNAL_KEYS.recoveredAndPolicy }, options),
       ]);
-      this.#isRecovered ||= recovered !== undefined;
+      this.#isRecovered ||= settings.kvs.some(({ key }) => key === JOURNAL_KEYS.recovered);
+      const policy = settings.kvs.find(({ key }) => key === JOURNAL_KEYS.policy);
+      if (policy && policy.modRevision > this.#policyRevision) {
+        this.#policy = decodePolicy(policy.key, policy.value);
+        this.#policyRevision = policy.modRevision;
+      }
       const alive = new Map(live.kvs.map(({ key, value }) => [idOf(key, JOURNAL_KEYS.live), decodeLive(key, value)]));
       const cut = new Set(
         unreached.kvs.map(({ key }) => Number.parseInt(key.slice(JOURNAL_KEYS.unreached.length), 10)),
@@ -110,7 +135,8 @@ export class NodeListCache {
 }
 
 function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | undefined): NodeView[] {
-  const { mode = 'serves', leftAlone } = record;
+  const { mode = 'serves', leftAlone, zone = live?.zone } = record;
+  const isOutdated = record.configuredFactor === undefined;
   const alive = live?.disks ?? (live ? [live] : []);
   const leads = alive.reduce((sum, disk) => sum + disk.leads, 0);
   return disksOf(record).map(({ incarnation }) => {
@@ -119,7 +145,7 @@ function viewsOf(node: number, record: JournalNodeRecord, live: LiveRecord | und
     const standing = disk ? 'live' : 'gone';
     const isAway = record.isAway && live === undefined ? record.isAway : undefined;
     const reported = { freeBytes, open, leads, full, hangs };
-    return { replica: { node, incarnation }, standing, mode, leftAlone, isAway, ...reported };
+    return { replica: { node, incarnation }, standing, mode, zone, isOutdated, leftAlone, isAway, ...reported };
   });
 }
 

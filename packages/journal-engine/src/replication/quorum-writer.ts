@@ -62,7 +62,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   readonly clock: Clock;
   readonly #log: ShardLog;
   readonly #deps: QuorumWriterDeps;
-  readonly replication: number;
+  #replication: number;
   #state: WriterState = 'open';
   #segment: Segment;
   #local: LocalReplica;
@@ -78,7 +78,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   #announcedBytes = 0;
 
   constructor({ log, local, replicas, replication }: QuorumOf, deps: QuorumWriterDeps) {
-    this.replication = replication;
+    this.#replication = replication;
     this.#log = log;
     this.#deps = deps;
     this.clock = deps.clock;
@@ -99,6 +99,11 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
 
   get replicas(): readonly Replica[] {
     return this.#replicas;
+  }
+
+  /** The replication factor of the open segment. */
+  get replication(): number {
+    return this.#replication;
   }
 
   get sentBytes(): number {
@@ -269,7 +274,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
   }
 
   /** Ends the freeze after the metadata has closed the segment and opened the next one. */
-  continueIn(local: LocalReplica, replicas: readonly Replica[]): void {
+  continueIn(local: LocalReplica, replicas: readonly Replica[], replication: number): void {
     assert(this.#state === 'frozen', 'the writer is frozen until the next segment is open');
     assert(local.segment.baseOffset === this.#end.endOffset, 'the next segment starts where this one ends');
     assert(local.segment.epoch > this.#segment.epoch, 'segment epochs increase');
@@ -285,6 +290,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     this.#local = local;
     this.#replicas = replicas;
     this.#end = { bytes: 0, endOffset: local.segment.baseOffset, digest: 0, lastTimestampMs: 0 };
+    this.#replication = replication;
     this.#state = 'open';
     this.#follow();
     this.#log.moveTo(local.segment, uncommitted);

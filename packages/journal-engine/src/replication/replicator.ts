@@ -10,6 +10,8 @@
 //     idle. Otherwise an idle shard would stay under-replicated until the next node fails. Full disks do not count.
 //   - A segment also rolls if one of its disks has left the cluster, because that disk could not vote in the next
 //     takeover.
+//   - A shard's replication factor changes only in the transaction that opens a segment. A takeover therefore applies
+//     the same quorum as the segment's writer did.
 //   - A segment rolls for size or age only once it has a committed record. Otherwise a record that is slow to write
 //     would be resent in one new segment after another, and would never commit.
 
@@ -22,13 +24,16 @@ import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
+import { shouldRelocate } from '../model/open-segment-placement.js';
 import { isLate } from '../model/process-pause-detection.js';
 import {
   countLive,
   countReliable,
   hasLeft,
   isSameDisk,
+  isUsable,
   type NodeView,
+  onePerNode,
   placeSegment,
 } from '../model/replica-placement.js';
 import type { ReplicaTransport } from '../model/replica-transport.js';
@@ -77,11 +82,16 @@ const MOVES_MAX = 16;
 /** Poll interval while a frozen segment waits for its last acknowledgements. */
 const CLOSE_POLL_MS = 5;
 
+interface NextSegment {
+  readonly replicas: readonly Replica[];
+  readonly replication: number;
+}
+
 /** What follows from a node list. It is cached until the list is reloaded. */
 interface Placements {
   readonly nodes: readonly NodeView[];
   readonly writable: readonly NodeView[];
-  /** By disk and replica count. */
+  /** By disk, replica count and seed. */
   readonly placements: Map<string, readonly Replica[] | undefined>;
   /** The segments for which there is no better replica set. */
   readonly wellPlaced: WeakSet<Segment>;
@@ -210,9 +220,12 @@ export class Replicator {
     if (quorum?.state !== 'open' || this.#rolling.has(quorum)) return;
     this.#rolling.add(quorum);
     try {
+      const replication = this.#nextFactor(quorum);
       // The metadata service has just responded, so the freeze will be short.
-      const replicas = await this.#deps.directory.place(handle.disk.replica, quorum.replication);
-      if (replicas && isWorthIt(quorum, replicas)) await this.#rollTo(handle, quorum, replicas);
+      const replicas = await this.#deps.directory.place(handle.disk.replica, replication, handle.log.uid);
+      const isCurrent = replication === this.#nextFactor(quorum);
+      if (replicas && isCurrent && isWorthIt(quorum, replicas))
+        await this.#rollTo(handle, quorum, { replicas, replication });
     } catch (error) {
       this.#logDelay(quorum, handle.log, `a segment roll is delayed: ${errorMessage(error)}`);
     } finally {
@@ -220,13 +233,21 @@ export class Replicator {
     }
   }
 
-  async #rollTo(handle: ShardHandle, quorum: QuorumWriter, replicas: readonly Replica[]): Promise<void> {
+  /** A higher factor waits for all its nodes. With fewer, its larger quorum could tolerate fewer failures than now. */
+  #nextFactor({ replication }: QuorumWriter): number {
+    const { directory } = this.#deps;
+    const { replicationFactor: target = replication } = directory.policy;
+    if (target <= replication) return target;
+    return onePerNode(directory.known.filter(isUsable)).length >= directory.plannedFor(target) ? target : replication;
+  }
+
+  async #rollTo(handle: ShardHandle, quorum: QuorumWriter, { replicas, replication }: NextSegment): Promise<void> {
     const { log, disk } = handle;
     quorum.freeze();
     await this.#settle(quorum);
     if (quorum.state === 'deposed') return;
     const closed = quorum.closedRecord();
-    const open = await this.#change(handle, quorum, { closed, replicas });
+    const open = await this.#change(handle, quorum, closed, { replicas, replication });
     if (!open) return;
     const old = quorum.segment;
     old.close(closed);
@@ -242,7 +263,7 @@ export class Replicator {
     const isEmpty = closed.end === closed.base;
     const before = quorum.replicas.filter((replica) => !isSameDisk(replica, disk.replica));
     if (isEmpty) disk.store.forget(old);
-    quorum.continueIn(local, replicas);
+    quorum.continueIn(local, replicas, replication);
     this.#due.delete(quorum);
     this.#loggedDelay.delete(quorum);
     this.rolls++;
@@ -277,7 +298,8 @@ export class Replicator {
   async #change(
     { log, registration }: ShardHandle,
     quorum: QuorumWriter,
-    { closed, replicas }: { readonly closed: SegmentRecord; readonly replicas: readonly Replica[] },
+    closed: SegmentRecord,
+    { replicas, replication }: NextSegment,
   ): Promise<SegmentRecord | undefined> {
     const backoff = new Backoff({ firstMs: 50, longestMs: 2_000 }, this.#deps.prng);
     const isEmpty = closed.end === closed.base;
@@ -289,7 +311,7 @@ export class Replicator {
           const epoch = record.epoch + 1;
           open = { epoch, state: 'open', base: closed.end ?? closed.base, generation: 0, replicas };
           const put = isEmpty ? [open] : [closed, open];
-          return { to: { ...record, epoch }, put, drop: isEmpty ? [closed] : [], tombstones: [] };
+          return { to: { ...record, epoch, replication }, put, drop: isEmpty ? [closed] : [], tombstones: [] };
         });
         return quorum.state === 'frozen' ? open : undefined; // the writer may have been deposed meanwhile
       } catch (error) {
@@ -317,10 +339,11 @@ export class Replicator {
       }
       if (wellPlaced.has(quorum.segment) && quorum.isIdle && !this.#due.has(quorum)) continue;
       writers = 'active';
-      const count = this.#deps.directory.copiesFor(quorum.replication);
+      const count = this.#deps.directory.copiesFor(this.#nextFactor(quorum));
+      const seed = this.#deps.directory.seedFor(log.uid);
       const { replica } = handle.disk;
-      const cacheKey = `${replica.incarnation}/${count}`;
-      if (!placements.has(cacheKey)) placements.set(cacheKey, placeSegment(replica, nodes, count));
+      const cacheKey = `${replica.incarnation}/${count}/${seed}`;
+      if (!placements.has(cacheKey)) placements.set(cacheKey, placeSegment(replica, nodes, count, seed));
       const replicas = placements.get(cacheKey);
       if (quorum.checkFollowers(countLive(replicas ?? [], writable)) === 'roll') void this.#roll(handle, isBegun);
       else if (this.#due.has(quorum) && quorum.hasCommitted) void this.roll(handle);
@@ -336,7 +359,7 @@ export class Replicator {
     return writers;
   }
 
-  /** Returns whether `replicas` has more writable disks on live, non-draining nodes than the current set. */
+  /** Returns whether `replicas` has more usable disks than the current set, or suits the zones or the policy better. */
   #isBetter(quorum: QuorumWriter, replicas: readonly Replica[]): boolean {
     const nodes = this.#deps.directory.known;
     // If the current set has lost its quorum, any new set is better, because placement always provides a quorum.
@@ -344,7 +367,9 @@ export class Replicator {
     const writable = nodes.filter(isWritable);
     const isBetter =
       countReliable(replicas, writable) > countReliable(quorum.replicas, writable) ||
-      quorum.replicas.some((replica) => hasLeft(replica, nodes));
+      quorum.replicas.some((replica) => hasLeft(replica, nodes)) ||
+      this.#nextFactor(quorum) !== quorum.replication ||
+      shouldRelocate(quorum.replicas, replicas, nodes, this.#deps.directory.policy);
     return isBetter && quorum.lagBytes <= MOVED_BYTES_MAX;
   }
 

@@ -21,6 +21,7 @@ import { StoredProducers } from '../batch/producer-table.js';
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import { JournalError } from '../model/errors.js';
+import { isReplicated } from '../model/meta-records.js';
 import { RETRY_LOG_LIMITS } from '../model/warning-rate-limit.js';
 import type { JournalMetadataStore, RegisteredSegment } from '../registry/journal-metadata-store.js';
 import type { NodeInstance } from '../registry/replica-set-updates.js';
@@ -94,7 +95,7 @@ export class Compactor {
     if (!run) return undefined;
     const all = segments.slice(run.from, run.to);
     assert(all.length > 0, 'a run has a segment');
-    const atOnce = countPerTransaction(all.map(() => replication));
+    const atOnce = countPerTransaction(all.map(({ holders }) => Math.max(replication, holders.length + 1)));
     assert(atOnce > 0, 'a segment fits into a transaction');
     return { segments: all.slice(0, atOnce), expiredBeforeMs: run.from === 0 ? nowMs - tombstoneMs : 0 };
   }
@@ -156,14 +157,14 @@ export class Compactor {
     try {
       const merged = await this.#merger.merge({ name, files }, run);
       // Register the merged segment as a local replica, so that peers can copy it.
-      if (replication > 1) store.add(new LocalReplica(merged, new StoredProducers(1)));
+      if (isReplicated(registration.current.record)) store.add(new LocalReplica(merged, new StoredProducers(1)));
       const holders = await this.#deps.spreader.spread(
         source,
         { shardUid: log.uid, record: closedRecord(merged, source) },
         replication,
       );
       merged.noteHolders(holders.slice(1).map(({ replica }) => replica));
-      return { ...target, merged, lives: holders.map(({ life }) => life) };
+      return { ...target, merged, replication, lives: holders.map(({ life }) => life) };
     } catch (error) {
       await discard(target);
       throw error;
@@ -194,7 +195,8 @@ export class Compactor {
       const chain = await registry.segmentsOf(log.uid);
       const found = gone.flatMap((segment) => chain.find(isRecordOf(segment)) ?? []);
       const record = closedRecord(merged, disk.replica, ...merged.holders);
-      if (found.length === gone.length)
+      // After a raise of the factor, the merged segment may be on fewer disks than a quorum.
+      if (found.length === gone.length && made.replication >= (registration.current.record.replication ?? 1))
         await registry.copies.merge({ shard: registration.current, gone: found, merged: record, lives });
       // Read the outcome from the metadata. An earlier attempt may have succeeded without a response, which makes this
       // attempt fail.
@@ -221,6 +223,8 @@ interface OutputTarget {
 /** A merged segment that is synced on a quorum but not yet in the metadata. */
 interface MergedSegment extends OutputTarget {
   readonly merged: Segment;
+  /** The factor for which it was distributed. */
+  readonly replication: number;
   readonly lives: readonly NodeInstance[];
 }
 

@@ -69,7 +69,8 @@ export class ShardMover {
       if (this.#stopped) return;
       const { log, disk } = handle;
       const isMoving = this.#moving.has(handle);
-      if (log.isReplicated || log.isDeleted || (!isMoving && (log.commits.hasUnsynced || !shouldLeave(disk)))) continue;
+      const stays = log.isFenced || log.commits.hasUnsynced || !shouldLeave(disk);
+      if (log.isReplicated || log.isDeleted || (!isMoving && stays)) continue;
       const to = this.#moving.get(handle) ?? next();
       if (!to || to === disk) continue;
       this.#moving.set(handle, to);

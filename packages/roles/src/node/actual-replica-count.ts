@@ -1,7 +1,14 @@
 // Counts the replicas of a cluster's messages from the metadata. The settings cannot give this count, because they
 // apply only to new shards. Also, a cluster that has lost nodes has fewer replicas until it has re-replicated.
 
-import { countGoingOnAlone, JOURNAL_KEYS, mostCopiesOfShards, plannedCopies } from '@robustmq/journal-engine/client';
+import {
+  countGoingOnAlone,
+  JOURNAL_KEYS,
+  mostCopiesOfShards,
+  plannedCopies,
+  type ReplicationPolicy,
+  readReplicationPolicy,
+} from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -13,10 +20,12 @@ export interface ReplicaCount {
   /** The replica count of the least replicated shard, counting only `nodes`. */
   readonly least: number;
   /**
-   * The target replica count of that shard. It is the shard's replication factor at creation, or one replica per broker
-   * that stores messages.
+   * The target replica count of that shard. It is the shard's replication factor, or one replica per broker that stores
+   * messages.
    */
   readonly planned: number;
+  /** The factor that was set for the whole cluster, which overrides journal.replication_factor. */
+  readonly clusterFactor?: number;
   /** The number of brokers that store messages, if there are no dedicated journal nodes. */
   readonly brokers?: number;
   /** Live nodes that accept replicas. Excludes draining nodes and nodes whose disks are all full. */
@@ -34,15 +43,17 @@ const CACHE_MS = 5_000;
 const RESPONSE_MS_MAX = 800;
 
 /**
- * Returns the replication factor for new shards. By default it matches the existing shards. It is not derived from
- * meta.peers, because on a node that joined later that setting lists too few nodes. Errors: JournalError UNAVAILABLE.
+ * Returns the replication factor for new or restored shards. By default it is the cluster's, or matches the existing
+ * shards. It is not derived from meta.peers, because on a node that joined later that setting lists too few nodes.
+ * Errors: JournalError UNAVAILABLE.
  */
 export async function replicationFactorForNewShards(
   { config, given }: LoadedConfig,
   meta: MetaClient,
 ): Promise<number> {
   const { replication_factor: configured } = config.journal;
-  return given.has('journal.replication_factor') ? configured : Math.max(configured, await mostCopiesOfShards(meta));
+  if (given.has('journal.replication_factor')) return configured;
+  return (await readReplicationPolicy(meta)).replicationFactor ?? Math.max(configured, await mostCopiesOfShards(meta));
 }
 
 /** The fields of the journal's shard record (records.ts) that are needed here. */
@@ -121,7 +132,14 @@ export async function countReplicas(
   );
   const [first] = counts.sort(order);
   const found = first ?? { least: nodes.length, planned: nodes.length };
-  return { ...found, nodes, ...(brokers === undefined ? {} : { brokers }) };
+  const policy = await meta.get(JOURNAL_KEYS.policy, { signal });
+  const clusterFactor = policy && read<ReplicationPolicy>(policy.value).replicationFactor;
+  return {
+    ...found,
+    nodes,
+    ...(clusterFactor ? { clusterFactor } : {}),
+    ...(brokers === undefined ? {} : { brokers }),
+  };
 }
 
 const numberIn = (key: string): number => Number(key.split('/').at(-1));

@@ -46,15 +46,16 @@ function onDisk(directories: readonly string[], path: string): string {
   return `on disk in ${locations.join(', ')}, safe from power loss`;
 }
 
-function describeReplicas({ least, planned, nodes, brokers }: ReplicaCount, configured: number): string {
+function describeReplicas({ least, planned, nodes, brokers, clusterFactor }: ReplicaCount, configured: number): string {
   const where = `${least} ${least === 1 ? 'replica' : 'replicas'} on disk, on ${listOf(nodes)}`;
-  const wanted = Math.max(plannedCopies(configured, brokers), planned);
+  const wanted = Math.max(plannedCopies(clusterFactor ?? configured, brokers), planned);
   const lacking = wanted - nodes.length;
   if (lacking > 0)
     return `${where}. The target is ${wanted}, which needs ${lacking} more journal node${lacking === 1 ? '' : 's'}, running and with free space`;
-  if (least < planned) return `${where}: the target is ${wanted}, and replication is in progress`;
+  if (least < (clusterFactor ? wanted : planned))
+    return `${where}: the target is ${wanted}, and replication is in progress`;
   if (least < wanted)
-    return `${where}: the target is ${wanted}, but some shards ${planned === 1 ? 'stay on one node until it restarts' : `keep the ${planned} they were created with`}`;
+    return `${where}: the target is ${wanted}, but some shards ${planned === 1 ? 'stay on one node until it restarts' : `keep the ${planned} they were created with. Run \`journal set-replication-factor ${wanted}\``}`;
   const spare = brokers === 2 ? 1 : least - Math.floor(least / 2) - 1;
   return `${where}: acknowledged messages survive the loss of ${spare} ${spare === 1 ? 'node' : 'nodes'}`;
 }

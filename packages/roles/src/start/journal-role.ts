@@ -1,7 +1,7 @@
 // Starts the journal of this node, standalone or as a member of a cluster.
 
 import { GrpcReplicaTransport, mountJournalService, REPLICA_SERVICE, startJournal } from '@robustmq/journal-engine';
-import { isRecovered, mostCopiesOfShards } from '@robustmq/journal-engine/client';
+import { isRecovered, mostCopiesOfShards, readReplicationPolicy } from '@robustmq/journal-engine/client';
 import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
@@ -43,6 +43,7 @@ export async function startJournalRole(
     lostDisks: config.journal.lost_disks,
     clusterName: config.cluster_name,
     nodeId: config.node_id,
+    zone: config.zone ?? '',
     segmentBytes: config.journal.segment_bytes,
     segmentAgeMs: config.journal.segment_age_ms,
     tailCacheBytes: config.journal.tail_cache_bytes,
@@ -58,7 +59,9 @@ export async function startJournalRole(
   const objects = await openTier(node, meta.client);
   // Replicated shards need the replica transport regardless of the current settings. A recovered cluster has such
   // shards too.
-  const hasShared = (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));
+  const { replicationFactor: clusterFactor } = await readReplicationPolicy(meta.client);
+  const hasShared =
+    clusterFactor !== undefined || (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));
   const alone = isStandalone(node) && !hasShared;
   const transport = alone ? undefined : replicaTransport(node, meta.client, rpc);
   const journal = await startJournal(options, {
@@ -73,6 +76,7 @@ export async function startJournalRole(
     ...(transport ? { transport } : {}),
     ...(objects ? { objects } : {}),
   });
+  await warnIfOverridden(node, meta.client, replicationFactor);
   const { storage, claims } = journal;
   const onShardReleased = journal.onShardReleased.bind(journal);
   const service = mountJournalService(options, { storage, claims, onShardReleased, clock, rpc, metrics });
@@ -99,6 +103,16 @@ export async function startJournalRole(
  */
 export function isStandalone({ config: { meta, journal } }: Node): boolean {
   return meta.backend !== 'etcd' && meta.peers.size <= 1 && journal.replication_factor === 1;
+}
+
+async function warnIfOverridden({ log }: Node, meta: MetaClient, configured: number): Promise<void> {
+  const { replicationFactor = configured } = await readReplicationPolicy(meta).catch(() => ({
+    replicationFactor: undefined,
+  }));
+  if (replicationFactor === configured) return;
+  log.warn(
+    `journal.replication_factor = ${configured} is ignored, because the cluster's factor was set to ${replicationFactor}. Remove the setting, or run \`journal set-replication-factor ${configured}\``,
+  );
 }
 
 function replicaTransport({ config, clock, tls }: Node, meta: MetaClient, rpc: RpcServer): GrpcReplicaTransport {

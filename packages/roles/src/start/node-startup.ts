@@ -105,6 +105,7 @@ export async function startRegistration(
         nodeId: config.node_id,
         cluster: config.cluster_name,
         dataDirectoryId: directory.id,
+        ...(config.zone ? { zone: config.zone } : {}),
         roles: [...node.roles],
         addresses: advertised(node),
         version: app.version,

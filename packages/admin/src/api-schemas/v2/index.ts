@@ -59,6 +59,7 @@ export {
   Recommendation,
   Stats,
 } from './overview.js';
+export { Reassignment, ReassignmentPreview, StartedReassignment } from './replication.js';
 export { DeletedMessages, RetainedMessage, RetainedMessageList } from './retained-messages.js';
 export {
   PendingStreamChange,

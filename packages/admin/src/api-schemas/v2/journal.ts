@@ -3,6 +3,7 @@ import { listOf, nodeId, Result } from './common-fields.js';
 
 export const JournalNode = z.object({
   nodeId,
+  zone: z.string().optional(),
   online: z.boolean(),
   draining: z.boolean(),
   segmentReplicaCount: z.number().describe('The segments of which the node stores a replica.'),

@@ -238,6 +238,7 @@ export class JournalNemesis {
    */
   #maySwap({ incarnation }: SimMount): boolean {
     const { nodes, oracle } = this.#deps;
+    if (oracle.lowestFactor === 1) return false; // the disk may be about to hold the only replica
     const present = new Set(nodes.flatMap(({ disks }) => disks.map((disk) => disk.incarnation)));
     // Wait until every new disk has an incarnation. Until then, the metadata still lists the disk that it replaced, and
     // a segment could be placed on that old disk.

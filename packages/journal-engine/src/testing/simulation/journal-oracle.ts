@@ -2,6 +2,7 @@
 //
 //   - Committed data is durable on Qa disks.
 //   - A replica's fenced epoch and durable end never decrease while its disk exists.
+//   - A writer uses the replication factor that is in the metadata.
 //   - Segments are contiguous.
 //   - Each shard has one open segment, whose epoch does not exceed the shard's.
 //   - Readers see the committed end.
@@ -20,6 +21,7 @@ import type { JournalDisk } from '../../disk/journal-disk.js';
 import {
   decodeSegment,
   decodeShard,
+  isReplicated,
   JOURNAL_KEYS,
   type Replica,
   type SegmentRecord,
@@ -63,7 +65,11 @@ export class JournalOracle {
   #revision = -1;
   #keys = 0;
 
-  constructor(budgets: Budgets) {
+  /** Set if the factor changes during the run, so that `chains` may not have the one that a writer uses. */
+  readonly lowestFactor: number | undefined;
+
+  constructor(budgets: Budgets, lowestFactor?: number) {
+    this.lowestFactor = lowestFactor;
     this.#budgets = budgets;
   }
 
@@ -107,7 +113,7 @@ export class JournalOracle {
     const chain = this.chains.get(shard);
     // Check only offsets in the newest segment. A duplicate append returns the offset of its original, which may be in
     // an older segment that has since lost a replica.
-    if (!chain || lastOffset < (chain.segments.at(-1)?.base ?? 0)) return;
+    if (!chain || !isReplicated(chain.record) || lastOffset < (chain.segments.at(-1)?.base ?? 0)) return;
     for (const { running } of nodes) if (running) this.#observe(running);
     const uid = `${chain.record.uid}/`;
     const copies = new Map<string, number>();
@@ -118,11 +124,12 @@ export class JournalOracle {
       }
     }
     const most = Math.max(0, ...copies.values());
-    const quorum = ackQuorum(chain.record.replication ?? 1);
+    const quorum = ackQuorum(this.lowestFactor ?? chain.record.replication ?? 1);
     assert(most >= quorum, `${shard} ${lastOffset} was acknowledged with ${most} durable copies of ${quorum}`);
   }
 
   #checkChain({ record, segments }: Chain): void {
+    if (!isReplicated(record)) return;
     const { name, epoch, logStart, replication = 1 } = record;
     const open = segments.filter(({ state }) => state !== 'closed');
     assert(open.length === 1 && segments.at(-1) === open[0], `${name} has ${open.length} open segments`);
@@ -146,7 +153,7 @@ export class JournalOracle {
       const merged = segment.generation > 0 ? `${record.uid}/${segment.epoch}/${segment.generation}` : undefined;
       if (!merged || this.#merged.has(merged)) continue;
       this.#merged.add(merged);
-      const isSafe = segment.replicas.length >= ackQuorum(replication);
+      const isSafe = segment.replicas.length >= ackQuorum(this.lowestFactor ?? replication);
       assert(isSafe, `${name} was compacted into ${merged}, on ${segment.replicas.length} disks`);
     }
     assert(logStart >= (this.#logStarts.get(name) ?? 0), `the log start of ${name} decreased to ${logStart}`);
@@ -236,8 +243,11 @@ export class JournalOracle {
       const have = replicas.filter(({ incarnation }) => {
         return (this.#sightings.get(incarnation)?.get(name)?.bytes ?? 0) >= committedBytes;
       });
+      const chain = [...this.chains.values()].find(({ record }) => record.uid === segment.shardUid);
+      const isAgreed = !this.#isOpen(segment) || chain?.record.replication === quorum.replication;
+      assert(isAgreed, `${segment.fileName} is written with another factor than a takeover would assume`);
       assert(
-        have.length >= ackQuorum(replicas.length),
+        have.length >= ackQuorum(quorum.replication),
         `${segment.fileName} has committed ${committedBytes} bytes, ${have.length} disks have them`,
       );
     }

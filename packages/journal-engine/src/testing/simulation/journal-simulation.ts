@@ -22,6 +22,7 @@ import { SimClients, type SimShard } from './sim-clients.js';
 import { SimJournalNode } from './sim-journal-node.js';
 import { SimMeta } from './sim-meta.js';
 import { SimObjectStore } from './sim-object-store.js';
+import { SimOperator } from './sim-operator.js';
 import { SimReplicaNetwork } from './sim-replica-network.js';
 import { SimWriters } from './sim-writers.js';
 import { TierOracle } from './tier-oracle.js';
@@ -60,6 +61,8 @@ export interface JournalSimulationReport {
   readonly compactions: number;
   readonly restarts: number;
   readonly swaps: number;
+  /** The number of changes to the replication policy. */
+  readonly policyChanges: number;
   readonly faults: Readonly<Record<string, number>>;
 }
 
@@ -98,6 +101,8 @@ class JournalSimulation {
   readonly #clients: SimClients;
   /** Present in about half of the runs. */
   readonly #writers: SimWriters | undefined;
+  /** Present for every fifth seed. */
+  readonly #operator: SimOperator | undefined;
   readonly #nemesis: JournalNemesis;
   readonly #verdict: FinalChecks;
   readonly #shards: readonly SimShard[];
@@ -129,6 +134,13 @@ class JournalSimulation {
     for (const id of ids) this.#hosts.set(id, { id, rate: 1, wallOffsetMs: 0, life: 0, pausedUntilMs: 0 });
     const world = this.#world;
     this.#meta = new SimMeta(world, this.#prng.fork('meta'), seed);
+    if (seed % 5 === 0)
+      this.#operator = new SimOperator({
+        world,
+        prng: this.#prng.fork('operator'),
+        meta: this.#meta.memory,
+        nodes: ids,
+      });
     this.#network = new SimReplicaNetwork({
       world,
       prng: this.#prng.fork(`network${timing || ''}`),
@@ -143,13 +155,16 @@ class JournalSimulation {
     const isLive = seed % 4 === 1;
     const spareReplicaDelayMs = isLive ? 30 : 0;
     const options = {
-      ...randomOptions(setup, this.#replication),
+      ...randomOptions(setup, this.#operator?.startsUnreplicated ? 1 : this.#replication),
       ...randomTierOptions(tier),
       diskHangMs,
       spareReplicaDelayMs,
     };
     const { inflightBytesMax = 0, followerBytesMax = 0, replicaBytesMax = 0 } = options;
-    this.#oracle = new JournalOracle({ inflightBytesMax, followerBytesMax, replicaBytesMax, appendBytesMax: 4 * KiB });
+    this.#oracle = new JournalOracle(
+      { inflightBytesMax, followerBytesMax, replicaBytesMax, appendBytesMax: 4 * KiB },
+      this.#operator?.lowestFactor,
+    );
     this.#nodes = [...this.#hosts.values()].map((host) => this.#node(host, options));
     this.#clients = new SimClients({
       world,
@@ -200,10 +215,15 @@ class JournalSimulation {
   async run(): Promise<JournalSimulationReport> {
     const weather = this.#network.weather;
     this.#network.heal();
+    const { answerLoss } = this.#meta;
+    // If the response to its creation is lost, an unreplicated shard opens only at the next start of its node.
+    if (this.#operator?.startsUnreplicated) this.#meta.answerLoss = 0;
     await this.#setUp();
+    this.#meta.answerLoss = answerLoss;
     this.#network.weather = weather;
     this.#phase = 'chaos';
     this.#nemesis.start();
+    this.#operator?.start();
     this.#clients.start();
     this.#writers?.start();
     await this.#pass(this.#options.seconds * 1000);
@@ -234,7 +254,7 @@ class JournalSimulation {
       network: this.#network,
       meta: this.#meta,
       objects: this.#objects,
-      options,
+      options: { ...options, zone: this.#operator?.zoneOf(host.id) ?? '' },
       prng: this.#prng.fork(`node ${host.id}`),
       disks: this.#disks,
       failed: (node, error) => this.#failed(node, error),
@@ -322,6 +342,7 @@ class JournalSimulation {
 
   #heal(): void {
     this.#nemesis.heal();
+    this.#operator?.stop();
     for (const node of this.#nodes) {
       if (node.running) continue;
       node.crash('process');
@@ -361,7 +382,8 @@ class JournalSimulation {
     while (this.#world.nowMs < untilMs && this.#violation === undefined) {
       // Errors are ignored, because the loop retries.
       for (const { running } of this.#nodes) running?.engine.replication.setMode('serves').catch(() => {});
-      if ((await this.#takesAppends()) && this.#isFullyReplicated() && this.#orphans.length === 0)
+      const isHealed = (await this.#takesAppends()) && this.#isFullyReplicated() && this.#orphans.length === 0;
+      if (isHealed && (!this.#operator || (await this.#operator.hasConverged([...this.#oracle.chains.values()]))))
         return await this.#awaitCompaction();
       await this.#pass(500);
     }
@@ -500,6 +522,7 @@ class JournalSimulation {
       ),
       restarts: this.#restarts,
       swaps: this.#nemesis.swaps,
+      policyChanges: this.#operator?.changes ?? 0,
       faults: Object.fromEntries(this.#nemesis.counts),
     };
   }
