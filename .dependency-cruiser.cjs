@@ -210,6 +210,7 @@ module.exports = {
     ...order('roles', [
       'terminal',
       'broker-election',
+      'fault-tolerance',
       'data-directory',
       'rpc-clients',
       'recovery',

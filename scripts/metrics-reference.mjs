@@ -5,6 +5,11 @@ import { placeholder } from './placeholder.mjs';
 /** A metric belongs to the section with the longest matching prefix. */
 const SECTIONS = [
   { prefix: 'health_', head: 'Health', about: 'The health of this node. `robust-server status` shows the details.' },
+  {
+    prefix: 'cluster_',
+    head: 'Fault tolerance',
+    about: 'The [whole cluster](../cluster.md#fault-tolerance), as this node sees it.',
+  },
   { prefix: 'backup_', head: 'Backups', about: 'The whole cluster. Every node reports the same value.' },
   { prefix: 'mqtt_', head: 'MQTT broker', about: 'The broker on this node.' },
   {

@@ -100,7 +100,7 @@ export const RUNTIME_ERRORS = {
   NOT_SAFE: {
     next: 'later',
     exitCode: EXIT_CODES.runtime,
-    when: 'a safe stop was requested, but the other nodes do not have all replicas yet',
+    when: 'a safe stop or a removal was refused or has stalled, because the cluster depends on the node',
   },
   STILL_CONNECTED: {
     next: 'later',

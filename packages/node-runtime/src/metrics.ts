@@ -23,7 +23,10 @@ export interface PrometheusMetrics extends MetricsRegistry {
 /** The registry that createMetrics() returns. */
 export interface NodeMetrics extends PrometheusMetrics {
   /** If `read` returns a promise, the scrape waits for it. The promise must therefore settle soon and never reject. */
-  gauge(description: MetricDescription, read: () => number | readonly MetricSample[] | Promise<number>): void;
+  gauge(
+    description: MetricDescription,
+    read: () => number | readonly MetricSample[] | Promise<number | readonly MetricSample[]>,
+  ): void;
   /** Returns a scoped registry for a component that may stop before the process. end() unregisters its metrics. */
   part(): NodeMetrics & { end(): void };
 }
@@ -113,7 +116,7 @@ function wrapRegistry(registry: Registry, onName: (name: string) => void): NodeM
   };
 }
 
-type ReadSamples = () => number | readonly MetricSample[] | Promise<number>;
+type ReadSamples = () => number | readonly MetricSample[] | Promise<number | readonly MetricSample[]>;
 
 /** A metric whose value is read from a callback at every scrape. */
 class CallbackMetric {

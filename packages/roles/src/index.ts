@@ -1,5 +1,10 @@
 export { forgetAllHolders, forgetHolders } from './broker-election/claim-record.js';
-export { forgetNode, isTrackedNode, type UnreachableNode } from './broker-election/unreachable-node-tracker.js';
+export {
+  expectRestart,
+  forgetNode,
+  isTrackedNode,
+  type UnreachableNode,
+} from './broker-election/unreachable-node-tracker.js';
 export { readAdminToken, writeAdminToken } from './data-directory/admin-token.js';
 export {
   type Account,
@@ -13,6 +18,9 @@ export {
   readRunningServer,
   writeServerFile,
 } from './data-directory/server-address-file.js';
+export { checkDecommission, checkNodeRemoval, checkStop, type Obstacle } from './fault-tolerance/departure-check.js';
+export { type ClusterTopology, outagesWithout, quorumOf } from './fault-tolerance/outages.js';
+export { readTopology } from './fault-tolerance/read-topology.js';
 export {
   countReplicas,
   mostMissingFirst,
@@ -61,7 +69,6 @@ export {
   describeStreams,
   describeUnderReplicated,
   describeUnreachable,
-  quorumOf,
 } from './node/status-descriptions.js';
 export { applyRecovery } from './recovery/apply-recovery.js';
 export { checkDataDirectoryEmpty, type EmptyDirectories, fillDataDirectory } from './recovery/fill-data-directory.js';

@@ -1,4 +1,4 @@
-// The `brokers` commands: list, drain, serve, balance, remove and forget.
+// The `brokers` commands: list, drain, serve, balance, remove and forget. Also `decommission`.
 
 import { type ExitCode, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary } from '@robustmq/node-runtime/rpc-nodes';
@@ -8,7 +8,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { hasCode } from '../client/admin-client.js';
 import type { CommandContext } from './command-context.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
-import { PREVIEW_FLAGS } from './config-flags.js';
+import { REMOVAL_FLAGS } from './config-flags.js';
 import { asLine, asUnreachable, NODE_ARG, onceOffline } from './node-commands.js';
 import { balanceClients } from './rebalance-clients.js';
 
@@ -53,9 +53,9 @@ export const brokerCommands: readonly AdminCommand[] = [
     typed: 'brokers remove <node>',
     about: 'remove a permanently lost node from the cluster; safe to repeat after an error',
     args: NODE_ARG,
-    flags: PREVIEW_FLAGS,
+    flags: REMOVAL_FLAGS,
     examples: [{ typed: 'brokers remove 3', does: 'remove node 3; its replacement needs an unused node id' }],
-    run: ({ node }, context) => remove(node, context),
+    run: ({ node: nodeId, force }, context) => remove({ nodeId, ...(force && { force }) }, context),
   }),
   serverCommand({
     typed: 'brokers forget <node>',
@@ -67,6 +67,15 @@ export const brokerCommands: readonly AdminCommand[] = [
       const output = await onceOffline(nodeId, () => client.call(forgetNode, { nodeId }), { print });
       return result(output, asLine(output.message));
     },
+  }),
+  serverCommand({
+    typed: 'decommission <node>',
+    about: 'move the messages and clients off a running or dead node, and remove it for good; safe to repeat',
+    args: NODE_ARG,
+    flags: REMOVAL_FLAGS,
+    examples: [{ typed: 'decommission 3', does: 'remove node 3, whatever its roles, and show the progress' }],
+    run: async ({ node: nodeId, force = false }, context) =>
+      (await import('./decommission-command.js')).decommission({ nodeId, force }, context),
   }),
 ];
 
@@ -103,13 +112,18 @@ async function balance({ client, load, print, result, warn }: CommandContext): P
 }
 
 /** Repeats the removal until the replicas of the node are re-created elsewhere. */
-async function remove(nodeId: number, { client, print, result }: CommandContext): Promise<undefined> {
+async function remove(
+  request: { readonly nodeId: number; readonly force?: boolean },
+  { client, print, result, warn }: CommandContext,
+): Promise<undefined> {
+  const { nodeId } = request;
   const { removeNode } = await import('../operations/node-removal.js');
-  let step = await onceOffline(nodeId, () => client.call(removeNode, { nodeId }), { print });
+  let step = await onceOffline(nodeId, () => client.call(removeNode, request), { print });
   const { removedFromMetadata } = step;
   if (removedFromMetadata) print(`node ${nodeId} is no longer a metadata member`);
   const isJournalNode = step.replicasLeftToMove !== undefined;
-  if (isJournalNode) print('if too few nodes remain for all replicas, start the replacement node now');
+  if (isJournalNode)
+    print('if too few nodes remain for all replicas, start the replacement node now, or use `decommission`');
   let [least, sinceMs] = [Number.POSITIVE_INFINITY, clock.now()];
   while (!step.done) {
     const { replicasLeftToMove: count = 0 } = step;
@@ -123,13 +137,13 @@ async function remove(nodeId: number, { client, print, result }: CommandContext)
         `${count} replicas of node ${nodeId} cannot be re-replicated: too few nodes are running, or their disks are full. Start the replacement node, and run this command again`,
       );
     await pause(clock, POLL_INTERVAL_MS);
-    step = await client.callConfirmed(removeNode, { nodeId }).catch((error: unknown) => {
+    step = await client.callConfirmed(removeNode, request).catch((error: unknown) => {
       if (hasCode(error, 'UNAVAILABLE')) return step; // an election
       throw error;
     });
   }
   if (isJournalNode) print(`node ${nodeId} no longer stores records`);
-  return result({ ...step, removedFromMetadata }, asLine(step.message));
+  return result({ ...step, removedFromMetadata }, asLine(step.message)) ?? warn(step);
 }
 
 function describe({ node, state, clients, sessions, unheard }: BrokerSummary & { readonly node: number }): string {

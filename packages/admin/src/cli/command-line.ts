@@ -148,8 +148,9 @@ const serverCommands = [
     flags: {
       'when-safe': {
         type: 'boolean',
-        describe: 'wait until all messages are fully replicated, for up to 10 minutes',
+        describe: 'wait until the cluster can do without this node, for up to 10 minutes',
       },
+      force: { type: 'boolean', describe: 'override --when-safe, and stop at once' },
     },
     examples: [
       { typed: 'stop --data-path /var/lib/robustmq', does: 'stop the server that uses this data directory' },

@@ -33,7 +33,7 @@ const MESSAGES = {
   words: ['publish', 'subscribe', 'clients', 'topics', 'retained', 'bridges', 'kafka'],
 };
 const DIAGNOSIS = { title: 'Troubleshoot', words: ['why', 'events', 'trace', 'silent', 'losses'] };
-const CLUSTER = { title: 'Manage the cluster', words: ['members', 'meta', 'brokers', 'journal'] };
+const CLUSTER = { title: 'Manage the cluster', words: ['members', 'meta', 'brokers', 'journal', 'decommission'] };
 const RECOVERY = { title: 'Back up and recover', words: ['backup', 'restore', 'repair', 'recover'] };
 
 /** Returns the most used tasks first. A program without a broker is mostly used to manage the cluster. */

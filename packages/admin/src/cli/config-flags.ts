@@ -41,6 +41,11 @@ export const PREVIEW_FLAGS = {
   'dry-run': { type: 'boolean', describe: 'show what would be lost, and change nothing' },
 } as const;
 
+export const REMOVAL_FLAGS = {
+  ...PREVIEW_FLAGS,
+  force: { type: 'boolean', describe: 'proceed even if that causes an outage or loses messages' },
+} as const;
+
 export interface RemoteFlags {
   readonly url?: string | undefined;
   readonly token?: string | undefined;

@@ -3,7 +3,7 @@
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { JournalNode } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
-import { PREVIEW_FLAGS } from './config-flags.js';
+import { REMOVAL_FLAGS } from './config-flags.js';
 import { asLine, NODE_ARG, onceOffline } from './node-commands.js';
 import { replicationCommands } from './replication-commands.js';
 
@@ -46,11 +46,15 @@ export const journalCommands: readonly AdminCommand[] = [
     typed: 'journal forget <node>',
     about: 'remove a stopped, fully drained node from the list',
     args: NODE_ARG,
-    flags: PREVIEW_FLAGS,
+    flags: REMOVAL_FLAGS,
     examples: [{ typed: 'journal forget 2', does: 'forget node 2 after draining and stopping it' }],
-    run: async ({ node: nodeId }, { client, result, print }) => {
+    run: async ({ node: nodeId, force }, { client, result, print }) => {
       const { removeJournalNode } = await operations();
-      const output = await onceOffline(nodeId, () => client.call(removeJournalNode, { nodeId }), { print });
+      const output = await onceOffline(
+        nodeId,
+        () => client.call(removeJournalNode, { nodeId, ...(force && { force }) }),
+        { print },
+      );
       return result(output, [output.message, ...(output.warnings ?? [])].map(asLine));
     },
   }),

@@ -3,7 +3,7 @@
 import { EXIT_CODES } from '@robustmq/node-runtime';
 import type { Member } from '../api-schemas/v2/index.js';
 import { type AdminCommand, serverCommand } from './command-definition.js';
-import { PREVIEW_FLAGS, YES_FLAG } from './config-flags.js';
+import { REMOVAL_FLAGS, YES_FLAG } from './config-flags.js';
 import { asLine, NODE_ARG } from './node-commands.js';
 import { columns } from './text-output.js';
 
@@ -47,10 +47,10 @@ export const memberCommands: readonly AdminCommand[] = [
     typed: 'members remove <node>',
     about: 'remove a member for good, which also stops its process',
     args: NODE_ARG,
-    flags: PREVIEW_FLAGS,
-    examples: [{ typed: 'members remove 3', does: 'remove node 3, unless that would lose the quorum' }],
-    run: async ({ node: nodeId }, { client, report }) =>
-      report(await client.call((await operations()).removeMember, { nodeId }), asLine),
+    flags: REMOVAL_FLAGS,
+    examples: [{ typed: 'members remove 3', does: 'remove node 3, unless that would lose the quorum or messages' }],
+    run: async ({ node: nodeId, force }, { client, report }) =>
+      report(await client.call((await operations()).removeMember, { nodeId, ...(force && { force }) }), asLine),
   }),
   serverCommand({
     typed: 'members transfer-leadership [node]',

@@ -21,6 +21,7 @@ import {
 } from '@robustmq/roles';
 import { systemClock } from '@robustmq/stdx/clock';
 import type { CommandContext } from './command-context.js';
+import { asLine } from './node-commands.js';
 
 /** Prints the server's status. The exit code is 0 if the server is ready or on standby. */
 export async function showStatus({ client, result }: CommandContext): Promise<ExitCode> {
@@ -48,6 +49,7 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Brokers', brokers === undefined ? '' : describeBrokers(brokers)],
     ['Cores', status.processes === undefined ? '' : describeProcesses(status.processes, nowMs)],
     ['Messages', messages ?? ''],
+    ...toleranceRows(status),
     ...streams.map((line, n): Row => [n === 0 ? 'Streams' : '', line]),
     ['Clients', [count, clients].filter((one) => one !== undefined).join('; ')],
     ['Backup', status.backup === undefined ? '' : describeBackup(status.backup, nowMs)],
@@ -55,6 +57,25 @@ export function formatStatus(status: ServerStatus, nowMs: number, columns?: numb
     ['Metrics', web === undefined ? '' : `${web}/metrics`],
   ];
   return [headline(status, nowMs), ...rows(shown, columns), ...healthRows(status)];
+}
+
+function toleranceRows({ faultTolerance }: ServerStatus): Row[] {
+  if (faultTolerance === undefined) return [];
+  const { message, stale, measuredAt, zones, recommendations } = faultTolerance;
+  const names = (some: typeof zones) => some.map(({ zone }) => zone);
+  const critical = names(zones.filter(({ survivesLoss }) => !survivesLoss));
+  const ofZones =
+    critical.length === 0
+      ? `the cluster survives the loss of any one zone (${names(zones).join(', ')})`
+      : `the cluster does not survive the loss of zone ${critical.join(' or ')}`;
+  return [
+    ['Failures', `${asLine(message)}${stale ? ` (last read at ${measuredAt})` : ''}`],
+    ...recommendations.flatMap(({ message: advice, command = '' }): Row[] => [
+      ['', advice],
+      ['', command, 'whole'],
+    ]),
+    ['Zones', zones.length === 0 ? '' : ofZones],
+  ];
 }
 
 /** Shows only the port of a wildcard address. */

@@ -14,7 +14,6 @@ import {
 import { systemClock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { directoryHolder, isHeldElsewhere } from '@robustmq/wal';
-import { hasCode } from '../client/admin-client.js';
 import type { CommandContext } from './command-context.js';
 import { identityOf } from './node-id-from-directory.js';
 
@@ -30,7 +29,15 @@ type StopContext = Pick<CommandContext, 'client' | 'load' | 'print' | 'result' |
 
 /** Errors: USAGE if the server runs elsewhere; NO_ANSWER; NOT_SAFE; STOP_DEADLINE; INTERRUPTED. */
 export async function stopCommand(
-  { url, whenSafe = false }: { readonly url?: string | undefined; readonly whenSafe?: boolean | undefined },
+  {
+    url,
+    whenSafe = false,
+    force = false,
+  }: {
+    readonly url?: string | undefined;
+    readonly force?: boolean | undefined;
+    readonly whenSafe?: boolean | undefined;
+  },
   context: StopContext,
 ): Promise<undefined> {
   let outcome = 'the server was not stopped';
@@ -41,7 +48,7 @@ export async function stopCommand(
   return unlessInterrupted(
     context.stop,
     () => outcome,
-    () => stopServer({ whenSafe, onAsked }, context),
+    () => stopServer({ whenSafe: whenSafe && !force, onAsked }, context),
   );
 }
 
@@ -77,7 +84,8 @@ async function stopLocal({ whenSafe, onAsked }: StopOptions, context: StopContex
   const server = await findServer(loaded);
   if (server === undefined || !whenSafe) return signal(server);
   const safely = (await import('./stop-when-replicated.js')).whenSafe;
-  return safely(loaded, print, async () => signal(await findServer(loaded))); // it may have restarted since
+  const signalCurrent = async () => signal(await findServer(loaded)); // it may have restarted since
+  return safely(loaded, print, signalCurrent, identityOf(server.dataPath)?.node_id);
 }
 
 async function stopRemote(
@@ -89,13 +97,7 @@ async function stopRemote(
   const { node: nodeId, pid } = await client.status();
   let deadlineSeconds = 0;
   await untilSafe(async () => {
-    try {
-      if (!stop.aborted) ({ deadlineSeconds } = await client.call(stopNode, { nodeId, whenSafe }));
-      return undefined;
-    } catch (error) {
-      if (hasCode(error, 'CONFLICT')) return error.message;
-      throw error;
-    }
+    if (!stop.aborted) ({ deadlineSeconds } = await client.call(stopNode, { nodeId, whenSafe }));
   }, print);
   onAsked(`node ${nodeId}`);
   print(`stopping node ${nodeId} …`);

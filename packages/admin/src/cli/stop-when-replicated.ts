@@ -1,63 +1,59 @@
-// `stop --when-safe`: waits until all shards are fully replicated before stopping a node, for unattended rolling
-// restarts.
+// `stop --when-safe`: waits until the cluster can do without a node before stopping it, for unattended rolling restarts.
 
-import { LeaseRenewer, MetaError } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, RuntimeError } from '@robustmq/node-runtime';
 import { withMetadata, withRunningAddresses } from '@robustmq/roles';
-import { systemClock } from '@robustmq/stdx/clock';
-import { errorMessage } from '@robustmq/stdx/coded-error';
+import { systemClock as clock } from '@robustmq/stdx/clock';
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import { findObstacle, STOP_LEASE } from '../operations/safe-stop.js';
+import { hasCode, OperationFailed } from '../client/admin-client.js';
+import { lockForStop } from '../operations/departure-guard.js';
+import { OperationError } from '../operations/operation-error.js';
+import { asLine } from './node-commands.js';
 
 const WAIT_MS_MAX = 600_000;
 const POLL_INTERVAL_MS = 2_000;
 
-/**
- * Calls `stop` when it is safe. With a single-node journal or another storage type, it is safe immediately. Errors:
- * NOT_SAFE.
- */
+/** Calls `stop` when it is safe to stop the node. Errors: NOT_SAFE. */
 export async function whenSafe<Result>(
   loaded: LoadedConfig,
   print: (line: string) => unknown,
   stop: () => Promise<Result>,
+  node = loaded.config.node_id,
 ): Promise<Result> {
   const config = await withRunningAddresses(loaded);
-  if (config.storage.type !== 'journal') return stop();
   return withMetadata(config, async (meta) => {
-    const lease = new LeaseRenewer(STOP_LEASE, { meta, clock: systemClock });
-    try {
-      await untilSafe(() => findObstacle(meta, lease, systemClock), print);
-      return await stop();
-    } finally {
-      // Let the lease expire instead of revoking it. By the time the next node gets the lock, it sees that this node's
-      // replicas are missing.
-      lease.stop();
-    }
+    const services = { program: 'robust-server', clock, config: () => config, meta: async () => meta };
+    const lock = await untilSafe(() => lockForStop(node, services), print);
+    return stop().finally(lock.release);
   });
 }
 
-/** Repeats `attempt` while it returns an obstacle. Errors: NOT_SAFE. */
-export async function untilSafe(
-  attempt: () => Promise<string | undefined>,
+/** Repeats `attempt` while it is refused for a reason that can pass. Errors: NOT_SAFE. */
+export async function untilSafe<Result>(
+  attempt: () => Promise<Result>,
   print: (line: string) => unknown,
-): Promise<void> {
-  const deadlineMs = systemClock.now() + WAIT_MS_MAX;
-  let logged = '';
-  for (;;) {
-    const found = await attempt().catch((error: unknown) => {
-      // Requests may fail while another node stops, so they are retried. But if the very first request fails, and not
-      // with CLOSED, the address is wrong.
-      if (logged === '' && !(error instanceof MetaError && error.code === 'CLOSED')) throw error;
-      return `the metadata is unavailable (${errorMessage(error)})`;
-    });
-    if (found === undefined) return;
-    if (systemClock.now() >= deadlineMs)
-      throw new RuntimeError(
-        'NOT_SAFE',
-        `${found}, after ${WAIT_MS_MAX / 60_000} minutes. Start or replace the missing node; see \`brokers list\``,
-      );
-    if (found !== logged) print(`waiting: ${found}`);
-    logged = found;
-    await pause(systemClock, POLL_INTERVAL_MS);
+): Promise<Result> {
+  const deadlineMs = clock.now() + WAIT_MS_MAX;
+  for (let logged = ''; ; await pause(clock, POLL_INTERVAL_MS)) {
+    try {
+      return await attempt();
+    } catch (thrown) {
+      const error: unknown = thrown instanceof OperationError ? new OperationFailed(thrown.problemDetails) : thrown;
+      // Requests may fail while another node stops. But if the very first one fails otherwise, the address is wrong.
+      const isFatal = hasCode(error, 'CONFLICT')
+        ? error.problem.unsafe === 'permanent'
+        : logged === '' && !isClosed(error);
+      if (isFatal) throw error;
+      const reason = hasCode(error, 'CONFLICT')
+        ? asLine(error.message)
+        : `the metadata is unavailable (${errorMessage(error)})`;
+      if (clock.now() >= deadlineMs)
+        throw new RuntimeError('NOT_SAFE', `still not safe after ${WAIT_MS_MAX / 60_000} minutes: ${reason}`);
+      if (reason !== logged) print(`waiting: ${reason}`);
+      logged = reason;
+    }
   }
 }
+
+const isClosed = (error: unknown): boolean =>
+  error instanceof CodedError && (error.code === 'CLOSED' || isClosed(error.cause));

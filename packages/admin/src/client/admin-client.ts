@@ -97,8 +97,9 @@ export class OperationFailed extends RuntimeError {
 
   constructor(problem: ProblemDetails) {
     const { code, status, detail, hint } = problem;
+    const refusal = problem.unsafe ? 'NOT_SAFE' : 'USAGE';
     const isDenied = status === 401 || status === 403;
-    super(isDenied ? 'ACCESS_DENIED' : (RUNTIME_CODES[code] ?? 'USAGE'), hint ? `${detail} ${hint}` : detail);
+    super(isDenied ? 'ACCESS_DENIED' : (RUNTIME_CODES[code] ?? refusal), hint ? `${detail} ${hint}` : detail);
     this.problem = problem;
   }
 }

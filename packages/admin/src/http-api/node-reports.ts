@@ -41,7 +41,11 @@ async function connectedClients(cluster: PeerQueryFanOut, matching: string) {
 
 async function statusOf(node: Node): Promise<object> {
   const { app, config, roles, steps, directory, health, facts } = node;
-  const [silentNodes, backup] = await Promise.all([facts.silentNodes?.refresh(), facts.backups?.report()]);
+  const [silentNodes, backup, faultTolerance] = await Promise.all([
+    facts.silentNodes?.refresh(),
+    facts.backups?.report(),
+    facts.faultTolerance?.report(),
+  ]);
   const { activeBroker, serving } = facts.brokerInstance ?? {};
   const metadata = facts.clusterHealth?.metadata;
   const isSingleNode =
@@ -64,6 +68,7 @@ async function statusOf(node: Node): Promise<object> {
     streams: serving?.broker.streams.status,
     processes: serving?.processes?.stats,
     metadata: isSingleNode ? undefined : metadata,
+    faultTolerance: facts.faultTolerance?.isSingleNode ? undefined : faultTolerance,
     silentNodes,
     backup,
     dashboard: hasDashboard(node),

@@ -36,6 +36,26 @@ export function alarmsOf(
   ];
 }
 
+/** `problem` describes the stored messages that cannot be read. */
+export function unavailableMessageAlarms(problem: string | undefined): Alarm[] {
+  if (problem === undefined) return [];
+  return [
+    {
+      id: 'messages-unavailable',
+      severity: 'critical',
+      message: 'Stored messages are unavailable',
+      details: sentence(problem),
+      recommendations: [
+        {
+          message: 'Start the journal nodes that are offline, with their data directories.',
+          command: 'robust-server journal nodes',
+        },
+        { message: 'If such a node was removed, or its disk is lost, see docs/recovery.md.' },
+      ],
+    },
+  ];
+}
+
 export function backupAlarms({ status, lastSuccess, lastFailure: failure }: Partial<BackupStatus> = {}): Alarm[] {
   if (status === 'failed' && failure) return [backupFailed(failure)];
   return status === 'failed' || status === 'overdue' ? [backupOverdue(lastSuccess)] : [];

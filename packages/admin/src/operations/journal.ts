@@ -9,14 +9,16 @@ import {
   setJournalNodeMode,
 } from '@robustmq/journal-engine/client';
 import { countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { force, previewRemoval, type RemovalRequest } from './departure-guard.js';
 import { itemOperation } from './item-operation.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { conflict, notFound } from './operation-error.js';
+import { conflict, notFound, unavailable, unsafe } from './operation-error.js';
 import { pageOf } from './paging.js';
 
 const REPLICA_COUNT_MS_MAX = 5_000;
@@ -58,7 +60,11 @@ const getJournalReplication = defineOperation({
   needs: 'node',
   output: JournalReplication,
   run: async (_, { meta, node }) => {
-    const count = await countReplicas(await meta(), AbortSignal.timeout(REPLICA_COUNT_MS_MAX), mostMissingFirst);
+    const count = await countReplicas(await meta(), AbortSignal.timeout(REPLICA_COUNT_MS_MAX), mostMissingFirst).catch(
+      (error: unknown) => {
+        throw unavailable(`The metadata is unavailable: ${errorMessage(error)}`, 'See `members list`.');
+      },
+    );
     return {
       highestReplicationFactor: await mostCopiesOfShards(await meta()),
       worstShardAvailableReplicas: count?.least,
@@ -124,44 +130,66 @@ export const removeJournalNode = defineOperation({
   path: '/journal/nodes/{nodeId}',
   role: 'admin',
   needs: 'metadata',
-  input: OfNode,
-  preview: async ({ nodeId: node }, context) => {
-    const { segments } = await planRemoval(node, context);
-    const replicas = `Its ${plural(segments, 'segment replica')} would be given up; other nodes have the same data.`;
-    const message = `Node ${node} would be removed from the journal. ${segments > 0 ? replicas : 'It stores nothing.'}`;
-    return { message, wouldDelete: { segmentReplicas: segments } };
+  input: OfNode.extend({ force }),
+  preview: async (request, context) => {
+    const { segments, warnings } = await planRemoval(request, context);
+    const replicas = `Its ${plural(segments, 'segment replica')} would be given up${warnings.length === 0 ? '; other nodes have the same data' : ''}.`;
+    const message = `Node ${request.nodeId} would be removed from the journal. ${segments > 0 ? replicas : 'It stores nothing.'}`;
+    return { message, wouldDelete: { segmentReplicas: segments }, warnings };
   },
-  run: async ({ nodeId: node }, context) => {
-    const { survivor } = await planRemoval(node, context);
-    const meta = await context.meta();
-    if (survivor !== undefined) await giveUpNodes(meta, { nodes: [node], survivor, nowMs: context.clock.wallTime() });
-    else if ((await forgetJournalNode(meta, node)) !== 'forgotten') throw conflict(inService(node));
-    await forgetNode(meta, node);
+  run: async (request, context) => {
+    const { nodeId: node } = request;
+    const { segments, warnings: forced } = await planRemoval(request, context);
+    const losses = await unregisterJournalNode(node, context);
+    if (losses === 'is live') throw conflict(inService(node));
+    await forgetNode(await context.meta(), node);
     const warnings = [
-      survivor !== undefined &&
+      ...forced,
+      ...losses,
+      segments > 0 &&
+        forced.length === 0 &&
         'Empty its journal directory before you restart it: the cluster no longer uses that data.',
       context.config().meta.backend === 'embedded' &&
         `If node ${node} is still a metadata member, it still counts toward the quorum: remove it with \`members remove ${node}\`.`,
     ];
     return { message: `Node ${node} is no longer on the list.`, warnings: warnings.filter((one) => one !== false) };
   },
-  audit: (input) => `removed node ${input.nodeId} from the journal`,
+  audit: (input) => `removed node ${input.nodeId} from the journal${input.force ? ', by force' : ''}`,
 });
 
-/** `survivor` is set if the node still holds replicas, which other nodes have too. */
-async function planRemoval(node: number, context: Context<'metadata'>) {
+async function planRemoval(request: RemovalRequest, context: Context<'metadata'>) {
+  const { nodeId: node } = request;
   holdingsOf(node, await listHoldings(await context.meta()));
   await assertOffline(node, context, inService(node));
-  const nodes = await listHoldings(await context.meta());
-  const { segments, shards, isSpare, alone } = holdingsOf(node, nodes);
-  if (segments + shards === 0) return { segments, survivor: undefined };
-  const survivor = nodes.find((other) => other.node !== node && other.standing === 'live')?.node;
-  if (isSpare && survivor !== undefined) return { segments, survivor };
-  throw conflict(
-    alone > 0
-      ? describeSoleReplicas(node, alone)
-      : `Node ${node} still holds replicas; run \`journal drain ${node}\`, and wait until \`journal nodes\` reports that nothing is left.`,
+  const { segments, shards, isSpare } = holdingsOf(node, await listHoldings(await context.meta()));
+  if (segments + shards === 0) return { segments, warnings: [] };
+  const warnings = await previewRemoval(request, context);
+  if (isSpare || request.force) return { segments, warnings };
+  throw unsafe(
+    `Node ${node} still holds replicas; run \`decommission ${node}\`, which moves them first.`,
+    undefined,
+    'temporary',
   );
+}
+
+/**
+ * Removes a stopped node from the journal, and gives up the replicas that it still has. Returns a warning if messages
+ * were lost with them. Errors: CONFLICT; JournalError.
+ */
+export async function unregisterJournalNode(node: number, context: Context<'metadata'>): Promise<string[] | 'is live'> {
+  const meta = await context.meta();
+  const outcome = await forgetJournalNode(meta, node);
+  if (outcome !== 'has something') return outcome === 'is live' ? outcome : [];
+  const survivor = (await listHoldings(meta)).find((other) => other.node !== node && other.standing === 'live')?.node;
+  if (survivor === undefined)
+    throw unsafe(`No journal node can take over the shards of node ${node}.`, 'Start one first.', 'temporary');
+  const nowMs = context.clock.wallTime();
+  const { lost } = await giveUpNodes(meta, { nodes: [node], survivor, nowMs });
+  const shards = new Set(lost.filter(({ atMs }) => atMs === nowMs).map(({ shard }) => shard)).size;
+  if (shards === 0) return [];
+  return [
+    `Messages of ${plural(shards, 'shard')} were lost; see \`losses list\`. If the replication factor is 1, restart node ${survivor}, which continues those shards.`,
+  ];
 }
 
 function holdingsOf(node: number, nodes: readonly JournalNodeHoldings[]): JournalNodeHoldings {
@@ -177,7 +205,7 @@ const unknownNode = (node: number) => notFound(`Node ${node} is not a journal no
 
 function describeSoleReplicas(node: number, shards: number): string {
   const what = shards === 1 ? '1 shard has its only replica' : `${shards} shards have their only replica`;
-  return `${what} on node ${node}. Set journal.replication_factor = 2 on all nodes and restart them one at a time to create more replicas.`;
+  return `${what} on node ${node}. Run \`journal set-replication-factor 2\` to create more replicas.`;
 }
 
 export const journalOperations = {

@@ -7,9 +7,7 @@ import {
   fetchSnapshot,
   type MemberStatus,
   type MembershipStatus,
-  MetaError,
   transferLeadership as moveLeader,
-  removeMember as retireMember,
   updateMember as setMemberAddress,
 } from '@robustmq/meta-raft/client';
 import { formatAddress, isWildcard, parseAddress } from '@robustmq/node-runtime';
@@ -18,14 +16,17 @@ import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { LeadershipTransfer, Member, MemberList } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { force, previewRemoval, type RemovalRequest, withRemovalLock } from './departure-guard.js';
 import { itemOperation } from './item-operation.js';
 import {
+  asRefusal,
   assertAllowed,
   IN_ETCD,
   type Membership,
   memberIn,
   membershipWithLeader,
   readMembership,
+  removeFromMembers,
 } from './membership.js';
 import { type Context, Download, defineOperation } from './operation.js';
 import { conflict, invalidField } from './operation-error.js';
@@ -81,7 +82,7 @@ export const listMembers = defineOperation({
       },
       message: refusal
         ? `${refusal.reason} ${refusal.advice}`
-        : `The quorum is ${requiredVoterCount} of ${plural(voters, 'voter')}; ${spare}.`,
+        : `The quorum is ${requiredVoterCount} of ${plural(voters, 'voter')}; ${spare}.${tolerance > 0 ? ' Messages may tolerate fewer failures: see `status`.' : ''}`,
     };
   },
 });
@@ -152,28 +153,33 @@ export const removeMember = defineOperation({
   path: '/cluster/members/{nodeId}',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({ nodeId }),
-  preview: async ({ nodeId: id }, context) => {
-    const { member, warnings } = await planRemoval(id, context);
+  input: z.strictObject({ nodeId, force }),
+  preview: async (request, context) => {
+    const { nodeId: id } = request;
+    const { member, warnings } = await planRemoval(request, context);
     const stops = member.progress === undefined ? '' : ', and its process would stop';
     return {
-      message: `Node ${id} would be removed from the metadata members${stops}. It could rejoin only with a new id and an empty data directory.`,
+      message: `Node ${id} would be removed from the metadata members${stops}. It could rejoin only with a new id and a new data directory.`,
       wouldDelete: { members: 1 },
-      warnings,
+      warnings: [...(await previewRemoval(request, context)), ...warnings],
     };
   },
-  run: async ({ nodeId: id }, context) => {
-    const { via, warnings } = await planRemoval(id, context);
-    await retireMember(id, via, context).catch(asRefusal);
-    return { message: `Node ${id} is no longer a metadata member. Its id cannot be reused.`, warnings };
+  run: async (request, context) => {
+    const { nodeId: id } = request;
+    const { warnings } = await planRemoval(request, context);
+    const forced = await withRemovalLock(request, context, () => removeFromMembers(id, context));
+    return {
+      message: `Node ${id} is no longer a metadata member. Its id cannot be reused.`,
+      warnings: [...forced, ...warnings],
+    };
   },
-  audit: (input) => `removed node ${input.nodeId} from the metadata members`,
+  audit: (input) => `removed node ${input.nodeId} from the metadata members${input.force ? ', by force' : ''}`,
 });
 
-async function planRemoval(id: number, context: Context<'metadata'>) {
-  const { status, at, leader } = await membershipWithLeader(context);
+async function planRemoval({ nodeId: id }: RemovalRequest, context: Context<'metadata'>) {
+  const { status } = await membershipWithLeader(context);
   const member = memberIn(status, id);
-  assertAllowed(quorum.checkRemoval(status, member));
+  assertAllowed(quorum.checkRemoval(status, member)); // even if forced, because only `recover` restores a quorum
   const remaining = quorum.votersOf(status).filter((voter) => voter.id !== id);
   const journal = (await listJournalNodes(await context.meta())).find(({ node }) => node === id);
   const warnings: string[] = [];
@@ -181,13 +187,11 @@ async function planRemoval(id: number, context: Context<'metadata'>) {
     warnings.push(`With ${plural(remaining.length, 'voter')} left, one more failure loses the quorum.`);
   if (journal !== undefined && journal.alone > 0)
     warnings.push(
-      `Node ${id} has the only replica of ${plural(journal.alone, 'shard')}. Those messages are unavailable until it runs again without the meta role.`,
+      `Node ${id} has the only replica of ${plural(journal.alone, 'shard')}. Those messages are unavailable until it runs again without the meta role: keep its data directory.`,
     );
   else if (journal !== undefined && journal.mode === 'serves')
-    warnings.push(`Node ${id} is still a journal node. Once it has stopped, run \`brokers remove ${id}\`.`);
-  // A leader that removes itself may stop before it responds.
-  const successor = id === status.leader ? quorum.successorIn(status)?.progress?.endpoint : undefined;
-  return { member, warnings, via: successor === undefined ? leader : at(successor) };
+    warnings.push(`Node ${id} is still a journal node. To finish its removal, run \`decommission ${id}\`.`);
+  return { member, warnings };
 }
 
 export const transferLeadership = defineOperation({
@@ -245,12 +249,6 @@ async function occupantOf(
 ): Promise<quorum.Occupant> {
   const found = await fetchMemberIdentity(at(address), { clock });
   return found && (found.clusterId === status.clusterId ? found.id : 'another cluster');
-}
-
-/** The leader checks every change again. */
-function asRefusal(error: unknown): never {
-  const isRefused = error instanceof MetaError && (error.next === 'never' || error.code === 'UNHEALTHY');
-  throw isRefused ? conflict(error.message) : error;
 }
 
 export const memberOperations = {

@@ -6,14 +6,16 @@ import {
   type MemberEndpoint,
   type MemberStatus,
   type MembershipStatus,
+  MetaError,
+  removeMember,
 } from '@robustmq/meta-raft/client';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
 import { knownMetaEndpoints } from '@robustmq/roles';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
 import type { Services } from './operation.js';
-import { conflict, notFound, unavailable } from './operation-error.js';
-import { checkLeader, isElecting, type Refusal } from './quorum-checks.js';
+import { conflict, notFound, unavailable, unsafe } from './operation-error.js';
+import { checkLeader, isElecting, type Refusal, successorIn } from './quorum-checks.js';
 
 const ELECTION_MS_MAX = 10_000;
 const POLL_INTERVAL_MS = 250;
@@ -70,5 +72,23 @@ export function memberIn({ members }: MembershipStatus, nodeId: number): MemberS
 
 /** Errors: CONFLICT. */
 export function assertAllowed(refusal: Refusal | undefined): void {
+  if (refusal?.unsafe) throw unsafe(refusal.reason, refusal.advice, refusal.unsafe);
   if (refusal) throw conflict(refusal.reason, refusal.advice);
+}
+
+/** Returns false if the node was not a member. Errors: CONFLICT, and those of membershipWithLeader(). */
+export async function removeFromMembers(node: number, services: Services<'metadata'>): Promise<boolean> {
+  const { status, at, leader } = await membershipWithLeader(services);
+  // A leader that removes itself may stop before it responds.
+  const successor = node === status.leader ? successorIn(status)?.progress?.endpoint : undefined;
+  return (
+    (await removeMember(node, successor === undefined ? leader : at(successor), services).catch(asRefusal)) ===
+    'removed'
+  );
+}
+
+/** The leader checks every change again. */
+export function asRefusal(error: unknown): never {
+  if (error instanceof MetaError && error.code === 'UNHEALTHY') throw unsafe(error.message, undefined, 'temporary');
+  throw error instanceof MetaError && error.next === 'never' ? conflict(error.message) : error;
 }

@@ -1,12 +1,11 @@
 // The reload and the shutdown of the node that receives the request.
 
-import { LeaseRenewer } from '@robustmq/meta-raft/client';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { ReloadResult, ShutdownResult } from '../api-schemas/v2/index.js';
-import { type Context, defineOperation } from './operation.js';
-import { conflict, OperationError, unavailable } from './operation-error.js';
-import { findObstacle, STOP_LEASE } from './safe-stop.js';
+import { lockForStop } from './departure-guard.js';
+import { defineOperation } from './operation.js';
+import { OperationError, unavailable } from './operation-error.js';
 
 export const reloadConfiguration = defineOperation({
   summary: 'Reloads the configuration of this node',
@@ -40,7 +39,7 @@ export const stopNode = defineOperation({
     whenSafe: z
       .boolean()
       .default(false)
-      .describe('Responds with 409 while messages are not fully replicated, or another node is stopping.'),
+      .describe('Responds with 409 while the cluster depends on this node, or another node is stopping.'),
   }),
   output: ShutdownResult,
   run: async (input, context) => {
@@ -50,7 +49,7 @@ export const stopNode = defineOperation({
       throw new OperationError('INVALID_REQUEST', `This is node ${here}, not node ${input.nodeId}.`, {
         hint: 'Send the request to that node.',
       });
-    if (input.whenSafe && config.storage.type === 'journal') await lockStop(context);
+    if (input.whenSafe) await lockForStop(here, context); // held until this process ends
     await context.audit(`stopped node ${here}`);
     // A second signal would end the process without a graceful shutdown.
     if (!context.node.context.stopSignal.aborted) process.kill(process.pid, 'SIGTERM');
@@ -58,17 +57,5 @@ export const stopNode = defineOperation({
   },
   audit: () => undefined,
 });
-
-/** Holds the lock until this process ends. Errors: CONFLICT; MetaError. */
-async function lockStop({ meta, clock }: Context<'metadata'>): Promise<void> {
-  const lease = new LeaseRenewer(STOP_LEASE, { meta: await meta(), clock });
-  try {
-    const obstacle = await findObstacle(await meta(), lease, clock);
-    if (obstacle !== undefined) throw conflict(obstacle);
-  } catch (error) {
-    lease.stop();
-    throw error;
-  }
-}
 
 export const nodeLifecycleOperations = { reloadConfiguration, stopNode };

@@ -1,13 +1,20 @@
 // Removes a lost node from the metadata membership, the journal and the broker list, in that order. Every step is
 // idempotent, so the operation is repeated until the replicas are re-created, and after an error.
 
-import { forgetJournalNode, listJournalNodes, setJournalNodeMode } from '@robustmq/journal-engine/client';
+import {
+  listJournalNodes,
+  readReplicaLayout,
+  segmentsToMove,
+  setJournalNodeMode,
+} from '@robustmq/journal-engine/client';
 import { removeMember } from '@robustmq/meta-raft/client';
 import { forgetNode, isTrackedNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
 import { NodeRemoval } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
+import { force, previewRemoval, type RemovalRequest } from './departure-guard.js';
+import { unregisterJournalNode } from './journal.js';
 import { assertAllowed, membershipWithLeader } from './membership.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
@@ -20,10 +27,11 @@ export const removeNode = defineOperation({
   path: '/nodes/{nodeId}',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({ nodeId }),
+  input: z.strictObject({ nodeId, force }),
   output: NodeRemoval,
-  preview: async ({ nodeId: node }, context) => {
-    const { leader, journal } = await planRemoval(node, context);
+  preview: async (request, context) => {
+    const { nodeId: node } = request;
+    const { leader, journal, warnings } = await planRemoval(request, context);
     if (!leader && !journal)
       return { message: `Node ${node} stores nothing, and would no longer be reported.`, wouldDelete: {} };
     const { segments = 0, alone = 0 } = journal ?? {};
@@ -36,15 +44,19 @@ export const removeNode = defineOperation({
     return {
       message: sentences.filter(Boolean).join(' '),
       wouldDelete: { nodes: 1, segmentReplicas: segments, unreplicatedShards: alone },
-      warnings: alone > 0 ? [unreplicated] : [],
+      warnings: alone > 0 ? [unreplicated] : warnings,
     };
   },
-  run: async ({ nodeId: node }, context) => {
-    const { leader, journal } = await planRemoval(node, context);
+  run: async (request, context) => {
+    const { nodeId: node } = request;
+    const { leader, journal, warnings } = await planRemoval(request, context);
     const meta = await context.meta();
     const removedFromMetadata = leader !== undefined && (await removeMember(node, leader, context)) === 'removed';
     if (removedFromMetadata) await context.audit(`removed node ${node} from the metadata members`);
-    const replicasLeftToMove = journal && journal.segments + journal.shards;
+    // A forced removal does not wait for the replicas that cannot be re-created.
+    const replicasLeftToMove =
+      journal &&
+      (request.force ? segmentsToMove(await readReplicaLayout(meta), node) : journal.segments + journal.shards);
     if (journal?.mode === 'serves') {
       await setJournalNodeMode(meta, node, 'drains');
       await context.audit(`drained the journal of node ${node}, to remove that node`);
@@ -53,17 +65,18 @@ export const removeNode = defineOperation({
       const message = `Re-replicating the data of node ${node}: ${replicasLeftToMove} replicas remaining.`;
       return { message, done: false, removedFromMetadata, replicasLeftToMove };
     }
-    if ((await forgetJournalNode(meta, node)) === 'is live')
-      throw conflict(`Node ${node} is running in the journal: stop it first.`);
+    const losses = await unregisterJournalNode(node, context);
+    if (losses === 'is live') throw conflict(`Node ${node} is running in the journal: stop it first.`);
     await forgetNode(meta, node);
     const message = `Node ${node} is removed. Its id cannot be reused.`;
-    return { message, done: true, removedFromMetadata, replicasLeftToMove };
+    return { message, done: true, removedFromMetadata, replicasLeftToMove, warnings: [...warnings, ...losses] };
   },
-  audit: (input, { done }) => (done ? `removed node ${input.nodeId}` : undefined),
+  audit: (input, { done }) => (done ? `removed node ${input.nodeId}${input.force ? ', by force' : ''}` : undefined),
 });
 
 /** `leader` is set if the node is a metadata member. */
-async function planRemoval(node: number, context: Context<'metadata'>) {
+async function planRemoval(request: RemovalRequest, context: Context<'metadata'>) {
+  const { nodeId: node } = request;
   const membership = context.config().meta.backend === 'embedded' ? await membershipWithLeader(context) : undefined;
   const running = `Node ${node} is running: stop it before you remove it.`;
   await assertOffline(node, context, running);
@@ -74,5 +87,5 @@ async function planRemoval(node: number, context: Context<'metadata'>) {
   const journal = (await listJournalNodes(meta)).find((one) => one.node === node);
   if (!member && !journal && !(await isTrackedNode(meta, node)))
     throw notFound(`Node ${node} not found; see \`brokers list\`.`);
-  return { leader: member && membership?.leader, journal };
+  return { leader: member && membership?.leader, journal, warnings: await previewRemoval(request, context) };
 }

@@ -2,8 +2,7 @@
 
 import { listJournalNodes } from '@robustmq/journal-engine/client';
 import { listNodes } from '@robustmq/node-runtime';
-import { NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
-import { loadRpcTls } from '@robustmq/node-runtime/tls';
+import { nodeCalls } from './cluster-probe.js';
 import type { Services } from './operation.js';
 import { conflict, OperationError } from './operation-error.js';
 
@@ -21,9 +20,8 @@ export async function assertOffline(node: number, services: Services<'metadata'>
   });
 }
 
-async function responds(address: string, node: number, { config }: Services<'metadata'>): Promise<boolean> {
-  const { secret, tls } = config().grpc;
-  const calls = new NodeCalls({ secret, credentials: (await loadRpcTls(tls))?.client });
+async function responds(address: string, node: number, services: Services<'metadata'>): Promise<boolean> {
+  const calls = await nodeCalls(services);
   return await calls.broker(address, node).then(
     () => true,
     () => false,

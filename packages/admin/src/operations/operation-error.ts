@@ -8,6 +8,7 @@ import { ERRORS, type ErrorCode, type ProblemDetails, type UnreachableNode } fro
 interface Details {
   /** One sentence of advice. */
   readonly hint?: string | undefined;
+  readonly unsafe?: ProblemDetails['unsafe'];
   readonly fields?: ProblemDetails['errors'];
   /** Seconds after which another attempt may succeed. */
   readonly retryAfterSeconds?: number;
@@ -43,8 +44,17 @@ export class OperationError extends CodedError<ErrorCode> {
 
   get problemDetails(): ProblemDetails {
     const { code, status, message: detail } = this;
-    const { hint, fields: errors } = this.details;
-    return { type: `urn:robustmq:error:${code}`, title: ERRORS[code].title, status, detail, code, hint, errors };
+    const { hint, unsafe, fields: errors } = this.details;
+    return {
+      type: `urn:robustmq:error:${code}`,
+      title: ERRORS[code].title,
+      status,
+      detail,
+      code,
+      hint,
+      unsafe,
+      errors,
+    };
   }
 }
 
@@ -63,6 +73,10 @@ export const unavailable = (detail: string, hint?: string): OperationError =>
   new OperationError('UNAVAILABLE', detail, { retryAfterSeconds: 2, hint });
 
 export const notFound = (detail: string, hint?: string) => new OperationError('NOT_FOUND', detail, { hint });
+
+/** Refuses a request that would cause an outage or lose data. */
+export const unsafe = (detail: string, hint?: string, duration: ProblemDetails['unsafe'] = 'permanent') =>
+  new OperationError('CONFLICT', detail, { hint, unsafe: duration });
 
 export const conflict = (detail: string, hint?: string) => new OperationError('CONFLICT', detail, { hint });
 

@@ -7,8 +7,10 @@ import { banOperations } from './bans.js';
 import { bridgeOperations } from './bridges.js';
 import { clientOperations } from './clients.js';
 import { lossOperations } from './data-losses.js';
+import { decommissionNode } from './decommission.js';
 import { getDiagnosis } from './diagnosis.js';
 import { listEvents } from './events.js';
+import { getFaultTolerance } from './fault-tolerance.js';
 import { journalOperations } from './journal.js';
 import { kafkaGroupOperations } from './kafka-groups.js';
 import { memberOperations } from './members.js';
@@ -54,6 +56,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   ...bridgeOperations,
   ...kafkaGroupOperations,
   ...nodeOperations,
+  decommissionNode,
+  getFaultTolerance,
   ...memberOperations,
   ...journalOperations,
   ...replicationOperations,

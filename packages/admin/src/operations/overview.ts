@@ -29,7 +29,7 @@ import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { leadingReport, silenceAlarms } from '../peer-queries/silent-topics.js';
 import { withProgramName } from '../peer-queries/status-descriptions.js';
 import { SPANS, wholeSteps } from '../peer-queries/time-series.js';
-import { alarmsOf, backupAlarms } from './alarms.js';
+import { alarmsOf, backupAlarms, unavailableMessageAlarms } from './alarms.js';
 import { MassDisconnectDetector } from './mass-disconnect-detector.js';
 import { defineOperation, type Services } from './operation.js';
 import { pageOf } from './paging.js';
@@ -166,6 +166,7 @@ async function currentOverview(services: Services<'node'>): Promise<Overview> {
   const backup = report && toBackupStatus(report);
   const silence = leadingReport(answers.flatMap(({ silent }) => silent ?? []));
   const alarms = [
+    ...unavailableMessageAlarms(facts.clusterHealth?.lostRedundancy?.unavailableMessages),
     ...alarmsOf(nodes, answers, facts.clusterHealth?.lostRedundancy?.underReplicatedSegments),
     ...(await massDisconnects(answers, services)),
     ...backupAlarms(backup),

@@ -3,7 +3,7 @@
 
 import type { MemberStatus, MembershipStatus } from '@robustmq/meta-raft/client';
 import { isLoopback, parseAddress } from '@robustmq/node-runtime';
-import { quorumOf } from '@robustmq/roles';
+import { type ClusterTopology, outagesWithout, quorumOf } from '@robustmq/roles';
 
 /** A member that lags by at most this many entries catches up in a few round trips. */
 const CAUGHT_UP_ENTRIES = 1_000;
@@ -11,6 +11,8 @@ const CAUGHT_UP_ENTRIES = 1_000;
 export interface Refusal {
   readonly reason: string;
   readonly advice: string;
+  /** Set if the request is valid, but endangers the quorum. */
+  readonly unsafe?: 'temporary' | 'permanent';
 }
 
 /** What responds at an address: a member of this cluster, a node of another cluster, or nothing. */
@@ -27,6 +29,15 @@ export function stateOf({ progress }: MemberStatus, { leader }: MembershipStatus
 
 export const votersOf = ({ members }: MembershipStatus): MemberStatus[] =>
   members.filter(({ role }) => role === 'voter');
+
+export function metadataOf(status: MembershipStatus): NonNullable<ClusterTopology['metadata']> {
+  const ids = (matches: (member: MemberStatus) => boolean) => status.members.filter(matches).map(({ id }) => id);
+  return {
+    voters: ids(({ role }) => role === 'voter'),
+    learners: ids(({ role }) => role === 'learner'),
+    healthy: ids((member) => stateOf(member, status) === 'healthy'),
+  };
+}
 
 /** The number of further voters that may fail. Negative if too few are healthy now. */
 export function failureTolerance(status: MembershipStatus, voters = votersOf(status)): number {
@@ -63,13 +74,16 @@ export function checkRemoval(status: MembershipStatus, member: MemberStatus): Re
     return {
       reason: `Node ${member.id} is the only voter, and the metadata would be lost with it.`,
       advice: 'Add another member first, and wait until `members list` shows it as a voter.',
+      unsafe: 'permanent',
     };
-  if (failureTolerance(status, remaining) >= 0) return undefined;
+  if (outagesWithout({ metadata: metadataOf(status) }, { nodes: [member.id], kind: 'removal' }).length === 0)
+    return undefined;
   const impaired = remaining.filter((voter) => stateOf(voter, status) !== 'healthy');
   const needed = `${quorumOf(remaining.length)} of the remaining ${remaining.length}`;
   return {
     reason: `Removing node ${member.id} would lose the quorum of ${needed} voters: ${describeImpaired(impaired, status)}.`,
     advice: adviceFor(impaired),
+    unsafe: 'temporary',
   };
 }
 
@@ -83,6 +97,7 @@ export function checkTransfer(status: MembershipStatus, target: MemberStatus): R
   return {
     reason: `Leadership cannot be transferred: ${describeImpaired([target], status)}.`,
     advice: 'Choose a voter that `members list` shows as healthy.',
+    unsafe: 'temporary',
   };
 }
 

@@ -2,6 +2,14 @@ export { readClusterState } from '../cluster/cluster-state.js';
 export { reassignmentProgress } from '../cluster/reassignment-progress.js';
 export type { ClusterState } from '../cluster/replica-plan.js';
 export {
+  afterReReplication,
+  type Departure,
+  liveNodesOf,
+  segmentsBeingReplicated,
+  segmentsToMove,
+  unavailableShards,
+} from '../cluster/shard-availability.js';
+export {
   forgetLostRanges,
   giveUpNodes,
   isRecovered,
@@ -47,6 +55,7 @@ export {
   setJournalNodeMode,
 } from '../registry/node-admin.js';
 export { readReplicationPolicy, updateReplicationPolicy } from '../registry/replication-policy.js';
+export { type ReplicaLayout, readReplicaLayout } from '../registry/replica-layout.js';
 export type { DiskDamage, LostRecords } from '../repair/corruption-scan.js';
 export {
   inspectJournal,

@@ -10,6 +10,7 @@ import { countLive, countNodes, countRegistered, type NodeView } from '../model/
 import { disksToClose } from '../recovery/segment-end-decision.js';
 import type { ReplicaLayout, ReplicaSet } from '../registry/replica-layout.js';
 
+/** @internal */
 export interface Departure {
   readonly nodes: readonly number[];
   /** A running node that is stopped, or removed from the metadata members, hands its shards over first. */
@@ -23,6 +24,7 @@ export interface UnavailableShards {
   readonly unwritable: readonly string[];
 }
 
+/** @internal */
 export function unavailableShards(layout: ReplicaLayout, departure: Departure): UnavailableShards {
   const disks = disksAfter(layout.disks, departure);
   const responding = departure.kind === 'failure' ? disks : layout.disks;
@@ -46,7 +48,7 @@ export function unavailableShards(layout: ReplicaLayout, departure: Departure): 
   };
 }
 
-export function disksAfter(disks: readonly NodeView[], { nodes, kind }: Departure): NodeView[] {
+function disksAfter(disks: readonly NodeView[], { nodes, kind }: Departure): NodeView[] {
   return disks.map((disk) => {
     const { node } = disk.replica;
     if (!nodes.includes(node)) return disk;
@@ -55,7 +57,7 @@ export function disksAfter(disks: readonly NodeView[], { nodes, kind }: Departur
   });
 }
 
-/** Returns the nodes that have one of the replicas on a live disk. */
+/** Returns the nodes that have one of the replicas on a live disk. @internal */
 export function liveNodesOf(replicas: readonly Replica[], disks: readonly NodeView[]): number[] {
   return [...new Set(replicas.filter((replica) => countLive([replica], disks) > 0).map(({ node }) => node))];
 }
@@ -66,7 +68,7 @@ function targetsOf(disks: readonly NodeView[]): Replica[] {
   return [...new Map(serving.map(({ replica }) => [replica.node, replica])).values()];
 }
 
-/** Returns the layout once re-replication has done what the live nodes allow. */
+/** Returns the layout once re-replication has done what the live nodes allow. @internal */
 export function afterReReplication(layout: ReplicaLayout): ReplicaLayout {
   const targets = targetsOf(layout.disks);
   const sets = layout.sets.map((set): ReplicaSet => {
@@ -78,7 +80,7 @@ export function afterReReplication(layout: ReplicaLayout): ReplicaLayout {
   return { ...layout, sets };
 }
 
-/** Counts the segments that lack a replica which is about to be created. A replica on a stopped node counts. */
+/** Counts the segments that lack a replica which is about to be created. A replica on a stopped node counts. @internal */
 export function segmentsBeingReplicated({ disks, sets }: ReplicaLayout): number {
   const targets = targetsOf(disks.filter(({ full }) => !full)).length;
   return countSegments(
@@ -90,17 +92,19 @@ export function segmentsBeingReplicated({ disks, sets }: ReplicaLayout): number 
 }
 
 /**
- * Counts the segments that still depend on a draining node. If too few nodes remain to replace its replica, a segment
- * only has to be on all of them.
+ * Counts the segments that a drain of the node has yet to move, and is able to move. If too few nodes remain to replace
+ * its replica, a segment only has to be on all of them.
+ * @internal
  */
-export function segmentsToMove({ disks, sets }: ReplicaLayout, node: number): number {
-  const others = targetsOf(disks).filter((target) => target.node !== node);
+export function segmentsToMove(layout: ReplicaLayout, node: number): number {
+  const others = targetsOf(layout.disks).filter((target) => target.node !== node);
   return countSegments(
-    sets.filter(({ replicas, replicationFactor }) => {
-      if (!replicas.some((replica) => replica.node === node)) return false;
-      if (others.length === 0 || others.length >= replicationFactor) return true;
-      const holders = liveNodesOf(replicas, disks);
-      return others.some((other) => !holders.includes(other.node));
+    layout.sets.filter((set) => {
+      if (!set.isMovable || !set.replicas.some((replica) => replica.node === node)) return false;
+      const { unreadable, unwritable } = unavailableShards({ ...layout, sets: [set] }, { nodes: [], kind: 'failure' });
+      if (unreadable.length + unwritable.length > 0) return false;
+      const holders = liveNodesOf(set.replicas, layout.disks);
+      return others.length >= set.replicationFactor || others.some((other) => !holders.includes(other.node));
     }),
   );
 }

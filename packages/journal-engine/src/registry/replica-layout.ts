@@ -13,18 +13,21 @@ export interface ReplicaSet {
   readonly state: 'open' | 'closed';
   /** See SegmentRecord.votes. */
   readonly votes?: 'all' | undefined;
+  /** Whether the replicas can move to other nodes. Those of an unreplicated shard cannot. */
+  readonly isMovable: boolean;
   /** Set for unreplicated shards with relaxed durability, which never get a second replica. */
   readonly isRelaxed: boolean;
   readonly shards: ReadonlySet<string>;
   readonly segments: number;
 }
 
+/** @internal */
 export interface ReplicaLayout extends JournalDisks {
   /** Omits the segments that need no disk, because they are in the object store or were declared lost. */
   readonly sets: readonly ReplicaSet[];
 }
 
-/** A standalone journal has no liveness record, so its disks are `gone`. Throws JournalError UNAVAILABLE. */
+/** A standalone journal has no liveness record, so its disks are `gone`. Throws JournalError UNAVAILABLE. @internal */
 export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout> {
   const { shards, segments } = await new JournalMetadataStore(meta, 0).load();
   const nodes = new NodeListCache(meta);
@@ -32,13 +35,14 @@ export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout
   const sets = new Map<string, ReplicaSet & { readonly shards: Set<string>; segments: number }>();
   for (const { record } of shards) {
     const { replication: replicationFactor = 1, config } = record;
-    const isRelaxed = replicationFactor === 1 && config.durability?.kind === 'relaxed';
+    const isMovable = replicationFactor > 1 || record.writer !== undefined;
+    const isRelaxed = !isMovable && config.durability?.kind === 'relaxed';
     for (const { replicas, votes, tier, state: stored } of segments.get(record.uid) ?? []) {
       if (replicas.length === 0 || tier !== undefined) continue;
       const state = stored === 'closed' ? 'closed' : 'open';
       const names = replicas.map(({ node, incarnation }) => `${node}/${incarnation}`).sort();
-      const key = [replicationFactor, state, votes, isRelaxed, ...names].join();
-      const rules = { replicationFactor, state, votes, isRelaxed } as const;
+      const key = [replicationFactor, state, votes, isMovable, isRelaxed, ...names].join();
+      const rules = { replicationFactor, state, votes, isMovable, isRelaxed } as const;
       const set = sets.get(key) ?? { ...rules, replicas, shards: new Set<string>(), segments: 0 };
       set.shards.add(record.name);
       set.segments++;

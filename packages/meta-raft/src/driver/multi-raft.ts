@@ -267,7 +267,7 @@ export class MultiRaft implements GroupHost {
         await this.#groups.get(group)?.receiveSnapshot(message, chunks);
       },
       removed: (by) => {
-        const message = `Node ${node} was removed from the cluster, according to node ${by}. Stop it; to rejoin, it needs an empty directory and a new id.`;
+        const message = `Node ${node} was removed from the cluster, according to node ${by}. Stop it, and keep its data until the other nodes have all of it. To rejoin, it needs a new id and a new directory.`;
         const exception =
           'If `recover` reported that this node retains its messages, delete nothing and start it without the meta role instead.';
         this.#failAll(new MetaError('REMOVED', `${message} ${exception}`));

@@ -6,15 +6,23 @@
 // The key is written when the node registers. It is deleted when the node shuts down gracefully or is removed. While
 // the node is not registered, any other node may set `silentSince`. The journal's auditor adds `underReplicated`, a
 // count of segments, to its own key, so that the other nodes learn it without a further read.
+//
+//   restarting-nodes/<node>    {"roles":["broker"]}
+//
+// This key is written before a safe stop, under a lease. It makes the next node of a rolling restart wait even for a
+// node that leaves no other trace, such as a broker that stores nothing.
 
 import { type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
-import { type Config, limitedSignal, listNodes, NODE_KEY_PREFIX } from '@robustmq/node-runtime';
+import { type Config, limitedSignal, listNodes, NODE_KEY_PREFIX, type NodeRecord } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import { WatchedRead } from './watched-read.js';
 
 export const EXPECTED_NODES = 'expected-nodes/';
+
+const RESTARTING_NODES = 'restarting-nodes/';
+const RESTART_MS_MAX = 600_000;
 
 export interface UnreachableNode {
   readonly node: number;
@@ -212,8 +220,27 @@ export async function isTrackedNode(meta: MetaClient, node: number): Promise<boo
 
 /** Forgets a node that will not return. Returns false if the node was not being tracked. Errors: MetaError. */
 export async function forgetNode(meta: MetaClient, node: number): Promise<boolean> {
+  await meta.delete({ key: RESTARTING_NODES + node });
   const { deleted } = await meta.delete({ key: EXPECTED_NODES + node });
   return deleted > 0;
+}
+
+/** Records that a node is about to stop, and is expected back. Errors: MetaError. */
+export async function expectRestart(
+  meta: MetaClient,
+  { nodeId, roles }: Pick<NodeRecord, 'nodeId' | 'roles'>,
+): Promise<void> {
+  const { id: lease } = await meta.grantLease(RESTART_MS_MAX);
+  await meta.put(RESTARTING_NODES + nodeId, encode({ roles }), { lease });
+}
+
+/** Returns the roles of the nodes that are running, unreachable or restarting. Errors: MetaError. */
+export async function readExpectedRoles(meta: MetaClient): Promise<ReadonlyMap<number, readonly unknown[]>> {
+  const roles = new Map<number, readonly unknown[]>();
+  for (const prefix of [RESTARTING_NODES, EXPECTED_NODES])
+    for (const entry of (await meta.range({ prefix })).kvs)
+      roles.set(Number(entry.key.slice(prefix.length)), decode(entry)?.roles ?? []);
+  return roles;
 }
 
 function encode(expected: Expectation): Buffer {

@@ -16,12 +16,15 @@ export interface Redundancy {
   /** Absent with etcd, and until the members are known. */
   readonly metadata?: MetadataStatus | undefined;
   readonly underReplicatedSegments: number;
+  readonly unavailableMessages?: string | undefined;
 }
 
 interface ClusterHealthDeps {
   readonly clock: Clock;
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly members: () => Omit<MetadataStatus, 'offline'> | undefined;
+  /** Describes the stored messages that cannot be read, if there are any. */
+  readonly unavailableMessages?: () => string | undefined;
 }
 
 export class ClusterHealth {
@@ -58,11 +61,13 @@ export class ClusterHealth {
     this.#poll = poll;
     const { metadata } = this;
     const { unreachable, underReplicatedSegments } = poll;
-    const isReduced = offlineVoters(metadata).length > 0 || underReplicatedSegments > 0;
+    const unavailableMessages = this.#deps.unavailableMessages?.();
+    const isReduced =
+      offlineVoters(metadata).length > 0 || underReplicatedSegments > 0 || unavailableMessages !== undefined;
     this.#reducedSinceMs = isReduced ? (this.#reducedSinceMs ?? clock.now()) : undefined;
     const isLasting = clock.now() - (this.#reducedSinceMs ?? clock.now()) >= GRACE_MS;
     const isLost = isReduced && (isLasting || unreachable.length > 0);
-    this.#lost = isLost ? { metadata, underReplicatedSegments } : undefined;
+    this.#lost = isLost ? { metadata, underReplicatedSegments, unavailableMessages } : undefined;
     const problem = this.#describe();
     const state = problem?.replace(/\d+ segments? (is|are)/, '') ?? ''; // the count changes during a repair
     if (state === this.#logged) return;
@@ -78,7 +83,7 @@ export class ClusterHealth {
   }
 
   #describe(): string | undefined {
-    const { metadata, underReplicatedSegments = 0 } = this.#lost ?? {};
+    const { metadata, underReplicatedSegments = 0, unavailableMessages } = this.#lost ?? {};
     const failed = this.#poll?.unreachable.map(({ node }) => node) ?? [];
     const voters = offlineVoters(metadata);
     const stopped = voters.filter((node) => !failed.includes(node));
@@ -87,6 +92,7 @@ export class ClusterHealth {
     const findings = [
       are(failed, 'unreachable'),
       are(stopped, 'offline'),
+      unavailableMessages,
       metadata && voters.length > 0 && describeQuorum(metadata.voters.length - voters.length, metadata.voters.length),
       underReplicatedSegments > 0 && describeUnderReplicated(underReplicatedSegments),
     ].filter(Boolean);

@@ -1,4 +1,5 @@
 import type { Health, NodeMetrics } from '@robustmq/node-runtime';
+import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import type { BackupMonitor } from './backup-monitor.js';
 import { healthProblems } from './health-problems.js';
 
@@ -20,5 +21,22 @@ export function registerBackupMetric(metrics: NodeMetrics, facts: { readonly bac
       help: 'The Unix time at which the last successful backup of the cluster started. 0 if there is none.',
     },
     async () => ((await facts.backups?.report())?.last?.createdMs ?? 0) / 1000,
+  );
+}
+
+export function registerFaultToleranceMetric(
+  metrics: NodeMetrics,
+  facts: { readonly faultTolerance?: FaultToleranceMonitor },
+): void {
+  metrics.gauge(
+    {
+      name: 'cluster_tolerated_node_failures',
+      help: 'How many nodes may fail at once, by `component`: `metadata`, `messages`, `brokers`. -1 if it is unavailable.',
+    },
+    async () =>
+      ((await facts.faultTolerance?.report())?.components ?? []).map(({ name, available, toleratedNodeFailures }) => ({
+        labels: { component: name },
+        value: available ? toleratedNodeFailures : -1,
+      })),
   );
 }

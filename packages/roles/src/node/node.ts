@@ -27,6 +27,7 @@ import { type Disk, nodeDisk } from '@robustmq/wal';
 import type { UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { explainForeignFiles, preserveOwnership, serviceAccountOf } from '../data-directory/file-ownership.js';
 import { removeStaleServerFile, writeServerFile } from '../data-directory/server-address-file.js';
+import type { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { applyRecovery } from '../recovery/apply-recovery.js';
 import { repairWithoutLoss } from '../recovery/lossless-repair.js';
 import { RecoveryRequestWatch } from '../recovery/recovery-request.js';
@@ -37,7 +38,7 @@ import { watchGrpcCertificates } from './certificate-files.js';
 import type { ClusterHealth } from './cluster-health.js';
 import type { ClusterNodes } from './cluster-nodes.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
-import { registerBackupMetric, registerHealthMetric } from './metrics.js';
+import { registerBackupMetric, registerFaultToleranceMetric, registerHealthMetric } from './metrics.js';
 import type { MetadataStatus } from './status-descriptions.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
@@ -112,6 +113,8 @@ export interface NodeFacts {
   silentNodes?: UnreachableNodeTracker;
   /** Failed nodes and lost redundancy, once this node is registered. */
   clusterHealth?: ClusterHealth;
+  /** How many failures the cluster tolerates, once this node is registered. */
+  faultTolerance?: FaultToleranceMonitor;
   /** The members of the embedded metadata, once they are known. */
   members?: () => Omit<MetadataStatus, 'offline'>;
   /** The state of the cluster's backups, once the metadata is connected. */
@@ -222,6 +225,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
     facts: {},
   };
   registerHealthMetric(node.metrics, node.health);
+  registerFaultToleranceMetric(node.metrics, node.facts);
   registerBackupMetric(node.metrics, node.facts);
   using _certificates = await watchGrpcCertificates(node);
   node.facts.reload = reloadOnSighup(node, load);

@@ -27,6 +27,7 @@ import {
   type RunningServer,
   readRunningServer,
 } from '../data-directory/server-address-file.js';
+import type { FaultToleranceReport } from '../fault-tolerance/fault-tolerance-monitor.js';
 import { reachable } from '../rpc-clients/bind-to-connect-address.js';
 import type { BackupReport } from './backup-monitor.js';
 import type { MetadataStatus, ServingBrokers } from './status-descriptions.js';
@@ -60,6 +61,8 @@ export interface ServerStatus {
   readonly processes?: readonly ProcessStats[];
   /** The members of the metadata. Absent with etcd, and on a single node that also serves clients. */
   readonly metadata?: MetadataStatus;
+  /** Absent on a single node. */
+  readonly faultTolerance?: FaultToleranceReport;
   /** Nodes that became unreachable without a graceful shutdown. */
   readonly silentNodes?: readonly Pick<UnreachableNode, 'node' | 'since'>[];
   /** Descriptions of how messages are stored and who may connect. */

@@ -6,6 +6,7 @@ import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
 import type { UnreachableNode } from '../broker-election/unreachable-node-tracker.js';
+import { quorumOf } from '../fault-tolerance/outages.js';
 import type { ReplicaCount, ReplicaStatus } from './actual-replica-count.js';
 import type { BackupReport } from './backup-monitor.js';
 
@@ -84,8 +85,6 @@ export interface MetadataStatus {
   /** The members that are not registered. */
   readonly offline: readonly number[];
 }
-
-export const quorumOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /** Without a leader, it is unknown which members are offline. */
 export function describeMetadata({ leader, voters, learners, offline }: MetadataStatus): string {

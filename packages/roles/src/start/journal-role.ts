@@ -1,7 +1,7 @@
 // Starts the journal of this node, standalone or as a member of a cluster.
 
 import { GrpcReplicaTransport, mountJournalService, REPLICA_SERVICE, startJournal } from '@robustmq/journal-engine';
-import { isRecovered, mostCopiesOfShards, readReplicationPolicy } from '@robustmq/journal-engine/client';
+import { isRecovered, JOURNAL_KEYS, mostCopiesOfShards, readReplicationPolicy } from '@robustmq/journal-engine/client';
 import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
@@ -62,7 +62,10 @@ export async function startJournalRole(
   const { replicationFactor: clusterFactor } = await readReplicationPolicy(meta.client);
   const hasShared =
     clusterFactor !== undefined || (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));
-  const alone = isStandalone(node) && !hasShared;
+  // A former member lists one peer, but still shares the journal with it.
+  const { kvs: journalNodes } = await meta.client.range({ prefix: JOURNAL_KEYS.nodes });
+  const hasPeers = journalNodes.some(({ key }) => key !== JOURNAL_KEYS.node(config.node_id));
+  const alone = isStandalone(node) && !hasShared && !hasPeers;
   const transport = alone ? undefined : replicaTransport(node, meta.client, rpc);
   const journal = await startJournal(options, {
     disk,

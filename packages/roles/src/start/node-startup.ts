@@ -13,8 +13,10 @@ import {
   startRpcServer,
 } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
-import { UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
+import { type ClusterPoll, UnreachableNodeTracker } from '../broker-election/unreachable-node-tracker.js';
 import { writeServerFile } from '../data-directory/server-address-file.js';
+import { FaultToleranceMonitor } from '../fault-tolerance/fault-tolerance-monitor.js';
+import { readTopology } from '../fault-tolerance/read-topology.js';
 import { promoteLiveObjects, promoteNewClients } from '../memory/gc-tuning.js';
 import { releaseIdleMemory } from '../memory/idle-memory-release.js';
 import { BackupMonitor } from '../node/backup-monitor.js';
@@ -137,16 +139,13 @@ export async function startRegistration(
   node.facts.meta = meta;
   node.facts.backups = new BackupMonitor(config.backup.max_age_ms, { meta, clock });
   node.facts.nodes = new ClusterNodes(node, localHandlers(node), meta);
-  const cluster = new ClusterHealth({ clock, log, members: () => node.facts.members?.() });
-  health.bind('cluster', () => cluster.check());
-  node.facts.clusterHealth = cluster;
   node.facts.silentNodes = new UnreachableNodeTracker({
     meta,
     clock,
     log,
     removed,
     underReplicated: () => journal?.underReplicatedSegments() ?? 0,
-    onPoll: (poll) => cluster.update(poll),
+    onPoll: monitorCluster(node, meta),
   });
   await node.facts.silentNodes.expect({ node_id: config.node_id, roles: [...node.roles] });
   const untilStopped = AbortSignal.any([context.stopSignal, node.recoveryRequested]);
@@ -155,6 +154,25 @@ export async function startRegistration(
   void node.facts.silentNodes.follow(untilStopped);
   if (journal) void followRemovedNodes({ meta, clock, removed }, untilStopped);
   return registration;
+}
+
+/** Sets up the reports on the whole cluster, and returns the function that updates them. */
+function monitorCluster({ app, clock, log, health, facts }: Node, meta: MetaClient): (poll: ClusterPoll) => void {
+  const members = () => facts.members?.();
+  const tolerance = new FaultToleranceMonitor({
+    clock,
+    program: app.name,
+    read: () => readTopology(meta, members()),
+    isLeaderless: () => members()?.leader === null,
+  });
+  const cluster = new ClusterHealth({ clock, log, members, unavailableMessages: () => tolerance.unavailableMessages });
+  health.bind('cluster', () => cluster.check());
+  facts.clusterHealth = cluster;
+  facts.faultTolerance = tolerance;
+  return (poll) => {
+    tolerance.onPoll([...poll.online].join());
+    cluster.update(poll);
+  };
 }
 
 /** Updates the registered addresses. Clients are served while this waits for the metadata. */

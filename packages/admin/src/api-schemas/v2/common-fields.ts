@@ -131,6 +131,10 @@ export const ProblemDetails = z.object({
   detail: z.string().describe('An explanation of this occurrence.'),
   code: z.enum(Object.keys(ERRORS) as [ErrorCode]), // the keys of a literal
   hint: z.string().optional().describe('The recommended action.'),
+  unsafe: z
+    .enum(['temporary', 'permanent'])
+    .optional()
+    .describe('Present if the cluster depends on the node that was to leave. If `permanent`, waiting does not help.'),
   errors: z
     .array(z.object({ field: z.string(), message: z.string() }))
     .optional()

@@ -40,12 +40,13 @@ export { type ErrorCode, Payload, Preview, ProblemDetails, Result, Role, Unreach
 export { Diagnosis, DiagnosisCheck } from './diagnosis.js';
 export { StreamEvents, StreamPart, StreamPing, StreamQuery } from './event-stream.js';
 export { BrokerEvent, EventList, EventType } from './events.js';
+export { FaultTolerance } from './fault-tolerance.js';
 export { API_V2, hasBody, httpRequest, ID_IN_QUERY, type Method } from './http-request.js';
 export { JournalDrain, JournalNode, JournalNodeList, JournalReplication } from './journal.js';
 export { KafkaGroup, KafkaGroupList, KafkaGroupReset, KafkaGroupResetPreview } from './kafka-groups.js';
 export { CurrentUser, LoginRequest } from './login.js';
 export { LeadershipTransfer, Member, MemberList, Quorum } from './members.js';
-export { NodeList, NodeRemoval, Rebalancing, Setting, SettingList } from './nodes.js';
+export { Decommission, NodeList, NodeRemoval, Rebalancing, Setting, SettingList } from './nodes.js';
 export {
   Alarm,
   AlarmList,

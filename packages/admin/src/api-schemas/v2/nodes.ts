@@ -12,6 +12,13 @@ export const NodeRemoval = Result.extend({
   replicasLeftToMove: z.number().optional().describe('Absent unless the node is a journal node.'),
 });
 
+export const Decommission = Result.extend({
+  done: z.boolean().describe('If false, repeat the request, on any node that stays.'),
+  phase: z.enum(['movingReplicas', 'movingClients', 'stopping', 'done']),
+  segmentsLeftToMove: z.number(),
+});
+export type Decommission = z.infer<typeof Decommission>;
+
 export const Rebalancing = Result.extend({
   nodes: z.array(z.object({ nodeId, disconnectedClients: z.number() })).describe('Empty if the clients are balanced.'),
 });

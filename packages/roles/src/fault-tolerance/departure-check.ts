@@ -1,0 +1,112 @@
+// Decides whether one node may stop or be removed, and if not, whether waiting helps. Pure.
+
+import { afterReReplication, type Departure, segmentsBeingReplicated } from '@robustmq/journal-engine/client';
+import { lowestReplicationFactor, replicationFactorCommand, servingNodes, startAdvice } from './fault-tolerance.js';
+import { type ClusterTopology, countOf, describeOutage, type Outage, outagesWithout } from './outages.js';
+
+export interface Obstacle {
+  /** What ends it: time, the return of other nodes, or only a change of the cluster. */
+  readonly needs: 'time' | 'nodes' | 'reconfiguration';
+  readonly reason: string;
+  readonly advice: string;
+}
+
+/** The only node of a cluster may always stop, because it promises no availability. */
+export function checkStop(topology: ClusterTopology, node: number): Obstacle | undefined {
+  if (topology.nodes.every(({ id }) => id === node)) return undefined;
+  const obstacle = checkDeparture(topology, node, 'stop');
+  const segments = segmentsBeingReplicated(dependingOn(topology, node).journal);
+  if (obstacle || segments === 0) return obstacle;
+  const reason = `The replicas of ${countOf(segments, 'segment')} are still being copied.`;
+  return { needs: 'time', reason, advice: 'See `journal nodes`.' };
+}
+
+/** Checks in advance whether the node could leave for good after its journal has been drained. */
+export function checkDecommission(topology: ClusterTopology, node: number): Obstacle | undefined {
+  const { journal, nodes } = topology;
+  if (!nodes.some(({ id, isOnline }) => id === node && isOnline)) return checkNodeRemoval(topology, node);
+  // Other draining nodes are about to leave too.
+  const disks = journal.disks.filter(({ replica, mode }) => replica.node === node || mode === 'serves');
+  const others = servingNodes({
+    disks: disks.filter((disk) => disk.replica.node !== node && disk.standing === 'live'),
+  });
+  const sets = journal.sets.filter(({ isMovable, replicationFactor }) => !isMovable || others < replicationFactor);
+  const obstacle = checkNodeRemoval({ ...topology, journal: { ...journal, disks, sets } }, node);
+  return obstacle?.needs === 'time' ? undefined : obstacle;
+}
+
+/** Checks whether the node may leave for good now. */
+export function checkNodeRemoval(topology: ClusterTopology, node: number): Obstacle | undefined {
+  const { voters = [], learners = [] } = topology.metadata ?? {};
+  const obstacle = checkDeparture(topology, node, 'removal');
+  // To its peers, a node that is not a member has merely stopped until it is removed from the journal.
+  return obstacle ?? ([...voters, ...learners].includes(node) ? undefined : checkDeparture(topology, node, 'stop'));
+}
+
+/** Considers only what the node takes part in, so that an outage elsewhere does not prevent its own repair. */
+function checkDeparture(topology: ClusterTopology, node: number, kind: Departure['kind']): Obstacle | undefined {
+  const own = dependingOn(topology, node);
+  const isOnline = topology.nodes.some((one) => one.id === node && one.isOnline);
+  // The cluster already runs without an offline node. Only its data can still be lost.
+  const matters = (outage: Outage) => isOnline || outage.component !== 'messages' || outage.unreadable.length > 0;
+  const outagesIn = (state: ClusterTopology) => outagesWithout(state, { nodes: [node], kind }).filter(matters);
+  const outages = outagesIn(own);
+  if (outages.length === 0) return undefined;
+  const reason = `Without node ${node}, ${outages.map(describeOutage).join(', and ')}.`;
+  const offline = topology.nodes.filter((one) => !one.isOnline).map(({ id }) => id);
+  if (!isOnline) {
+    const advice = `Start ${offline.map((id) => `node ${id}`).join(' or ')} if its disk is intact, and then run \`decommission ${node}\`.`;
+    return { needs: 'nodes', reason, advice };
+  }
+  const lasting = outagesIn(caughtUp(withAllNodes(own)));
+  if (lasting.length > 0)
+    return { needs: 'reconfiguration', reason, advice: lasting.map((one) => remedyFor(one, own, node)).join(' ') };
+  if (outagesIn(caughtUp(own)).length === 0)
+    return { needs: 'time', reason, advice: 'The other nodes are catching up.' };
+  const advice = offline.length > 0 ? startAdvice(offline) : 'Check the disks of the other nodes.';
+  return { needs: 'nodes', reason, advice };
+}
+
+function dependingOn({ nodes, metadata, journal, brokers }: ClusterTopology, node: number): ClusterTopology {
+  return {
+    nodes,
+    metadata: metadata?.voters.includes(node) ? metadata : undefined,
+    journal: { ...journal, sets: journal.sets.filter(({ replicas }) => replicas.some((one) => one.node === node)) },
+    brokers: brokers.healthy.includes(node) ? brokers : { all: [], healthy: [] },
+  };
+}
+
+/** The topology once every node has returned with healthy disks. */
+function withAllNodes(topology: ClusterTopology): ClusterTopology {
+  const { nodes, journal } = topology;
+  const healthy = { standing: 'live', full: undefined, isAway: undefined } as const;
+  const isExpected = (node: number) => nodes.some(({ id }) => id === node);
+  const disks = journal.disks.map((disk) => (isExpected(disk.replica.node) ? { ...disk, ...healthy } : disk));
+  return { ...topology, nodes: nodes.map((node) => ({ ...node, isOnline: true })), journal: { ...journal, disks } };
+}
+
+/** The topology once the running nodes have caught up. */
+function caughtUp({ nodes, metadata, journal, brokers }: ClusterTopology): ClusterTopology {
+  const online = nodes.filter(({ isOnline }) => isOnline).map(({ id }) => id);
+  const isOnline = (node: number) => online.includes(node);
+  const voters = metadata && [...metadata.voters, ...metadata.learners.filter(isOnline)];
+  return {
+    nodes,
+    metadata: voters && { voters, learners: [], healthy: online },
+    journal: afterReReplication(journal),
+    brokers: { ...brokers, healthy: brokers.all.filter(isOnline) },
+  };
+}
+
+function remedyFor({ component }: Outage, { journal }: ClusterTopology, node: number): string {
+  if (component === 'metadata') return 'Add a voting member first (`members add`).';
+  if (component === 'brokers') return 'Start another broker first.';
+  const factor = lowestReplicationFactor(journal);
+  const others = servingNodes({ disks: journal.disks.filter(({ replica }) => replica.node !== node) });
+  const command = `\`${replicationFactorCommand(others <= 1 ? 2 : 3)}\``;
+  if (others === 0) return `Add a journal node first${factor === 1 ? `, and run ${command}` : ''}.`;
+  if (factor === 1) return `It has their only replica: run ${command} first.`;
+  if (journal.sets.some(({ isRelaxed }) => isRelaxed))
+    return 'It has the only replica of streams with store=relaxed: remove those streams first.';
+  return `Add a journal node first, or run ${command}.`;
+}

@@ -1,0 +1,114 @@
+// Caches the fault tolerance on a node. It is computed on demand, because that reads the records of all segments.
+
+import type { Clock } from '@robustmq/stdx/clock';
+import { waitAtMost } from '@robustmq/stdx/pause';
+import { type FaultTolerance, faultToleranceOf } from './fault-tolerance.js';
+import { type ClusterTopology, describeOutage, outagesWithout } from './outages.js';
+
+/** A request waits this long for a read, and then gets the previous result. */
+const RESPONSE_MS_MAX = 800;
+const CACHE_MS_MIN = 1_000;
+const CACHE_MS_MAX = 60_000;
+/** A large cluster is read less often. */
+const CACHE_MS_PER_SEGMENT = 2;
+/** After a node has come or gone, every poll reads the topology for this long. */
+const SETTLE_MS = 20_000;
+
+export interface FaultToleranceReport extends FaultTolerance {
+  /** RFC 3339. */
+  readonly measuredAt: string;
+  /** Whether the metadata did not respond in time, so that the report is based on an earlier read. */
+  readonly stale: boolean;
+}
+
+interface MonitorDeps {
+  readonly clock: Clock;
+  readonly program: string;
+  readonly read: () => Promise<ClusterTopology>;
+  /** Whether this node is a member, and knows that the metadata has no leader. */
+  readonly isLeaderless: () => boolean;
+}
+
+export class FaultToleranceMonitor {
+  readonly #deps: MonitorDeps;
+  #last: { readonly topology: ClusterTopology; readonly report: FaultToleranceReport } | undefined;
+  #reading: Promise<void> | undefined;
+  #hasFailed = false;
+  #readAtMs = Number.NEGATIVE_INFINITY;
+  #freshUntilMs = Number.NEGATIVE_INFINITY;
+  #polled = { state: '', sinceMs: 0 };
+
+  constructor(deps: MonitorDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether the cluster had no other node at the last read. */
+  get isSingleNode(): boolean {
+    return this.#last?.topology.nodes.length === 1;
+  }
+
+  /** Describes the stored messages that were unreadable at the last read. A full disk has its own health check. */
+  get unavailableMessages(): string | undefined {
+    const outages = this.#last ? outagesWithout(this.#last.topology, { nodes: [], kind: 'failure' }) : [];
+    const outage = outages.find((one) => one.component === 'messages' && one.unreadable.length > 0);
+    return outage && describeOutage(outage);
+  }
+
+  /** Never rejects. Returns undefined if the topology has never been read. */
+  async report(): Promise<FaultToleranceReport | undefined> {
+    const { clock, isLeaderless } = this.#deps;
+    const isLate = !isLeaderless() && (await waitAtMost(clock, RESPONSE_MS_MAX, this.#refresh())) === 'late';
+    const report = this.#last?.report;
+    if (report === undefined) return undefined;
+    return isLeaderless() || this.#hasFailed ? withoutMetadata(report) : { ...report, stale: isLate };
+  }
+
+  /** Keeps `unavailableMessages` current. `state` is any text that changes when a node comes or goes. */
+  onPoll(state: string): void {
+    const nowMs = this.#deps.clock.now();
+    if (state !== this.#polled.state) {
+      this.#polled = { state, sinceMs: nowMs };
+      this.#freshUntilMs = nowMs;
+    }
+    const isSteady = nowMs - this.#polled.sinceMs > SETTLE_MS && !this.#hasFailed && !this.unavailableMessages;
+    if (!isSteady || nowMs - this.#readAtMs >= CACHE_MS_MAX) void this.#refresh();
+  }
+
+  async #refresh(): Promise<void> {
+    if (this.#deps.clock.now() < this.#freshUntilMs) return;
+    this.#reading ??= this.#read().finally(() => {
+      this.#reading = undefined;
+    });
+    await this.#reading;
+  }
+
+  async #read(): Promise<void> {
+    const { clock, read, program } = this.#deps;
+    this.#readAtMs = clock.now();
+    const topology = await read().catch(() => undefined); // the metadata has its own health check
+    this.#hasFailed = topology === undefined;
+    if (topology === undefined) return;
+    const measuredAt = new Date(clock.wallTime()).toISOString();
+    this.#last = { topology, report: { ...faultToleranceOf(topology, program), measuredAt, stale: false } };
+    const segments = topology.journal.sets.reduce((sum, set) => sum + set.segments, 0);
+    this.#freshUntilMs = clock.now() + Math.min(CACHE_MS_MIN + segments * CACHE_MS_PER_SEGMENT, CACHE_MS_MAX);
+  }
+}
+
+/** An earlier report must not promise any tolerance while the metadata is unavailable. */
+function withoutMetadata({ components, zones, measuredAt }: FaultToleranceReport): FaultToleranceReport {
+  const message = 'This node cannot reach a quorum of the metadata.';
+  return {
+    toleratedNodeFailures: 0,
+    limitedBy: ['metadata'],
+    message,
+    components: [
+      { name: 'metadata', available: false, toleratedNodeFailures: 0, message },
+      ...components.filter(({ name }) => name !== 'metadata'),
+    ],
+    zones: zones.map((zone) => ({ ...zone, survivesLoss: false })),
+    recommendations: [{ message: 'Start the metadata nodes that are offline, or check the network.' }],
+    measuredAt,
+    stale: true,
+  };
+}

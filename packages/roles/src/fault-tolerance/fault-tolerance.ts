@@ -1,0 +1,166 @@
+// Derives how many node failures a cluster tolerates, what limits that number, and how to raise it. Pure.
+
+import { liveNodesOf, type ReplicaLayout } from '@robustmq/journal-engine/client';
+import { type ClusterTopology, type Component, countOf, describeOutage, outagesWithout, quorumOf } from './outages.js';
+
+export interface FaultTolerance {
+  /** Any nodes of this number may fail at once. */
+  readonly toleratedNodeFailures: number;
+  readonly limitedBy: Component[];
+  readonly message: string;
+  /** Omits what no node of this cluster provides, such as the metadata in etcd. */
+  readonly components: ComponentTolerance[];
+  readonly zones: { readonly zone: string; readonly nodeIds: number[]; readonly survivesLoss: boolean }[];
+  readonly recommendations: Recommendation[];
+}
+
+interface ComponentTolerance {
+  readonly name: Component;
+  readonly available: boolean;
+  readonly toleratedNodeFailures: number;
+  readonly message: string;
+}
+
+interface Recommendation {
+  readonly message: string;
+  readonly command?: string;
+}
+
+const LIMITS = { metadata: 'metadata voters', messages: 'message replicas', brokers: 'brokers' } as const;
+
+export const replicationFactorCommand = (factor: number): string => `journal set-replication-factor ${factor}`;
+
+/** `program` is the executable in recommended commands. */
+export function faultToleranceOf(topology: ClusterTopology, program = 'robust-server'): FaultTolerance {
+  const outages = outagesWithout(topology, { nodes: [], kind: 'failure' });
+  const components = componentsOf(topology).map(({ name, tolerated, message }) => ({
+    name,
+    available: tolerated >= 0,
+    toleratedNodeFailures: Math.max(0, tolerated),
+    message,
+  }));
+  const tolerated = components.length === 0 ? 0 : Math.min(...components.map((one) => one.toleratedNodeFailures));
+  const limitedBy = components
+    .filter((one) => (outages.length > 0 ? !one.available : one.toleratedNodeFailures === tolerated))
+    .map(({ name }) => name);
+  const failures = tolerated === 0 ? 'no node failure' : countOf(tolerated, 'node failure');
+  const limits = limitedBy
+    .map((name) => LIMITS[name])
+    .join(', ')
+    .replace(/, ([^,]+)$/, ' and $1');
+  return {
+    toleratedNodeFailures: tolerated,
+    limitedBy,
+    message:
+      outages.length > 0
+        ? `The cluster has an outage: ${outages.map(describeOutage).join(', and ')}.`
+        : `The cluster tolerates ${failures}${limits && `, limited by ${limits}`}.`,
+    components,
+    zones: zonesOf(topology),
+    recommendations: recommendationsFor(topology, components).map(({ message, command }) =>
+      command === undefined ? { message } : { message, command: `${program} ${command}` },
+    ),
+  };
+}
+
+/** `tolerated` is -1 for a component that is unavailable. */
+function componentsOf(topology: ClusterTopology): { name: Component; tolerated: number; message: string }[] {
+  const { metadata, journal, brokers } = topology;
+  const found: ReturnType<typeof componentsOf> = [];
+  if (metadata) {
+    const { voters } = metadata;
+    const healthy = voters.filter((node) => metadata.healthy.includes(node));
+    const message = `${healthy.length} of ${countOf(voters.length, 'voter')} available; the quorum is ${quorumOf(voters.length)}.`;
+    found.push({ name: 'metadata', tolerated: survivedFailures({ metadata }, healthy), message });
+  }
+  const factor = lowestReplicationFactor(journal);
+  if (factor !== undefined) {
+    const serving = servingNodes(journal);
+    const live = servingNodes({ disks: journal.disks.filter(({ standing }) => standing === 'live') });
+    const message = `${live} of ${countOf(serving, 'journal node')} available; the replication factor is ${factor}.`;
+    found.push({ name: 'messages', tolerated: toleranceOfMessages(topology), message });
+  }
+  if (brokers.all.length > 0) {
+    const message = `${countOf(brokers.healthy.length, 'broker')} available.`;
+    found.push({ name: 'brokers', tolerated: survivedFailures({ brokers }, brokers.healthy), message });
+  }
+  return found;
+}
+
+/** Returns how many of the nodes can fail in this order before the component stops working. */
+function survivedFailures(component: Partial<ClusterTopology>, order: readonly number[]): number {
+  for (let count = 0; count <= order.length; count++)
+    if (outagesWithout(component, { nodes: order.slice(0, count), kind: 'failure' }).length > 0) return count - 1;
+  return order.length;
+}
+
+/**
+ * Trying every combination of nodes would take exponential time. The worst failures for a segment are those of its own
+ * replicas, or those of the nodes with space for the next segment.
+ */
+function toleranceOfMessages(topology: ClusterTopology): number {
+  const { disks, sets } = topology.journal;
+  const withSpace = liveNodesOf(
+    disks.flatMap(({ replica, full }) => (full ? [] : replica)),
+    disks,
+  );
+  let least = disks.length;
+  for (const set of sets.filter(({ isRelaxed }) => !isRelaxed)) {
+    const only = { journal: { ...topology.journal, sets: [set] } };
+    for (const order of [liveNodesOf(set.replicas, disks), ...(set.state === 'open' ? [withSpace] : [])])
+      least = Math.min(least, survivedFailures(only, order.slice(0, Math.max(0, least))));
+  }
+  return least;
+}
+
+function zonesOf(topology: ClusterTopology): FaultTolerance['zones'] {
+  const names = new Set(topology.nodes.flatMap(({ zone }) => zone ?? []));
+  return [...names].sort().map((zone) => {
+    const nodeIds = topology.nodes.filter((node) => node.zone === zone).map(({ id }) => id);
+    return { zone, nodeIds, survivesLoss: outagesWithout(topology, { nodes: nodeIds, kind: 'failure' }).length === 0 };
+  });
+}
+
+function recommendationsFor(topology: ClusterTopology, components: readonly ComponentTolerance[]): Recommendation[] {
+  const [metadata, messages, brokers] = (['metadata', 'messages', 'brokers'] as const).map(
+    (wanted) => components.find(({ name }) => name === wanted)?.toleratedNodeFailures,
+  );
+  const offline = topology.nodes.filter(({ isOnline }) => !isOnline).map(({ id }) => id);
+  const online = topology.nodes.filter(({ isOnline }) => isOnline);
+  const withoutZone = online.filter(({ zone }) => zone === undefined).map(({ id }) => id);
+  const found: Recommendation[] = [];
+  if (offline.length > 0) found.push({ message: startAdvice(offline) });
+  if (metadata !== undefined && (messages ?? metadata) < metadata) found.push(...replicationAdvice(topology));
+  if (metadata !== undefined && (brokers ?? metadata) < metadata && offline.length === 0)
+    found.push({ message: 'The brokers tolerate fewer failures than the metadata. Add a broker.' });
+  if (withoutZone.length > 0 && withoutZone.length < online.length)
+    found.push({ message: `Set the zone of ${nodeList(withoutZone)}: a node without one counts toward no zone.` });
+  return found;
+}
+
+function replicationAdvice({ metadata, journal }: ClusterTopology): Recommendation[] {
+  const voters = metadata?.voters.length ?? 1;
+  const wanted = 2 * (voters - quorumOf(voters)) + 1;
+  const [factor = wanted, nodes] = [lowestReplicationFactor(journal), servingNodes(journal)];
+  const finding = 'Messages tolerate fewer failures than the metadata.';
+  const add = `Add ${countOf(wanted - nodes, 'journal node')}`;
+  if (factor === wanted) return nodes < wanted ? [{ message: `${finding} ${add}.` }] : [];
+  if (factor > wanted && nodes >= factor) return [];
+  const message = `${finding} ${nodes < wanted ? `${add}, and set` : 'Set'} the replication factor to ${wanted}.`;
+  return [{ message, command: replicationFactorCommand(wanted) }];
+}
+
+/** Undefined if the journal stores nothing that is meant to be replicated. */
+export function lowestReplicationFactor({ sets }: ReplicaLayout): number | undefined {
+  const factors = new Set(sets.flatMap(({ isRelaxed, replicationFactor }) => (isRelaxed ? [] : replicationFactor)));
+  return factors.size === 0 ? undefined : Math.min(...factors);
+}
+
+/** Counts the journal nodes that are not draining. */
+export const servingNodes = ({ disks }: Pick<ReplicaLayout, 'disks'>): number =>
+  new Set(disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node)).size;
+
+const nodeList = (nodes: readonly number[]): string => `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`;
+
+export const startAdvice = (offline: readonly number[]): string =>
+  `Start ${nodeList(offline)}, or decommission ${offline.length === 1 ? 'it' : 'them'} if permanently lost.`;
