@@ -1,4 +1,4 @@
-// `stop --when-safe` and `brokers remove` must not leave messages with too few replicas.
+// A safe stop or a removal must not take away a node that the cluster depends on.
 
 import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,8 @@ beforeAll(async () => {
   opened.push(() => meta.close());
 }, 60_000);
 beforeEach(async () => {
-  for (const prefix of ['journal/', 'nodes/', 'stopping-node']) await meta.client.delete({ prefix });
+  for (const prefix of ['journal/', 'nodes/', 'stopping-node', 'restarting-nodes/', 'decommissioned-nodes/'])
+    await meta.client.delete({ prefix });
 });
 afterAll(async () => {
   for (const close of opened.reverse()) await close();
@@ -56,13 +57,27 @@ async function journal({ live, shards }: { live: readonly number[]; shards: read
   }
 }
 
+/** Registers nodes that respond. */
+async function register(nodes: readonly number[], roles = ['journal', 'broker']) {
+  for (const nodeId of nodes)
+    await put(`nodes/${nodeId}`, {
+      nodeId,
+      incarnation: 'a',
+      roles,
+      version: '1',
+      startedAt: '',
+      addresses: { grpc: address },
+    });
+}
+
 /** Interrupts a command when it starts to wait. */
 const interruptAt = (waiting: RegExp) => (line: string) => {
   if (waiting.test(line)) throw new Error(line);
 };
 
 describe('stop --when-safe', () => {
-  const stop = () => whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped');
+  const stop = (node = 2) => whenSafe(loaded, interruptAt(/^waiting/), async () => 'stopped', node);
+  beforeEach(() => register([1, 2, 3]));
 
   it('proceeds when every shard has all of its replicas', async () => {
     await journal({ live: [1, 2, 3], shards: [[1], [1, 2, 3]] });
@@ -91,19 +106,35 @@ describe('stop --when-safe', () => {
   });
 
   it('takes no lock on a single node', async () => {
-    expect([await stop(), await stop()]).toEqual(['stopped', 'stopped']);
+    for (const key of ['nodes/2', 'nodes/3']) await meta.client.delete({ key });
+    expect([await stop(1), await stop(1)]).toEqual(['stopped', 'stopped']);
+  });
+
+  it.each([
+    [1, 'members add'],
+    [2, 'set-replication-factor 3'],
+  ])('refuses at once if node %i can never stop, and advises %s', async (node, remedy) => {
+    await journal({ live: [1, 2, 3], shards: [[2]] });
+    await expect(stop(node)).rejects.toMatchObject({ code: 'NOT_SAFE', message: expect.stringContaining(remedy) });
+  });
+
+  it('waits for the other broker to return from its own safe stop', async () => {
+    await register([1], ['meta']);
+    await stop(3);
+    for (const key of ['nodes/3', 'stopping-node']) await meta.client.delete({ key });
+    await expect(stop(2)).rejects.toThrow('waiting: without node 2, no broker accepts clients. Start node 3');
   });
 
   it('waits while a replica is on a node that is offline', async () => {
     await journal({ live: [1, 2], shards: [[1, 2, 3]] });
-    await expect(stop()).rejects.toThrow('messages have 2 of 3 replicas');
+    await expect(stop()).rejects.toThrow(/^waiting: without node 2, .* lack of replicas/);
   });
 
   it.each([[[1]], [[1, 2]]])(
     'is not misled by a complete shard that was created on the nodes %j only',
     async (older) => {
       await journal({ live: [1, 2], shards: [older, [1, 2, 3]] });
-      await expect(stop()).rejects.toThrow('messages have 2 of 3 replicas');
+      await expect(stop()).rejects.toThrow(/^waiting: without node 2, .* lack of replicas/);
     },
   );
 });
@@ -122,6 +153,7 @@ const lastChange = async () => (await new AuditLog(meta.client, systemClock).new
 
 describe('brokers remove', () => {
   const remove = () => type('brokers remove 3');
+  beforeEach(() => register([1, 2]));
 
   it('rejects a node that responds', async () => {
     await journal({ live: [1, 2], shards: [] });
@@ -138,10 +170,16 @@ describe('brokers remove', () => {
 
   it('shows the loss on a terminal, and changes nothing unless it is confirmed', async () => {
     await journal({ live: [1, 2], shards: [[3], [1, 2, 3]] });
-    await expect(type('brokers remove 3', { input: 'y\n', stopAt: /would/ })).rejects.toThrow(
+    for (const command of ['brokers remove', 'journal forget', 'decommission'])
+      for (const flag of ['', ' --dry-run'])
+        await expect(type(`${command} 3${flag}`)).rejects.toMatchObject({
+          code: 'NOT_SAFE',
+          message: expect.stringMatching(/1 shard are unavailable.*--force/),
+        });
+    await expect(type('brokers remove 3 --force', { input: 'y\n', stopAt: /would/ })).rejects.toThrow(
       /2 segment replicas.*only replica of 1 shard/s,
     );
-    await expect(type('brokers remove 3', { input: 'n\n' })).rejects.toThrow('not confirmed');
+    await expect(type('brokers remove 3 --force', { input: 'n\n' })).rejects.toThrow('not confirmed');
     expect(await listJournalNodes(meta.client)).toMatchObject(Array(3).fill({ mode: 'serves' }));
   });
 
@@ -154,6 +192,47 @@ describe('brokers remove', () => {
     expect((await listJournalNodes(meta.client)).map(({ node }) => node)).toEqual([1, 2]);
     await expect(remove()).rejects.toThrow('node 3 not found');
     await expect(type('brokers remove 3 --dry-run')).rejects.toThrow(/node 3 not found/i);
+  });
+});
+
+describe('decommission', () => {
+  const nodesLeft = async () => (await listJournalNodes(meta.client)).map(({ node }) => node);
+  beforeEach(() => register([1, 2]));
+
+  it('waits for the replicas of a dead node, and can be interrupted and repeated', async () => {
+    await journal({ live: [1, 2], shards: [[1, 2, 3]] });
+    const closedOn = (nodes: number[]) =>
+      put(JOURNAL_KEYS.segment(0, 0), {
+        epoch: 0,
+        state: 'closed',
+        base: 0,
+        end: 1,
+        bytes: 1,
+        digest: 0,
+        generation: 0,
+        replicas: nodes.map((node) => ({ node, incarnation: `${node}` })),
+      });
+    await closedOn([1, 3]);
+    await expect(type('decommission 3', { stopAt: /left/ })).rejects.toThrow('node 3: 1 segment left');
+    expect([await lastChange(), await nodesLeft()]).toEqual(['started to decommission node 3', [1, 2, 3]]);
+    await closedOn([1, 2, 3]);
+    for (const _ of [1, 2])
+      expect(JSON.parse((await type('decommission 3')).lines.join())).toMatchObject({ done: true });
+    expect(await nodesLeft()).toEqual([1, 2]);
+  });
+
+  it.each(['decommission', 'brokers remove', 'journal forget'])(
+    '%s --force gives up the only replica, and says so',
+    async (command) => {
+      await journal({ live: [1, 2], shards: [[3]] });
+      expect((await type(`${command} 3 --force`)).lines.join()).toContain('Messages of 1 shard were lost');
+      expect(await nodesLeft()).toEqual([1, 2]);
+    },
+  );
+
+  it('refuses an unknown node and the only voter, even by force', async () => {
+    await expect(type('decommission 33 --force')).rejects.toThrow('node 33 not found');
+    await expect(type('decommission 1 --force')).rejects.toThrow('only voter');
   });
 });
 
@@ -203,7 +282,10 @@ describe('members', () => {
     expect(meta.status().membership.addresses).toContainEqual({ node: 4, address: '127.0.0.1:2' });
     await expect(type('members update 1 127.0.0.1:3')).rejects.toThrow('does not respond at 127.0.0.1:3');
     await expect(type('members transfer-leadership 4')).rejects.toThrow('is a learner');
-    await expect(type('members remove 1')).rejects.toThrow('only voter');
+    await expect(type('members remove 1')).rejects.toMatchObject({
+      code: 'NOT_SAFE',
+      message: expect.stringContaining('only voter'),
+    });
     await expect(type('members remove 4', { input: 'n\n' })).rejects.toThrow('not confirmed');
     await type('members remove 4');
     await expect(type('members add 4 127.0.0.1:1')).rejects.toThrow('was removed from this cluster');

@@ -137,3 +137,22 @@ it('shows since when each stream is active, and why a change is pending', () => 
     '             previous version on node 2: it must be configured with the same streams',
   ]);
 });
+
+it('shows the fault tolerance with its remedy, and the zones that the cluster depends on', () => {
+  const faultTolerance = {
+    toleratedNodeFailures: 1,
+    limitedBy: [],
+    components: [],
+    measuredAt: '',
+    stale: false,
+    message: 'The cluster tolerates 1 node failure.',
+    recommendations: [{ message: 'Set the factor.', command: 'robust-server journal set-replication-factor 5' }],
+    zones: ['a', 'b'].map((zone) => ({ zone, nodeIds: [], survivesLoss: zone === 'a' })),
+  };
+  expect(formatStatus({ ...READY, faultTolerance }, NOW_MS).slice(4, 8)).toEqual([
+    '  Failures   the cluster tolerates 1 node failure',
+    '             Set the factor.',
+    '             robust-server journal set-replication-factor 5',
+    '  Zones      the cluster does not survive the loss of zone b',
+  ]);
+});

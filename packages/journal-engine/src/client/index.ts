@@ -54,8 +54,8 @@ export {
   mostCopiesOfShards,
   setJournalNodeMode,
 } from '../registry/node-admin.js';
-export { readReplicationPolicy, updateReplicationPolicy } from '../registry/replication-policy.js';
 export { type ReplicaLayout, readReplicaLayout } from '../registry/replica-layout.js';
+export { readReplicationPolicy, updateReplicationPolicy } from '../registry/replication-policy.js';
 export type { DiskDamage, LostRecords } from '../repair/corruption-scan.js';
 export {
   inspectJournal,

@@ -37,7 +37,8 @@ export function unavailableShards(layout: ReplicaLayout, departure: Departure): 
   const isWritable = (set: ReplicaSet): boolean => {
     const { replicas, replicationFactor } = set;
     const count = newSegmentReplicas(replicationFactor, { disks, isRecovered: layout.isRecovered });
-    const present = replicas.length < replicationFactor ? countRegistered(replicas, disks) : replicas.length;
+    const ignoresLostDisks = replicas.length < replicationFactor || replicas.length % 2 === 0;
+    const present = ignoresLostDisks ? countRegistered(replicas, disks) : replicas.length;
     const canClose = liveNodesOf(replicas, responding).length >= disksToClose(present, count);
     return isReadable(set) && canClose && writableNodes >= ackQuorum(count);
   };

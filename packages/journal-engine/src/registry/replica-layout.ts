@@ -1,7 +1,7 @@
 // Reads which disks hold the segments of all shards.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import type { Replica } from '../model/meta-records.js';
+import { isReplicated, type Replica } from '../model/meta-records.js';
 import type { JournalDisks } from '../model/replica-count.js';
 import { JournalMetadataStore } from './journal-metadata-store.js';
 import { NodeListCache } from './node-list-cache.js';
@@ -35,7 +35,7 @@ export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout
   const sets = new Map<string, ReplicaSet & { readonly shards: Set<string>; segments: number }>();
   for (const { record } of shards) {
     const { replication: replicationFactor = 1, config } = record;
-    const isMovable = replicationFactor > 1 || record.writer !== undefined;
+    const isMovable = isReplicated(record);
     const isRelaxed = !isMovable && config.durability?.kind === 'relaxed';
     for (const { replicas, votes, tier, state: stored } of segments.get(record.uid) ?? []) {
       if (replicas.length === 0 || tier !== undefined) continue;

@@ -16,3 +16,15 @@ export {
   type JournalSimulationReport,
   simulateJournal,
 } from './simulation/journal-simulation.js';
+export {
+  /** @internal */
+  SimJournalNode,
+} from './simulation/sim-journal-node.js';
+export {
+  /** @internal */
+  SimMeta,
+} from './simulation/sim-meta.js';
+export {
+  /** @internal */
+  SimReplicaNetwork,
+} from './simulation/sim-replica-network.js';

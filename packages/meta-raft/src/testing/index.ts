@@ -22,6 +22,7 @@ export {
 } from './operation-history.js';
 export { simulateMeta } from './simulation/meta-simulation.js';
 export { type SimEvent, type SimHost, SimWorld } from './simulation/sim-event-loop.js';
+export { simulatedVoters } from './simulation/sim-voters.js';
 export type { MetaSimulationOptions, MetaSimulationReport } from './simulation/simulation-report.js';
 export {
   checkWatches,

@@ -61,10 +61,9 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
   const lasting = outagesIn(caughtUp(withAllNodes(own)));
   if (lasting.length > 0)
     return { needs: 'reconfiguration', reason, advice: lasting.map((one) => remedyFor(one, own, node)).join(' ') };
-  if (outagesIn(caughtUp(own)).length === 0)
-    return { needs: 'time', reason, advice: 'The other nodes are catching up.' };
-  const advice = offline.length > 0 ? startAdvice(offline) : 'Check the disks of the other nodes.';
-  return { needs: 'nodes', reason, advice };
+  const needs = outagesIn(caughtUp(own)).length === 0 ? 'time' : 'nodes';
+  const otherwise = needs === 'time' ? 'The other nodes are catching up.' : 'Check the disks of the other nodes.';
+  return { needs, reason, advice: offline.length > 0 ? startAdvice(offline) : otherwise };
 }
 
 function dependingOn({ nodes, metadata, journal, brokers }: ClusterTopology, node: number): ClusterTopology {

@@ -34,7 +34,8 @@ export async function readTopology(
   ids.sort((one, other) => one - other);
   // The roles of a stopped node are unknown, but most journal nodes are brokers too.
   const brokers = ids.filter((id) => roles.get(id)?.includes('broker') ?? storing.includes(id));
-  const zoneOf = (id: number) => registered.find(({ nodeId }) => nodeId === id)?.zone;
+  const zoneOf = (id: number) =>
+    (registered.find(({ nodeId }) => nodeId === id) ?? disks.find(({ replica }) => replica.node === id))?.zone;
   return {
     nodes: ids.map((id) => ({ id, isOnline: online.includes(id), zone: zoneOf(id) })),
     metadata: members && { voters: members.voters, learners: members.learners, healthy: online },

@@ -1,0 +1,155 @@
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { checkDecommission, checkNodeRemoval, checkStop } from './departure-check.js';
+import { faultToleranceOf } from './fault-tolerance.js';
+import { FaultToleranceMonitor } from './fault-tolerance-monitor.js';
+import type { ClusterTopology } from './outages.js';
+
+/** Lists of nodes are strings of digits. `open` and `closed` are the replicas of two segments. */
+type Shape = Partial<
+  Record<
+    'voters' | 'learners' | 'journal' | 'brokers' | 'open' | 'closed' | 'down' | 'draining' | 'full' | 'zones',
+    string
+  >
+> & { factor?: number; isRelaxed?: boolean };
+
+function cluster(shape: Shape): ClusterTopology {
+  const { voters = '123', learners = '', journal = voters, brokers = journal, open = journal, closed = open } = shape;
+  const { factor = open.length, isRelaxed = false } = shape;
+  const ids = (digits = '') => [...new Set(digits)].map(Number);
+  const isOnline = (id: number) => !ids(shape.down).includes(id);
+  const diskOf = (node: number) => ({ node, incarnation: `${node}` });
+  const rules = { replicationFactor: factor, isMovable: factor > 1, isRelaxed, shards: new Set(['s']), segments: 1 };
+  return {
+    nodes: ids(voters + learners + journal + brokers).map((id) => ({
+      id,
+      isOnline: isOnline(id),
+      zone: shape.zones?.[id - 1],
+    })),
+    metadata:
+      voters === ''
+        ? undefined
+        : { voters: ids(voters), learners: ids(learners), healthy: ids(voters).filter(isOnline) },
+    brokers: { all: ids(brokers), healthy: ids(brokers).filter(isOnline) },
+    journal: {
+      isRecovered: false,
+      disks: ids(journal).map((node) => ({
+        replica: diskOf(node),
+        standing: isOnline(node) ? 'live' : 'gone',
+        mode: ids(shape.draining).includes(node) ? 'drains' : 'serves',
+        full: ids(shape.full).includes(node) || undefined,
+        freeBytes: 1,
+        open: 0,
+        leads: 0,
+      })),
+      sets:
+        open === ''
+          ? []
+          : [
+              { ...rules, state: 'open', replicas: ids(open).map(diskOf) },
+              { ...rules, state: 'closed', replicas: ids(closed).map(diskOf) },
+            ],
+    },
+  };
+}
+
+it.each<[Shape, RegExp]>([
+  [{}, /1 node failure, limited by metadata voters and message replicas\.$/],
+  [{ voters: '12345' }, /2 node failures/],
+  [
+    { voters: '12345', open: '123' },
+    /1 node failure, limited by message replicas.*server journal set-replication-factor 5$/,
+  ],
+  [{ voters: '12345', journal: '123' }, /Add 2 journal nodes, and set .*factor 5$/],
+  [{ factor: 5 }, /no node failure, limited by message replicas.*set-replication-factor 3$/],
+  [{ down: '3' }, /no node failure.*Start node 3/],
+  [{ full: '3' }, /no node failure, limited by message replicas/],
+  [{ closed: '1' }, /no node failure, limited by message replicas/],
+  [{ brokers: '4' }, /no node failure, limited by brokers.*Add a broker/],
+  [{ open: '3', down: '3' }, /outage: the messages of 1 shard are unavailable/],
+  [{ open: '3', isRelaxed: true }, /1 node failure, limited by metadata voters\.$/],
+  [{ voters: '', brokers: '123' }, /2 node failures, limited by brokers/],
+  [{ zones: 'ab' }, /Set the zone of node 3/],
+])('the fault tolerance of %j is %s', (shape, expected) => {
+  const { message, recommendations } = faultToleranceOf(cluster(shape));
+  expect([message, ...recommendations.flatMap(Object.values)].join(' ')).toMatch(expected);
+});
+
+it.each<[Shape, string]>([
+  [{ zones: 'abc' }, ''],
+  [{ zones: 'aab' }, 'a'],
+  [{ zones: 'abcb', journal: '1234', open: '124' }, 'b'],
+  [{ zones: 'abccc', brokers: '45' }, 'c'],
+])('%j depends on the zones "%s"', (shape, expected) => {
+  const { zones } = faultToleranceOf(cluster(shape));
+  expect(zones.flatMap(({ zone, survivesLoss }) => (survivesLoss ? [] : zone)).join('')).toBe(expected);
+});
+
+const CHECKS = { stop: checkStop, removal: checkNodeRemoval, decommission: checkDecommission };
+
+it.each<[keyof typeof CHECKS, Shape, RegExp]>([
+  ['stop', {}, /^safe/],
+  ['stop', { voters: '1' }, /^safe/],
+  ['stop', { voters: '12', factor: 3 }, /^safe/],
+  ['stop', { voters: '12345', down: '5' }, /^safe/],
+  ['stop', { journal: '4', down: '4' }, /^safe/],
+  ['stop', { journal: '4', down: '3' }, /^nodes: .*no quorum \(1 of 3 voters\).*Start node 3/],
+  ['stop', { voters: '1', learners: '2', journal: '3', down: '2' }, /^nodes: .*Start node 2/],
+  ['stop', { voters: '1', journal: '2' }, /^reconfiguration: .*members add/],
+  ['stop', { voters: '12', open: '1' }, /^reconfiguration: .*set-replication-factor 2/],
+  ['stop', { brokers: '1' }, /^reconfiguration: .*another broker/],
+  ['stop', { voters: '', brokers: '12', down: '2' }, /^nodes: .*no broker/],
+  ['stop', { full: '2' }, /^nodes: .*cannot store.*disks/],
+  ['stop', { closed: '1' }, /^time: .*unavailable/],
+  ['stop', { closed: '12' }, /^time: .*being copied/],
+  ['stop', { open: '1', isRelaxed: true }, /^safe/],
+  ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*store=relaxed/],
+  ['removal', { voters: '12' }, /^safe/],
+  ['removal', { down: '1' }, /^safe/],
+  ['removal', { down: '1', closed: '1' }, /^nodes: .*Start node 1/],
+  ['removal', { voters: '12345', open: '123', down: '2' }, /^time: .*Start node 2/],
+  ['decommission', { voters: '12345', open: '123', down: '2' }, /^safe/],
+  ['decommission', { closed: '1' }, /^safe/],
+  ['decommission', { journal: '12', draining: '2' }, /^reconfiguration: .*Add a journal node/],
+  ['decommission', { brokers: '1' }, /^reconfiguration/],
+])('a %s of node 1 in %j: %s', (check, shape, expected) => {
+  const obstacle = CHECKS[check](cluster(shape), 1);
+  expect(obstacle ? `${obstacle.needs}: ${obstacle.reason} ${obstacle.advice}` : 'safe').toMatch(expected);
+});
+
+describe('the monitor', () => {
+  function monitored() {
+    const clock = new ManualClock();
+    const source = { read: async () => cluster({}), isLeaderless: false };
+    const monitor = new FaultToleranceMonitor({
+      clock,
+      program: 'p',
+      read: () => source.read(),
+      isLeaderless: () => source.isLeaderless,
+    });
+    return { clock, source, monitor };
+  }
+
+  it('marks an earlier result as stale, and promises nothing without a leader', async () => {
+    const { clock, source, monitor } = monitored();
+    expect(await monitor.report()).toMatchObject({ toleratedNodeFailures: 1, stale: false });
+    source.read = () => new Promise(() => {});
+    await clock.advanceAndSettle(5_000);
+    const [late] = await Promise.all([monitor.report(), clock.advanceAndSettle(1_000)]);
+    expect(late).toMatchObject({ toleratedNodeFailures: 1, stale: true });
+    source.isLeaderless = true;
+    expect(await monitor.report()).toMatchObject({ toleratedNodeFailures: 0, limitedBy: ['metadata'], stale: true });
+  });
+
+  it('finds unavailable messages when a node leaves, without being asked', async () => {
+    const { clock, source, monitor } = monitored();
+    const found = [];
+    for (const down of ['', '3', '']) {
+      source.read = async () => cluster({ open: '3', down });
+      monitor.onPoll(down);
+      await clock.advanceAndSettle(30_000);
+      found.push(monitor.unavailableMessages);
+    }
+    expect(found).toEqual([undefined, expect.stringContaining('1 shard'), undefined]);
+  });
+});
