@@ -5,6 +5,7 @@ import type { Conversion } from './conversion.js';
 import type { ServedListener } from './convert-access.js';
 import type { Candidate } from './listener-policy.js';
 import { isTrue, numberOf, wordOf } from './mosquitto-conf.js';
+import { convertPskFile } from './psk-file.js';
 import type { Value } from './settings.js';
 import { authorities, tlsFile, tlsFiles } from './tls-files.js';
 
@@ -75,7 +76,7 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
       options.get('use_identity_as_username'),
     );
   const common = {
-    psk_file: tlsFile(pskFile, conversion),
+    psk_file: convertPskFile(pskFile, conversion),
     ciphers: ciphersOf(listener, conversion),
     min_version: version === 'tlsv1.3' ? '1.3' : undefined,
   };
@@ -103,7 +104,17 @@ function tlsSettings(listener: Candidate, conversion: Conversion): Record<string
 /** Mosquitto has one list for TLS 1.3 and one for earlier versions. Each ignores the suites of the other. */
 function ciphersOf({ options, proof }: Candidate, { report }: Conversion): string | undefined {
   const [earlier, latest] = [options.get('ciphers'), options.get('ciphers_tls1.3')];
-  if (earlier === undefined && latest === undefined) return undefined;
+  const dhparam = options.get('dhparamfile');
+  if (dhparam !== undefined) report.add('differs', 'dhparamfile: DHE cipher suites use a standard group', dhparam);
+  if (earlier === undefined && latest === undefined && (dhparam === undefined || proof === 'psk')) {
+    if (proof !== 'psk')
+      report.add(
+        'differs',
+        'clients that have only DHE cipher suites need ciphers = "DEFAULT"',
+        options.get('certfile'),
+      );
+    return undefined;
+  }
   const suitesOf = (list: string): string[] => list.split(/[:, ]+/);
   const list = [
     ...suitesOf(earlier?.value ?? 'DEFAULT').filter((suite) => !suite.startsWith('TLS_')),

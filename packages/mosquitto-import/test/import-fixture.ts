@@ -74,9 +74,12 @@ export class ImportFixture implements Disposable {
   }
 }
 
-export function selfSignedCertificate(commonName: string): Record<'cert.pem' | 'key.pem', string> {
+export function selfSignedCertificate(
+  commonName: string,
+  key = 'ec -pkeyopt ec_paramgen_curve:P-256',
+): Record<'cert.pem' | 'key.pem', string> {
   using fixture = new ImportFixture({});
-  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${commonName} -keyout key -out cert`;
+  const request = `req -x509 -newkey ${key} -nodes -subj /CN=${commonName} -keyout key -out cert`;
   execFileSync('openssl', request.split(' '), { cwd: fixture.directory, stdio: 'ignore' });
   const read = (name: string): string => readFileSync(fixture.path(name), 'utf8');
   return { 'cert.pem': read('cert'), 'key.pem': read('key') };

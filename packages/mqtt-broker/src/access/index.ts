@@ -3,6 +3,7 @@
 
 export type { Loss } from '../losses/data-loss-record.js';
 export { LossStore } from '../losses/loss-store.js';
+export { parsePskFile } from '../transport/pre-shared-keys.js';
 export { AccessStore, type User } from './access-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
 export { buildAclRule, publishPermission } from './acl-rule-builder.js';

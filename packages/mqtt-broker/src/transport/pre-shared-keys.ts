@@ -22,14 +22,29 @@ export type PreSharedKeys = ReadonlyMap<string, Buffer>;
 /** In TLS 1.3, a pre-shared key needs a SHA-256 suite. */
 const TLS_13_SUITES = ['TLS_AES_128_GCM_SHA256', 'TLS_CHACHA20_POLY1305_SHA256'];
 
+/** The group ffdhe2048 of RFC 7919. For DHE-PSK, OpenSSL would choose 1,024 bits, which current clients refuse. */
+const FFDHE_2048 = `-----BEGIN DH PARAMETERS-----
+MIIBCAKCAQEA//////////+t+FRYortKmq/cViAnPTzx2LnFg84tNpWp4TZBFGQz
++8yTnc4kmz75fS/jY2MMddj2gbICrsRhetPfHtXV/WVhJDP1H18GbtCFY2VVPe0a
+87VXE15/V8k1mE8McODmi3fipona8+/och3xWKE2rec1MKzKT0g6eXq8CrGCsyT7
+YdEIqUuyyOP7uWrat2DX9GgdT0Kj3jlN9K5W7edjcrsZCwenyO4KbXCeAvzhzffi
+7MA0BM0oNC9hkXL+nOmFg/+OTxIy7vKBg8P+OxtMb61zO7X8vC7CIAXFjvGDfRaD
+ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==
+-----END DH PARAMETERS-----`;
+
 /**
  * Returns the context options for the configured `ciphers`. By default PSK suites come first, otherwise a client that
  * also supports certificates would get a certificate handshake. Node's default list excludes PSK.
  */
 export function pskContext(ciphers: string | undefined): SecureContextOptions {
-  const standard = ['kECDHEPSK+HIGH', 'kPSK+HIGH', ...DEFAULT_CIPHERS.split(':').filter((name) => name !== '!PSK')];
+  const others = DEFAULT_CIPHERS.split(':').filter((name) => name !== '!PSK');
+  const standard = ['kECDHEPSK+HIGH', 'kPSK+HIGH', 'kDHEPSK+HIGH', ...others];
   const first = ciphers?.includes('TLS_') ? [] : TLS_13_SUITES;
-  return { ciphers: [...first, ciphers ?? standard.join(':')].join(':'), secureOptions: constants.SSL_OP_NO_TICKET };
+  return {
+    ciphers: [...first, ciphers ?? standard.join(':')].join(':'),
+    dhparam: /@SECLEVEL=[3-5]/.test(ciphers ?? '') ? 'auto' : FFDHE_2048,
+    secureOptions: constants.SSL_OP_NO_TICKET,
+  };
 }
 
 /** Parses a key file. Errors: INVALID_OPTION, which names the file and line but never a key. */
@@ -46,8 +61,10 @@ export function parsePskFile(text: string, file: string): PreSharedKeys {
       throw refused(`an identity has at most ${IDENTITY_BYTES_MAX} bytes, and no control characters`);
     if (key.length > 2 * KEY_BYTES_MAX || !/^[0-9a-f]+$/i.test(key))
       throw refused(`a key is 1 to ${2 * KEY_BYTES_MAX} hexadecimal digits, as from: openssl rand -hex 32`);
-    if (keys.has(identity)) throw refused('an earlier line has the same identity: remove one of them');
-    keys.set(identity, Buffer.from(key.length % 2 === 0 ? key : `0${key}`, 'hex')); // as Mosquitto pads it
+    const bytes = Buffer.from(key.length % 2 === 0 ? key : `0${key}`, 'hex'); // as Mosquitto pads it
+    if (keys.get(identity)?.equals(bytes) === false)
+      throw refused('an earlier line has another key for the same identity: remove one of them');
+    keys.set(identity, bytes);
   }
   return keys;
 }

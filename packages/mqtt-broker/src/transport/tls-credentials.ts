@@ -221,7 +221,8 @@ function build(given: TlsOptions, contents: FileContents, ticketKeys: Buffer | u
   };
   const common: SecureContextOptions = {
     minVersion, // a new context resets omitted options
-    ...(ciphers === undefined ? {} : { ciphers: checkedCiphers(ciphers) }),
+    // Without parameters, OpenSSL silently ignores the DHE suites of the list.
+    ...(ciphers === undefined ? {} : { ciphers: checkedCiphers(ciphers), dhparam: 'auto' }),
     ...(pskFile === undefined ? {} : pskContext(ciphers)),
     ...(ticketKeys === undefined ? {} : { ticketKeys }),
     ...(ca === undefined ? {} : { ca: bytesOf(ca) }),
