@@ -186,6 +186,27 @@ tests:
             exp_annotations:
               summary: "The bridge cloud lags by 10m 0s"
               description: "Run robust-server bridges list."
+  - interval: 15s
+    input_series:
+      - { series: 'bridge_connected{job="robustmq",instance="a",bridge="cloud"}', values: 1x7 0 1x10 0x7 1 0x8 }
+      - { series: 'bridge_refused_total{job="robustmq",instance="a",bridge="cloud"}', values: 0x20 20x16 }
+    alert_rule_test:
+      - { alertname: RobustMQBridgeFailing, eval_time: 3m }
+      - alertname: RobustMQBridgeFailing
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { bridge: cloud, severity: warning }
+            exp_annotations:
+              summary: "The bridge cloud cannot deliver messages"
+              description: "Run robust-server bridges list for the reason."
+      - { alertname: RobustMQBridgeDeadLetters, eval_time: 4m }
+      - alertname: RobustMQBridgeDeadLetters
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { bridge: cloud, severity: warning }
+            exp_annotations:
+              summary: "Messages of the bridge cloud became dead letters"
+              description: "The log has the reasons (docs/bridges.md#dead-letters)."
   - interval: 1m
     input_series:
       - {

@@ -103,6 +103,20 @@ groups:
         annotations:
           summary: "The bridge {{ $labels.bridge }} lags by {{ $value | humanizeDuration }}"
           description: "Run robust-server bridges list."
+      - alert: RobustMQBridgeFailing
+        # An average, because a failing bridge is connected for a moment on each attempt.
+        expr: max by (bridge) (avg_over_time(bridge_connected{job="robustmq"}[1m])) < 0.5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The bridge {{ $labels.bridge }} cannot deliver messages"
+          description: "Run robust-server bridges list for the reason."
+      - alert: RobustMQBridgeDeadLetters
+        expr: sum by (bridge) (increase(bridge_refused_total{job="robustmq"}[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Messages of the bridge {{ $labels.bridge }} became dead letters"
+          description: "The log has the reasons (docs/bridges.md#dead-letters)."
       - alert: RobustMQKafkaGroupLagging
         expr: max by (group, stream) (kafka_group_lag_seconds{job="robustmq"}) > 300
         for: 5m

@@ -16,10 +16,16 @@ export function registerBridgeMetrics(
     metrics.counter({ name, help }, each(read));
   const gauge = (name: string, help: string, read: (bridge: Bridge) => number) =>
     metrics.gauge({ name, help }, each(read));
-  gauge('bridge_connected', '1 if the bridge is connected to its target, otherwise 0.', ({ state }) =>
-    state.kind === 'connected' ? 1 : 0,
+  gauge(
+    'bridge_connected',
+    '1 if the bridge is connected to its target, and 0 if it is disconnected, retrying or held.',
+    ({ state }) => (state.kind === 'connected' ? 1 : 0),
   );
-  gauge('bridge_behind_seconds', 'The lag of the bridge: the age of its oldest queued message.', behindSecondsOf);
+  gauge(
+    'bridge_behind_seconds',
+    'The lag of the bridge: the age of its oldest unacknowledged message.',
+    behindSecondsOf,
+  );
   counter('bridge_sent_total', 'Messages that the target has acknowledged.', ({ stats }) => stats.sent);
   counter(
     'bridge_repeated_total',

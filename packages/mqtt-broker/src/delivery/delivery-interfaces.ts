@@ -95,7 +95,8 @@ export interface SessionDelivery {
   readonly waiting: Waiting;
   /**
    * Returns the publish time of the oldest queued message, in Unix milliseconds. Returns undefined if the backlog is
-   * empty or its first records do not match the client. Errors: StorageError.
+   * empty or its first records do not match the client. A persistent session includes its in-flight messages.
+   * Errors: StorageError.
    */
   oldestWaiting(): Promise<number | undefined>;
   /** Locates the messages that the client has yet to acknowledge. Use it only for administrative queries. */

@@ -186,7 +186,10 @@ export class PersistentSessionDelivery
   }
 
   oldestWaiting(): Promise<number | undefined> {
-    return oldestPublishTime(this.#positions.firstWaiting(), this.#deps, this.consumer);
+    const inflight: number[] = []; // sparse: the lowest offset by shard
+    this.#flight?.inflight.lower(inflight, 'own');
+    const places = [...inflight.flatMap((offset, shard) => ({ shard, offset })), ...this.#positions.firstWaiting()];
+    return oldestPublishTime(places, this.#deps, this.consumer);
   }
 
   contents(): QueueContents {
