@@ -16,7 +16,7 @@ export interface OpenSession {
   /** Whether any message is still unacknowledged by the target. */
   readonly hasPending: boolean;
   /** The reason why some messages are being retried, and the time of the next retry. */
-  readonly stalled?: { readonly why: string; readonly untilMs: number } | undefined;
+  readonly stalled?: { readonly kind?: 'held'; readonly why: string; readonly untilMs: number } | undefined;
   retryNow?(): void;
   close(why: string): void;
 }
@@ -42,7 +42,7 @@ export interface BridgeDeps {
 
 export type BridgeState =
   | { readonly kind: 'elsewhere' | 'connecting' | 'connected' }
-  /** `held`: waiting with a long delay, because of a local or remote configuration error. */
+  /** `held`: the target refuses the connection or every message, which suggests a configuration error. */
   | { readonly kind: 'waiting' | 'held'; readonly untilMs: number; readonly why: string };
 
 const POLL_MS = 1000;
@@ -51,10 +51,9 @@ const POLL_MS = 1000;
  * anyway.
  */
 const BUSY = { msMax: 9000, pollMs: 10 } as const;
-const BACKOFF_MS = { first: 1000, longest: 60_000 } as const;
-/** A connection that lasts this long counts as healthy and resets the backoff. */
+const BACKOFF_MS = { first: 1000, longest: 60_000, longestRefused: 600_000 } as const;
+/** A connection that lasts this long, or delivers a message, counts as healthy and resets the backoff. */
 const HEALTHY_MS = 30_000;
-const MISCONFIGURED_RETRY_MS = 600_000;
 /** This many takeovers within a minute indicate that another client is configured with the same client id. */
 const TAKEN_OVER = { times: 3, withinMs: 60_000 } as const;
 /**
@@ -134,6 +133,7 @@ export class Bridge {
     this.#announce('0'); // after a crash, the retained state is still 1
     let end: unknown;
     try {
+      const { sent } = this.stats;
       const session = await open(this, signal);
       const sinceMs = clock.now();
       this.#session = session;
@@ -141,7 +141,7 @@ export class Bridge {
       this.#announce('1');
       if (this.#failedSinceMs === undefined) this.#deps.logger.info({ bridge: this.name }, 'a bridge is connected');
       end = await this.#untilEnd(session, sinceMs, signal);
-      if (clock.now() - sinceMs >= HEALTHY_MS) this.#backoffMs = BACKOFF_MS.first;
+      if (clock.now() - sinceMs >= HEALTHY_MS || this.stats.sent > sent) this.#backoffMs = BACKOFF_MS.first;
     } catch (error) {
       end = error;
     }
@@ -202,11 +202,11 @@ export class Bridge {
       : errorMessage(end);
     const isMisconfigured = end instanceof BridgeError && (end.code === 'REFUSED' || end.code === 'INVALID_URL');
     this.#backoffMs = Math.min(
-      BACKOFF_MS.longest,
+      isMisconfigured ? BACKOFF_MS.longestRefused : BACKOFF_MS.longest,
       BACKOFF_MS.first + prng.next() * (3 * this.#backoffMs - BACKOFF_MS.first),
     );
     const requestedMs = isContested ? BACKOFF_MS.longest : (end instanceof BridgeError && end.afterMs) || 0;
-    const waitMs = isMisconfigured ? MISCONFIGURED_RETRY_MS : Math.max(this.#backoffMs, requestedMs);
+    const waitMs = Math.max(this.#backoffMs, requestedMs);
     this.#state = { kind: isMisconfigured ? 'held' : 'waiting', untilMs: clock.now() + waitMs, why };
     this.#onFailure(why, waitMs);
     const retried = this.#retried;

@@ -32,6 +32,7 @@ import {
   type QueueOptions,
   routesOf,
 } from './queue/queue-preparation.js';
+import { minimumWindow } from './queue/rejection-hold.js';
 import { DeadLetterResender } from './queue/resend-dead-letters.js';
 import { SinkSession } from './sinks/sink-session.js';
 
@@ -210,6 +211,7 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
   const newSink = deps.createSink ?? createSink;
   const resend = new DeadLetterResender(name, options.out, deps);
   let current: Queue | undefined;
+  let window = 0;
   return new Bridge(name, {
     clock,
     logger,
@@ -221,20 +223,33 @@ function startBridge(name: string, settings: BridgeSettings, deps: StartBridgesD
         ? (state) => publishLocalState(options.clientId, state, deps)
         : undefined,
     hasStreamChanged: () => hasStreamChanged(name, deps),
-    isOutdated: async () => resend.isRequested || (current !== undefined && (await isOutdated(name, current, deps))),
+    isOutdated: async () =>
+      resend.isRequested ||
+      window !== minimumWindow(history, clock) ||
+      (current !== undefined && (await isOutdated(name, current, deps))),
     open: async (bridge, signal) => {
       if (resend.isRequested) await resend.enqueue();
       const queue = await nextQueue(queueOptionsOf(name, settings), deps);
       // The history is indexed by packet id, which is valid only within one session.
       if (queue.name !== current?.name) history = { ...newHistory(), retained };
       current = queue;
+      window = minimumWindow(history, clock);
       const reading = { ...options, queue, out: routesOf(options.out, queue) };
       const isDraining = () => bridge.isDraining;
-      const session = { clock, onRejected, broker, records: deps.records, stats: bridge.stats, isDraining };
+      const session = {
+        clock,
+        history,
+        onRejected,
+        onStalled,
+        broker,
+        records: deps.records,
+        stats: bridge.stats,
+        isDraining,
+      };
       if (urls.every(isBrokerUrl))
-        return await MqttSession.open(reading, { ...session, history, dial: deps.dial ?? dial }, signal);
+        return await MqttSession.open(reading, { ...session, dial: deps.dial ?? dial }, signal);
       const sink = newSink(settings, { reader: `${clusterId}-${queue.name}`, clock });
-      return await SinkSession.open(reading, { ...session, sink, onStalled }, signal);
+      return await SinkSession.open(reading, { ...session, sink }, signal);
     },
   });
 }

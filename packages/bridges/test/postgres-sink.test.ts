@@ -65,6 +65,36 @@ if (!hasPostgres) skipAloud('PostgreSQL as a target', 'it is not installed');
     ]);
   });
 
+  it('converts Unix times by their number of digits, and rejects other numbers', async () => {
+    await server.ask('CREATE DOMAIN moment AS timestamp; ALTER TABLE readings ADD local moment, ADD days date[]');
+    const time = `\${json[0]}`;
+    const sink = sinkTo({ columns: { time, local: time, days: `\${json}`, note: time } });
+    const valid = ['1701011201.5', '"1701011201.5"', '1701011201500', '1701011201500000000', '1.7010112015e9'];
+    const invalid = ['120101', '12340101', '17010112011', '-1', '"0"'];
+    const refused = await write(
+      sink,
+      [...invalid, ...valid].map((text) => sinkMessage(`[${text}]`)),
+    );
+    expect([...refused.values()]).toEqual(invalid.map(() => expect.stringMatching(/"time" is not a Unix time/)));
+    expect(await rows('DISTINCT extract(epoch FROM time)::float AS s, local::text, days::text, left(note, 4)')).toEqual(
+      [{ s: 1701011201.5, local: '2023-11-26 15:06:41.5', days: '{2023-11-26}', left: '1701' }],
+    );
+    expect((await write(sink, [sinkMessage('[20231126]')])).size).toBe(0);
+  });
+
+  it('writes the rows of other topics exactly once after many invalid messages', async () => {
+    await using two = await TwoBrokers.start({ edge: { engine: { streams: ['all sensors/#'] } } });
+    const bridge = await two.startBridge({ url: [server.url], out: ['sensors/#'], table: 'readings', columns });
+    const publish = async (topicName: string, payload: string, isDone: () => boolean) => {
+      for (let n = 0; n < 30; n++) await two.edge.broker.publish({ topicName, payload, qos: 1 });
+      await until(() => two.advance(10).then(isDone));
+    };
+    await until(() => two.advance(10).then(() => bridge.state.kind === 'connected'));
+    await publish('sensors/bad', 'no JSON', () => bridge.state.kind === 'held');
+    await publish('sensors/good', '{}', () => bridge.stats.sent === 30);
+    expect([await rows(), bridge.stats.refused]).toEqual([[{ rows: 30 }], 30]);
+  });
+
   it('rejects only the invalid messages among a thousand', async () => {
     const batch = [
       ...numbered(0, 999),

@@ -155,8 +155,9 @@ describe('messages for a sink', () => {
     const refused = two.bridge.stats.refused;
     expect(refused).toBeLessThan(20);
     sink.answer = async () => {};
-    await two.advance(601_000);
-    expect(sink.batches.flat().slice(refused)).toEqual(all.slice(refused));
+    sink.batches.length = 0;
+    await two.advance(1000);
+    expect(sink.batches.flat()).toEqual(all.slice(refused));
   });
 
   /** A target that accepts messages individually, and defers those for which `fails` returns true. */
@@ -234,6 +235,15 @@ describe('messages for a sink', () => {
     await using _ = two;
     for (let round = 0; round < 11; round++) await publish(...Array.from({ length: 100 }, () => 'a'));
     await publish('b');
+    expect(accepted).toEqual(['b']);
+  });
+
+  it('overtake deferred messages that fill the usual window', async () => {
+    const { two, accepted, publish, pass } = await concurrent((payload) => payload.startsWith('a'));
+    await using _ = two;
+    for (let round = 0; round < 3; round++) await publish(...Array.from({ length: 700 }, () => 'a'));
+    await publish('b');
+    await pass(15);
     expect(accepted).toEqual(['b']);
   });
 

@@ -9,8 +9,8 @@ export const BRIDGE_PLANTED_FAULTS = [
     file: RELAY,
     changes: [
       [
-        'else this.#inFlight.set(packet.packetId, packet);',
-        'else { this.#inFlight.set(packet.packetId, packet); this.#done(packet); }',
+        'else this.#inFlight.set(packet.packetId, item);',
+        'else { this.#inFlight.set(packet.packetId, item); this.#done(packet); }',
       ],
     ],
   },
@@ -24,8 +24,8 @@ export const BRIDGE_PLANTED_FAULTS = [
         'const packetId = qos === 0 ? 0 : (packet.packetId % 3) + 1;',
       ],
       [
-        'const packet = this.#inFlight.get(packetId);',
-        'const packet = [...this.#inFlight.values()].reverse().find((one) => (one.packetId % 3) + 1 === packetId);\n    if (packet !== undefined) packetId = packet.packetId;',
+        'const item = this.#inFlight.get(packetId);',
+        'const item = [...this.#inFlight.values()].reverse().find((one) => (one.packet.packetId % 3) + 1 === packetId);\n    if (item !== undefined) packetId = item.packet.packetId;',
       ],
     ],
   },

@@ -40,6 +40,11 @@ export interface SinkWork {
    * counts as rejected.
    */
   readonly storeRejected: (refused: ReadonlyMap<number, string>) => Promise<void>;
+  /**
+   * A sink with checkpoints must ask this after storeRejected(). If it returns false, the checkpoint would pass held
+   * messages: the sink must roll back, and gets the batch again later.
+   */
+  readonly mayCommit?: () => boolean;
 }
 
 /** A temporary failure: the target has neither accepted nor rejected the message. */

@@ -10,6 +10,7 @@ import type { QueueRecords } from '../contract/queue-metadata-records.js';
 import { BridgeError } from '../errors.js';
 import { clientIdOf, connectLocal, type LocalSessionDeps } from '../queue/local-session.js';
 import { isStray, type Queue } from '../queue/queue-preparation.js';
+import { minimumWindow } from '../queue/rejection-hold.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
 import type { Dial } from './dial-socket.js';
@@ -76,6 +77,15 @@ export class MqttSession {
     return this.#relay?.oldest !== undefined;
   }
 
+  get stalled(): MessageRelay['held'] {
+    return this.#relay?.held;
+  }
+
+  /** Reconnects, because the remote broker may apply new permissions and limits only to a new connection. */
+  retryNow(): void {
+    if (this.stalled !== undefined) this.close('the held messages are retried');
+  }
+
   close(why: string): void {
     this.#end(new BridgeError('UNREACHED', why));
   }
@@ -86,7 +96,8 @@ export class MqttSession {
     if (violation !== undefined) throw new BridgeError('REFUSED', violation);
     const remote = await this.#connectRemote();
     const { properties: { receiveMaximum = preset.window } = {} } = remote.connack;
-    const window = Math.min(receiveMaximum, preset.window);
+    const remoteWindow = Math.min(receiveMaximum, preset.window);
+    const window = Math.max(remoteWindow, minimumWindow(this.#deps.history, this.#deps.clock));
     const local = await connectLocal(
       { name: queue.name, window, publishedAt: needsPublishedAt(this.#options) },
       {
@@ -109,7 +120,7 @@ export class MqttSession {
     await (clusterNamedIn(remote.connack.properties) === undefined
       ? subscriptions.unsubscribe()
       : subscriptions.retire());
-    const relay = this.#newRelay(local, remote);
+    const relay = this.#newRelay(local, remote, remoteWindow);
     this.#followUp(relay, subscriptions, remote).catch((error: unknown) =>
       this.#end(error instanceof BridgeError ? error : new BridgeError('UNREACHED', errorMessage(error))),
     );
@@ -189,8 +200,10 @@ export class MqttSession {
   #newRelay(
     local: ClientConnection,
     { connection: remote, connack: { properties = {} } }: RemoteConnection,
+    window: number,
   ): MessageRelay {
     const limits = {
+      window,
       maximumPacketSize: Math.min(
         properties.maximumPacketSize ?? Number.POSITIVE_INFINITY,
         this.#options.preset.messageBytesMax,

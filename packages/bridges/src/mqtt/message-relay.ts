@@ -4,6 +4,7 @@
 //     it is acknowledged after the local broker has stored it as a dead letter.
 //   - An outbound message keeps the packet id that the local broker assigned, so acknowledgements cannot be confused.
 //     After a reconnect, the local session redelivers in-flight messages with the same ids, before any new message.
+//   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts.
 //   - An error does not count as a rejection. Both connections close, and the messages are resent after the reconnect.
 
 import {
@@ -16,13 +17,14 @@ import {
 } from '@robustmq/mqtt-broker/client';
 import { assert } from '@robustmq/stdx/assert';
 import { ChurnMap } from '@robustmq/stdx/churn-map';
-import { ageOf, type Clock } from '@robustmq/stdx/clock';
+import { ageOf, type Clock, type Timer } from '@robustmq/stdx/clock';
 import { AckPacer } from '../client/ack-pacer.js';
 import { type ClientConnection, describeReason } from '../client/client-connection.js';
 import type { BridgeStats } from '../contract/bridge-stats.js';
 import { type Preset, topicViolation } from '../contract/cloud-broker-limits.js';
-import { type DeadLetter, INBOUND_REASON_PREFIX, refusedAtMsOf, toDeadLetter } from '../contract/dead-letter-format.js';
+import { type DeadLetter, INBOUND_REASON_PREFIX, toDeadLetter } from '../contract/dead-letter-format.js';
 import { INVALID_DESTINATION, type TopicRoutes } from '../contract/topic-routes.js';
+import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
 import type { PoisonDetector } from './poison-messages.js';
 import {
   hasPassed,
@@ -53,6 +55,8 @@ export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt }: RelayOptions): 
 
 /** The limits that the remote broker announced. */
 export interface RemoteLimits {
+  /** The maximum number of unacknowledged messages. */
+  readonly window: number;
   readonly maximumPacketSize: number;
   readonly maximumQoS: 0 | 1 | 2;
   readonly acceptsRetained: boolean;
@@ -60,12 +64,10 @@ export interface RemoteLimits {
   readonly clusterId: string | undefined;
 }
 
-export interface RelayHistory {
+export interface RelayHistory extends RejectionHistory {
   /** The number of error responses to each message, by packet id. */
   readonly errors: Map<number, number>;
   readonly poison: PoisonDetector;
-  /** The number of consecutive messages that the remote broker has rejected. */
-  consecutiveRejections: number;
 }
 
 export interface RelayDeps {
@@ -75,14 +77,19 @@ export interface RelayDeps {
   readonly history: RelayHistory;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
-  /** Called if the remote broker rejects everything. This indicates a configuration error, so messages stay queued. */
+  /** Called when a hold begins. */
+  readonly onStalled: (why: string) => void;
+  /** Ends the session because the remote broker accepts nothing. Messages stay queued. */
   readonly onMisconfigured: (why: string) => void;
 }
 
 /** The number of error responses after which a message counts as rejected. */
 const ERRORS_MAX = 5;
-/** The number of consecutive rejections after which the configuration is assumed to be wrong. */
-const REJECTIONS_MAX = 20;
+/** A hold that lasts this long ends the session, because new permissions or limits may need a new connection. */
+const HOLD_MS_MAX = 600_000;
+const HOLD_POLL_MS = 1000;
+/** How long a session collects its backlog before it sends, if some topics must go last. */
+const COLLECT_MS = 250;
 /** The highest packet id is reserved for SUBSCRIBE. */
 const PACKET_IDS = 65_534;
 /** A skipped message is retried after this much idle time. */
@@ -104,6 +111,9 @@ const ERRORS: ReadonlySet<ReasonCode> = new Set([ReasonCode.unspecifiedError, Re
 /** An outbound message with its destination topic. */
 interface Outbound {
   readonly packet: PublishPacket;
+  readonly sequence: number;
+  /** Whether the remote broker has accepted a later retained message on the topic. */
+  isSuperseded?: boolean;
   readonly topicName: string;
 }
 
@@ -115,8 +125,13 @@ export class MessageRelay {
   readonly #remote: ClientConnection;
   readonly #limits: RemoteLimits;
   /** Messages that the remote broker has not acknowledged, by packet id. */
-  readonly #inFlight = new ChurnMap<number, PublishPacket>();
-  /** Messages that wait for a preset's rate or window limit, or for poison message detection. */
+  readonly #inFlight = new ChurnMap<number, Outbound>();
+  readonly #hold: RejectionHold<Outbound>;
+  #heldSinceMs = 0;
+  #holdTimer: Timer | undefined;
+  #isCollecting = false;
+  #sequence = 0;
+  /** Messages that wait for a rate or window limit, or for poison message detection. */
   readonly #blocked: Outbound[] = [];
   /** The number of messages sent in the current second, if the preset has a rate limit. */
   #inSecond = 0;
@@ -147,28 +162,57 @@ export class MessageRelay {
     this.#pathOnly = pathId === undefined ? undefined : { userProperties: [[BRIDGE_PATH, pathId]] };
     sides.local.onDrain = () => sides.remote.resume();
     sides.remote.onDrain = () => sides.local.resume();
+    this.#hold = new RejectionHold(sides.limits.window, deps.history, deps.clock);
+    if (deps.history.poison.suspectTopics.size > 0) this.#sendSuspectsLast();
+  }
+
+  #sendSuspectsLast(): void {
+    const { clock, history } = this.#deps;
+    const rank = ({ packet }: Outbound) => Number(history.poison.suspectTopics.has(packet.topicName));
+    this.#isCollecting = true;
+    clock.setTimer(COLLECT_MS, () => {
+      this.#isCollecting = false;
+      const suspects = this.#blocked.filter(rank);
+      if (suspects.length >= this.#limits.window) enlargeWindow(history, suspects, clock);
+      this.#blocked.sort((a, b) => rank(a) - rank(b));
+      if (this.#remote.isOpen) this.#sendBlocked();
+    });
+  }
+
+  get held(): RejectionHold<Outbound>['state'] {
+    return this.#hold.state;
   }
 
   /** The oldest message that the remote broker has not acknowledged. */
   get oldest(): PublishPacket | undefined {
     const [first] = this.#inFlight.values();
-    return first;
+    return first?.packet;
   }
 
   /** Handles a message from the local broker. */
   send(packet: PublishPacket): void {
-    const { maxAgeMs, out } = this.#options;
-    const { clock, stats } = this.#deps;
+    const { out } = this.#options;
+    const { stats } = this.#deps;
     const routed = out.find(packet.topicName);
     if (routed === undefined) this.#handleUnrouted(packet);
     else if (this.#hasLooped(packet)) {
       stats.looped++;
       this.#done(packet);
-    } else if (maxAgeMs !== undefined && ageOf(clock, stripBrokerProperties(packet).publishedAtMs) > maxAgeMs) {
-      stats.tooOld++;
-      this.#done(packet);
-    } else if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(packet, routed.topic);
-    else this.#blocked.push({ packet, topicName: routed.topic });
+    } else if (!this.#dropIfTooOld(packet)) {
+      const item = { packet, topicName: routed.topic, sequence: this.#sequence++ };
+      if (this.#blocked.length === 0 && this.#mayForward(packet)) this.#forward(item);
+      else this.#blocked.push(item);
+    }
+  }
+
+  #dropIfTooOld(packet: PublishPacket): boolean {
+    const { maxAgeMs } = this.#options;
+    const { clock, stats } = this.#deps;
+    const isTooOld = maxAgeMs !== undefined && ageOf(clock, stripBrokerProperties(packet).publishedAtMs) > maxAgeMs;
+    if (!isTooOld) return false;
+    stats.tooOld++;
+    this.#done(packet);
+    return true;
   }
 
   #handleUnrouted(packet: PublishPacket): void {
@@ -203,8 +247,9 @@ export class MessageRelay {
     return hasPassed(packet, pathId) || (clusterId !== undefined && hasPassed(packet, clusterId));
   }
 
-  #mayForward({ payload }: PublishPacket): boolean {
+  #mayForward({ payload, qos }: PublishPacket): boolean {
     const { messagesPerSecondMax, windowBytes } = this.#options.preset;
+    if (this.#isCollecting || (qos > 0 && this.#inFlight.size >= this.#limits.window)) return false;
     if (this.#inSecond >= messagesPerSecondMax) return false;
     if (this.#inFlight.size > 0 && this.#bytesInFlight + payload.length > windowBytes) return false;
     return this.#inFlight.size + this.#rejecting === 0 || !this.#deps.history.poison.isSuspected;
@@ -222,43 +267,46 @@ export class MessageRelay {
   #sendBlocked(): void {
     for (let [next] = this.#blocked; next !== undefined && this.#mayForward(next.packet); [next] = this.#blocked) {
       this.#blocked.shift();
-      this.#forward(next.packet, next.topicName);
+      this.#forward(next);
     }
   }
 
-  #forward(packet: PublishPacket, topicName: string): void {
+  #forward(item: Outbound): void {
+    if (this.#hold.intercept(item)) return;
+    const { packet, topicName } = item;
     const { poison } = this.#deps.history;
     const why = topicViolation(this.#options.preset, topicName);
-    if (why !== undefined) this.#reject(packet, why);
+    if (why !== undefined) this.#reject(item, why);
     else if (poison.isRemoteAtFault) {
       poison.reset();
       this.#deps.onMisconfigured('the remote broker closes the connection on every message');
     } else {
       const verdict = poison.classify(packet.packetId);
-      if (verdict === 'send') this.#write(packet, topicName);
-      else if (verdict === 'refused') this.#rejectPoison(packet);
-      else if (this.#skipped.push({ packet, topicName }) === 1)
-        this.#deps.clock.setTimer(RETRY_MS, () => this.#retrySkipped());
+      if (verdict === 'send') this.#write(item);
+      else if (verdict === 'refused') this.#rejectPoison(item);
+      else if (this.#skipped.push(item) === 1) this.#deps.clock.setTimer(RETRY_MS, () => this.#retrySkipped());
     }
   }
 
   #retrySkipped(): void {
     const next = this.#remote.isOpen && this.#inFlight.size === 0 ? this.#skipped.shift() : undefined;
-    if (next === undefined) return;
-    const { packet, topicName } = next;
-    const isSuperseded = this.#deps.history.poison.isSuperseded(packet.packetId);
-    this.#write(isSuperseded ? { ...packet, retain: false } : packet, topicName);
+    if (next !== undefined) this.#write(next);
   }
 
-  #write(packet: PublishPacket, topicName: string): void {
+  #write(item: Outbound): void {
+    const { packet, topicName } = item;
     const { maximumPacketSize, maximumQoS, acceptsRetained } = this.#limits;
     const { payload, dup } = packet;
     const qos = maximumQoS === 0 ? 0 : packet.qos;
-    const retain = packet.retain && acceptsRetained;
+    const retain =
+      packet.retain &&
+      acceptsRetained &&
+      !item.isSuperseded &&
+      !this.#deps.history.poison.isSuperseded(packet.packetId);
     const packetId = qos === 0 ? 0 : packet.packetId;
     const outbound = { topicName, payload, qos, retain, dup, packetId, properties: this.#remoteProperties(packet) };
     if (this.#remote.publish(outbound, maximumPacketSize) === 'too large') {
-      this.#reject(packet, TOO_LARGE);
+      this.#reject(item, TOO_LARGE);
       return;
     }
     this.#count();
@@ -266,7 +314,9 @@ export class MessageRelay {
     if (qos === 0) {
       this.#deps.stats.sent++;
       this.#done(packet);
-    } else this.#inFlight.set(packet.packetId, packet);
+      // A remote broker that supports only QoS 0 never acknowledges.
+      if (maximumQoS === 0 && this.#onAccepted(item) > 0) this.#sendBlocked();
+    } else this.#inFlight.set(packet.packetId, item);
     if (qos > 0) this.#bytesInFlight += payload.length;
     if (this.#remote.isFull) this.#local.pause();
   }
@@ -290,12 +340,13 @@ export class MessageRelay {
 
   /** Handles a PUBACK from the remote broker. */
   onRemoteAck(packetId: number, reasonCode: ReasonCode): void {
-    const packet = this.#inFlight.get(packetId);
-    if (packet === undefined) {
+    const item = this.#inFlight.get(packetId);
+    if (item === undefined) {
       this.#close(`the remote broker acknowledged packet id ${packetId}, which is not in flight`);
       return;
     }
     const { clock, history, stats } = this.#deps;
+    const { packet } = item;
     const outcome = this.#outcomeOf(packetId, reasonCode);
     if (outcome === 'failed') {
       this.#close(`the remote broker failed to accept a message: ${describeReason(reasonCode)}; it will be resent`);
@@ -304,20 +355,56 @@ export class MessageRelay {
     this.#inFlight.delete(packetId);
     this.#bytesInFlight -= packet.payload.length;
     history.errors.delete(packetId);
+    if (ERRORS.has(reasonCode))
+      history.poison.suspect(packet.topicName); // each error has cost a reconnect
+    else history.poison.suspectTopics.delete(packet.topicName);
     history.poison.onAcknowledged(packet);
     stats.acknowledgedAtMs = clock.now();
     if (outcome === 'accepted') {
-      history.consecutiveRejections = 0;
+      this.#onAccepted(item);
       stats.sent++;
       this.#done(packet);
-    } else this.#reject(packet, outcome.rejection);
+    } else this.#reject(item, outcome.rejection);
     this.#retrySkipped();
     this.#sendBlocked();
   }
 
-  #rejectPoison(packet: PublishPacket): void {
+  /** Ends a hold. Returns the number of messages that were held. */
+  #onAccepted(item: Outbound): number {
+    const held = this.#hold.onAccepted(item);
+    for (const one of held)
+      one.isSuperseded ||= item.packet.retain && one.topicName === item.topicName && one.sequence < item.sequence;
+    if (held.length > 0) this.#requeue(held);
+    return held.length;
+  }
+
+  #requeue(items: readonly Outbound[]): void {
+    for (const item of items) {
+      if (this.#dropIfTooOld(item.packet)) this.#hold.forget(item);
+      else this.#blocked.push(item);
+    }
+    this.#blocked.sort((a, b) => a.sequence - b.sequence);
+  }
+
+  /** Retries the held messages whenever they are due, until the hold ends. */
+  #watchHold(): void {
+    const { clock, onMisconfigured } = this.#deps;
+    this.#holdTimer = clock.setTimer(HOLD_POLL_MS, () => {
+      const { held } = this;
+      if (held === undefined || !this.#remote.isOpen) return;
+      if (clock.now() - this.#heldSinceMs >= HOLD_MS_MAX) return onMisconfigured(held.why);
+      this.#watchHold();
+      if (clock.now() < this.#hold.nextRetryMs) return;
+      this.#requeue(this.#hold.takeRetries());
+      this.#sendBlocked();
+    });
+  }
+
+  /** The rejection is final, because the remote broker has accepted a later message. */
+  #rejectPoison(item: Outbound): void {
+    const { packet } = item;
     this.#rejecting++;
-    this.#reject(packet, 'the remote broker closes the connection when it is sent', () => {
+    this.#rejectFinally(item, 'the remote broker closes the connection when it is sent', () => {
       this.#rejecting--;
       this.#deps.history.poison.forget(packet.packetId);
       this.#sendBlocked();
@@ -326,6 +413,7 @@ export class MessageRelay {
 
   /** Flushes pending acknowledgements. Called before the local connection closes. */
   finish(): void {
+    this.#holdTimer?.cancel();
     this.#acks.finish();
   }
 
@@ -447,13 +535,26 @@ export class MessageRelay {
     return this.#lastId;
   }
 
-  /** Rejects an outbound message. Calls `then` when it is stored as a dead letter. */
-  #reject(packet: PublishPacket, why: string, then: () => void = () => {}): void {
-    const { history, onMisconfigured } = this.#deps;
-    if (refusedAtMsOf(packet) === undefined && ++history.consecutiveRejections > REJECTIONS_MAX) {
-      onMisconfigured(`the remote broker rejects every message: ${why}`);
+  /** Holds a rejected outbound message, or stores it as a dead letter. The broker does not keep one at QoS 0. */
+  #reject(item: Outbound, why: string): void {
+    const reason = `the remote broker rejects every message: ${why}`;
+    if (item.packet.qos === 0 || this.#hold.onRejected([item], reason) === 'dead letter') {
+      this.#rejectFinally(item, why);
       return;
     }
+    if (!this.#hold.isActive) {
+      this.#deps.onStalled(reason);
+      this.#heldSinceMs = this.#deps.clock.now();
+      this.#holdTimer?.cancel();
+      this.#watchHold();
+    }
+    this.#hold.add(item);
+  }
+
+  /** Stores an outbound message as a dead letter, and then calls `then`. */
+  #rejectFinally(item: Outbound, why: string, then: () => void = () => {}): void {
+    const { packet } = item;
+    this.#hold.forget(item);
     const { message, publishedAtMs } = this.#withoutTime(packet);
     this.#storeDeadLetter({ packet: message, why, publishedAtMs }, () => {
       this.#done(packet);

@@ -8,10 +8,12 @@
 //     has been acknowledged, further disconnects count against the skipped message. After several, it is rejected.
 //   - If many messages are skipped and none is accepted, the remote broker is at fault. All are retried and none is
 //     rejected.
+//   - After a reconnect, other topics are sent before those of skipped messages, so that one sender cannot block them.
 
 /** The number of disconnects that each stage requires. */
 const DISCONNECTS_MAX = 3;
 const SKIPPED_MAX = 20;
+const SUSPECT_TOPICS_MAX = 1024;
 
 interface Skipped {
   readonly topicName: string;
@@ -36,6 +38,9 @@ export class PoisonDetector {
   /** By packet id, oldest first. */
   readonly #skipped = new Map<number, Skipped>();
 
+  /** The topics that most recently had a poison message, and no accepted message since. */
+  readonly suspectTopics = new Set<string>();
+
   /** Whether messages must be sent one at a time, to isolate the poison message. */
   get isSuspected(): boolean {
     return this.#disconnects >= DISCONNECTS_MAX || this.#skipped.size > 0;
@@ -43,13 +48,15 @@ export class PoisonDetector {
 
   /** Whether the remote broker has disconnected on many messages without accepting any. */
   get isRemoteAtFault(): boolean {
-    return this.#skipped.size > SKIPPED_MAX;
+    if (this.#skipped.size <= SKIPPED_MAX) return false;
+    return [...this.#skipped.values()].filter(({ disconnects }) => disconnects === undefined).length > SKIPPED_MAX;
   }
 
   classify(packetId: number): 'send' | 'skipped' | 'refused' {
     const skipped = this.#skipped.get(packetId);
     if (skipped === undefined) return 'send';
-    return (skipped.disconnects ?? 0) < DISCONNECTS_MAX ? 'skipped' : 'refused';
+    if (skipped.disconnects === undefined) return 'skipped';
+    return skipped.disconnects < DISCONNECTS_MAX ? 'send' : 'refused';
   }
 
   /** Whether the message would overwrite a newer retained message. */
@@ -70,7 +77,13 @@ export class PoisonDetector {
     this.#disconnects++;
     if (this.#disconnects < 2 * DISCONNECTS_MAX) return;
     this.#skipped.set(packetId, { topicName, disconnects: undefined, isSuperseded: false });
+    this.suspect(topicName);
     this.#disconnects = 0;
+  }
+
+  suspect(topicName: string): void {
+    const [oldest = topicName] = this.suspectTopics.add(topicName);
+    if (this.suspectTopics.size > SUSPECT_TOPICS_MAX) this.suspectTopics.delete(oldest);
   }
 
   /** Records an acknowledgement from the remote broker. */

@@ -16,6 +16,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { SinkMessage } from '../contract/sink-interface.js';
 import { BridgeError } from '../errors.js';
+import { convertUnixTimes, STRING_OR_NUMBER } from './unix-time.js';
 
 /** Returns a column value as JSON, or undefined for NULL. */
 type Value = (message: MessageFields) => string | undefined;
@@ -23,7 +24,6 @@ type Value = (message: MessageFields) => string | undefined;
 const PLACEHOLDER = /\$\{([^}]*)\}/;
 /** Matches a number whose digits or exponent may not fit in a double. */
 const LONG_NUMBER = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /**
  * Long numbers are parsed as strings and marked with a U+0000 prefix. That character cannot occur in a PostgreSQL
  * string.
@@ -47,11 +47,18 @@ export class ColumnMapping {
     this.#values = Object.entries(columns).map(([name, text]) => [JSON.stringify(name), compileTemplate(name, text)]);
   }
 
-  /** Returns the row as a JSON object. Throws RowConversionError if the payload does not fit the templates. */
-  rowOf(message: SinkMessage): string {
+  /**
+   * Returns the row as a JSON object. `types` has the type OID of each column. Throws RowConversionError if the payload
+   * does not fit the templates.
+   */
+  rowOf(message: SinkMessage, types: readonly number[] = []): string {
     const fields = new MessageFields(message);
     try {
-      const values = this.#values.map(([name, value]) => `${name}:${value(fields) ?? 'null'}`);
+      const values = this.#values.map(([name, value], index) => {
+        const json = convertUnixTimes(value(fields) ?? 'null', types[index] ?? 0);
+        if (json !== undefined) return `${name}:${json}`;
+        throw new RowConversionError(`the number for the column ${name} is not a Unix time from 2001 to 2286`);
+      });
       return `{${values.join(',')}}`;
     } catch (error) {
       throw error instanceof RowConversionError

@@ -100,10 +100,10 @@ export class PostgresSink implements Sink {
   }
 
   /** Errors: UNREACHED. */
-  async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
+  async write(batch: readonly SinkMessage[], { signal, storeRejected, mayCommit }: SinkWork): Promise<Deferrals> {
     return await this.#withClient(signal, async (client) => {
       const filters = new Set(batch.flatMap(({ filter, offset }) => (offset === undefined ? [] : [filter])));
-      const { streamRows, otherRows, unreadable } = this.#rowsOf(batch);
+      const { streamRows, otherRows, unreadable } = this.#rowsOf(batch, await this.#columnTypes(client));
       await client.query(`${BEGIN} ${this.#checkpoints.lock(client, filters)}`);
       if (filters.size > 0) await this.#verify(client, filters);
       const isNew = (index: number) => !this.#has(at(batch, index));
@@ -118,7 +118,8 @@ export class PostgresSink implements Sink {
       const [end = batch.length, { why = '' } = {}] = doubtful ?? [];
       const refused = [...unreadable, ...rejected.map(([index, { why }]) => [index, why] as const)];
       await storeRejected(new Map(refused.filter(([index]) => index < end && isNew(index))));
-      await this.#commit(client, batch.slice(0, end));
+      if (mayCommit?.() === false) await client.query('ROLLBACK');
+      else await this.#commit(client, batch.slice(0, end));
       return new Map(batch.slice(end).map((_, after) => [end + after, { why }]));
     });
   }
@@ -149,13 +150,26 @@ export class PostgresSink implements Sink {
     await client?.end();
   }
 
-  #rowsOf(batch: readonly SinkMessage[]) {
+  /** Returns the type OID of each column. It is not cached, because the table may be altered at any time. */
+  async #columnTypes(client: Client): Promise<number[]> {
+    // This needs no SELECT privilege. The cast to regclass gives a missing table its usual error.
+    const { fields } = await client.query(
+      `SELECT typed.* FROM (SELECT ${client.escapeLiteral(this.#table)}::regclass) AS found,
+        json_populate_recordset(NULL::${this.#table}, '[]') AS typed`,
+    );
+    return this.#columns.names.map((column) => fields.find(({ name }) => name === column)?.dataTypeID ?? 0);
+  }
+
+  #rowsOf(batch: readonly SinkMessage[], types: readonly number[]) {
     const streamRows: Row[] = [];
     const otherRows: Row[] = [];
     const unreadable = new Map<number, string>();
     for (const [index, message] of batch.entries()) {
       try {
-        (message.offset === undefined ? otherRows : streamRows).push({ index, json: this.#columns.rowOf(message) });
+        (message.offset === undefined ? otherRows : streamRows).push({
+          index,
+          json: this.#columns.rowOf(message, types),
+        });
       } catch (error) {
         if (!(error instanceof RowConversionError)) throw error;
         unreadable.set(index, error.message);

@@ -50,6 +50,10 @@ export class SendQueue<Item extends Queued> {
     return this.#items.length;
   }
 
+  get items(): readonly Item[] {
+    return this.#items;
+  }
+
   /** The retry state of the lane with the most failed attempts. */
   get worst(): Retry<Item> | undefined {
     let worst: Retry<Item> | undefined;
@@ -67,6 +71,23 @@ export class SendQueue<Item extends Queued> {
   add(item: Item): void {
     this.#items.push(item);
     this.bytes += item.bytes;
+  }
+
+  /** Returns messages to their places in the queue. */
+  restore(items: readonly Item[]): void {
+    if (items.length === 0) return;
+    for (const item of items) this.add(item);
+    this.#items.sort((a, b) => a.sequence - b.sequence);
+  }
+
+  /** Removes the matching messages. */
+  removeIf(matches: (item: Item) => boolean): void {
+    this.#items = this.#items.filter((item) => {
+      if (!matches(item)) return true;
+      this.bytes -= item.bytes;
+      if (this.#retries.get(item.lane)?.item === item) this.#retries.delete(item.lane);
+      return false;
+    });
   }
 
   retryNow(): void {

@@ -3,7 +3,7 @@
 //   - A message is acknowledged to the local broker after the target has stored it. A rejected message is acknowledged
 //     after it is stored as a dead letter. Deferred messages are retried within the session; see send-queue.ts.
 //   - An exception does not count as a rejection. It ends the session, and the next session resends the messages.
-//   - Many consecutive rejections indicate a configuration error, so further messages stay queued.
+//   - After many consecutive rejections, further rejected messages stay queued; see rejection-hold.ts.
 
 import { hash } from 'node:crypto';
 import type { Properties, PublishPacket } from '@robustmq/mqtt-broker/client';
@@ -17,6 +17,7 @@ import type { Routed, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import type { LocalSessionDeps } from '../queue/local-session.js';
 import type { Queue } from '../queue/queue-preparation.js';
+import { enlargeWindow, type RejectionHistory, RejectionHold } from '../queue/rejection-hold.js';
 import { DeadLetterPublisher } from './dead-letter-publisher.js';
 import { LocalBrokerReader, type SourceMessage } from './local-broker-reader.js';
 import { type Queued, SendQueue } from './send-queue.js';
@@ -31,22 +32,22 @@ export interface SinkSessionOptions {
 
 export interface SinkSessionDeps extends Omit<LocalSessionDeps, 'events'> {
   readonly stats: BridgeStats;
+  readonly history: RejectionHistory;
   /** Called for each rejected message. */
   readonly onRejected: (topicName: string, why: string) => void;
-  /** Called when a message has been deferred several times. */
+  /** Called when a message is held, or has been deferred several times. */
   readonly onStalled: (why: string) => void;
   readonly sink: Sink;
 }
 
 /** The limit on queued messages, excluding in-flight batches. It is the only bound on QoS 0 messages. */
 const QUEUED_MAX = { messages: 20_000, bytes: 16 * 1024 * 1024 } as const;
+const HELD_BYTES_MAX = 256 * 1024 * 1024;
 /** The minimum in-flight window for the local broker, unless the sink specifies its own. */
 const WINDOW_MIN = 1024;
 /** A message is reported as stalled after this many deferrals. */
 const STALLED_AFTER = 3;
 const PROBE_MS = 10_000;
-/** This many consecutive rejections indicate a configuration error. */
-const REJECTIONS_MAX = 20;
 /** The grace period for in-flight batches when the session closes. */
 const LAST_BATCH_MS = 5_000;
 
@@ -68,11 +69,11 @@ export class SinkSession {
   /** Messages that arrive before the subscriptions are set up. */
   #early: PublishPacket[] = [];
   readonly #queue: SendQueue<QueuedMessage>;
+  readonly #hold: RejectionHold<QueuedMessage>;
   readonly #inFlight = new Set<Promise<void>>();
   #sequence = 0;
   #probeAtMs: number;
   #alarm: { readonly atMs: number; readonly timer: Timer } | undefined;
-  #consecutiveRejections = 0;
   #closedBecause: BridgeError | undefined;
   /** Wakes the send loop when there may be work, or when the session must end. */
   #wake: () => void = () => {};
@@ -82,6 +83,8 @@ export class SinkSession {
     this.#options = options;
     this.#deps = deps;
     this.#queue = new SendQueue(deps.sink.batchMax);
+    const window = deps.sink.window ?? Math.max(2 * deps.sink.batchMax, WINDOW_MIN);
+    this.#hold = new RejectionHold(window, deps.history, deps.clock);
     this.#probeAtMs = deps.sink.probe ? deps.clock.now() + PROBE_MS : Number.POSITIVE_INFINITY;
     this.ended = new Promise((resolve) => {
       this.#onEnd = resolve;
@@ -112,15 +115,16 @@ export class SinkSession {
     return this.#inFlight.size + this.#queue.length > 0;
   }
 
-  get stalled(): { readonly why: string; readonly untilMs: number } | undefined {
+  get stalled(): { readonly kind?: 'held'; readonly why: string; readonly untilMs: number } | undefined {
     const { worst } = this.#queue;
-    if (worst === undefined || worst.attempts < STALLED_AFTER) return undefined;
+    if (worst === undefined || worst.attempts < STALLED_AFTER) return this.#hold.state;
     const { item, deferral, untilMs } = worst;
     return { untilMs, why: `${deferral.why}; ${describe(item.message)} is retried` };
   }
 
   retryNow(): void {
     this.#queue.retryNow();
+    this.#hold.retryNow();
     this.#wake();
   }
 
@@ -136,8 +140,7 @@ export class SinkSession {
 
   async #open(): Promise<void> {
     const { name, queue } = this.#options;
-    const { sink } = this.#deps;
-    const window = sink.window ?? Math.max(2 * sink.batchMax, WINDOW_MIN);
+    const { window } = this.#hold;
     const source = await LocalBrokerReader.open(
       { queue, window },
       {
@@ -184,7 +187,8 @@ export class SinkSession {
     if (packet.dup) stats.repeated++;
     const message = new RoutedMessage(source, routed, clusterId);
     const lane = sink.concurrency === undefined ? '' : packet.topicName;
-    this.#queue.add({ packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length });
+    const item = { packet, source, message, lane, sequence: this.#sequence++, bytes: packet.payload.length };
+    if (!this.#hold.intercept(item)) this.#queue.add(item);
     if (this.#isFull && !this.#deadLetters?.hasPending) this.#source.connection.pause();
     this.#wake();
   }
@@ -202,7 +206,11 @@ export class SinkSession {
   }
 
   get #isFull(): boolean {
-    return this.#queue.length > QUEUED_MAX.messages || this.#queue.bytes > QUEUED_MAX.bytes;
+    return (
+      this.#queue.length > QUEUED_MAX.messages ||
+      this.#queue.bytes > QUEUED_MAX.bytes ||
+      this.#hold.bytes > HELD_BYTES_MAX
+    );
   }
 
   async #run(): Promise<void> {
@@ -225,6 +233,8 @@ export class SinkSession {
   #dispatch(): void {
     const { clock, sink } = this.#deps;
     const nowMs = clock.now();
+    if (nowMs >= this.#hold.nextRetryMs) this.#requeue(this.#hold.takeRetries());
+    this.#wakeAt(this.#hold.nextRetryMs);
     while (this.#inFlight.size < (sink.concurrency ?? 1)) {
       const batch = this.#queue.take(nowMs);
       if (batch.length > 0) this.#track(this.#write(batch));
@@ -264,33 +274,70 @@ export class SinkSession {
 
   async #write(batch: readonly QueuedMessage[]): Promise<void> {
     const { clock, stats, sink, onStalled } = this.#deps;
-    let refused = 0;
+    const hold = this.#hold;
+    const wasHolding = hold.isActive;
+    // A checkpoint must not pass held messages, so this batch only tests whether the target accepts anything.
+    const isTrial = wasHolding && sink.resumeOffset !== undefined;
+    const rejected = new Set<number>();
+    const deadLetters = new Set<number>();
+    let isHeld = isTrial;
+    const store = async (reasons: readonly (readonly [number, string])[]) => {
+      await this.#storeRejected(batch, new Map(reasons));
+      for (const [index] of reasons) deadLetters.add(index);
+    };
     const storeRejected = async (reasons: ReadonlyMap<number, string>) => {
-      refused += reasons.size;
-      await this.#storeRejected(batch, reasons);
+      for (const index of reasons.keys()) rejected.add(index);
+      if (reasons.size === batch.length) {
+        const why = `the target rejects every message: ${reasons.get(batch.length - 1)}`;
+        if (hold.onRejected(batch, why) === 'hold') isHeld = true;
+      }
+      // No window bounds QoS 0 messages, and the broker does not keep them.
+      await store([...reasons].filter(([index]) => !isHeld || at(batch, index).packet.qos === 0));
     };
     const messages = batch.map(({ message }) => message);
-    const deferrals = new Map<number, Deferral>(
-      (await sink.write(messages, { signal: this.#stop.signal, storeRejected })) ?? [],
-    );
+    const work = { signal: this.#stop.signal, storeRejected, mayCommit: () => !isHeld };
+    const deferrals = new Map<number, Deferral>((await sink.write(messages, work)) ?? []);
+    const accepted = batch.filter((_, index) => !rejected.has(index) && !deferrals.has(index));
     for (const [index, deferral] of deferrals) {
       if (!this.#queue.isFinal(at(batch, index), deferral)) continue;
-      await storeRejected(new Map([[index, deferral.why]]));
+      await store([[index, deferral.why]]);
       deferrals.delete(index);
     }
-    const sent = batch.length - deferrals.size - refused;
-    if (sent > 0) this.#consecutiveRejections = 0;
-    stats.sent += sent;
-    stats.refused += refused;
+    if (!isHeld) stats.sent += accepted.length;
+    stats.refused += deadLetters.size;
     stats.repeated += deferrals.size;
-    if (deferrals.size < batch.length) stats.acknowledgedAtMs = clock.now();
-    for (const [index, { packet }] of batch.entries()) if (!deferrals.has(index)) this.#acknowledge(packet);
+    if (!isHeld && deferrals.size < batch.length) stats.acknowledgedAtMs = clock.now();
+    const heldTopics = hold.topicCount;
+    for (const [index, item] of batch.entries())
+      if (isHeld && !deferrals.has(index) && !deadLetters.has(index)) hold.add(item);
     this.#queue.settle(batch, deferrals, clock.now());
-    const stalled = deferrals.size > 0 && this.stalled;
+    // A response to a request from before the hold does not show that the target still works.
+    if (wasHolding || !hold.isActive) for (const item of accepted) this.#requeue(hold.onAccepted(item));
+    for (const [index, item] of batch.entries())
+      if (isHeld ? deadLetters.has(index) : !deferrals.has(index)) this.#finish(item);
+    if (hold.topicCount > heldTopics) this.#queue.removeIf((item) => hold.intercept(item));
+    const stalled = (deferrals.size > 0 || (isHeld && !wasHolding)) && this.stalled;
     if (stalled) onStalled(stalled.why);
+    // Suspects must not fill the window, because other topics could pass them.
+    const mayBePassed = stalled && sink.concurrency !== undefined && this.#queue.worst?.deferral.isSuspect;
+    if (mayBePassed && this.#queue.length > WINDOW_MIN / 2) enlargeWindow(this.#deps.history, this.#queue.items, clock);
     // If a deferred message has expired, close the session, because the sink may still hold the message. The next
     // session discards it.
     for (const [index, { why }] of deferrals) if (this.#isTooOld(at(batch, index).source)) this.close(why);
+  }
+
+  /** Queues messages that were held, unless they have expired meanwhile. */
+  #requeue(items: readonly QueuedMessage[]): void {
+    if (items.length === 0) return;
+    const expired = new Set(items.filter(({ source }) => this.#isTooOld(source)));
+    this.#deps.stats.tooOld += expired.size;
+    for (const item of expired) this.#finish(item);
+    this.#queue.restore(items.filter((item) => !expired.has(item)));
+  }
+
+  #finish(item: QueuedMessage): void {
+    this.#hold.forget(item);
+    this.#acknowledge(item.packet);
   }
 
   async #storeRejected(batch: readonly QueuedMessage[], reasons: ReadonlyMap<number, string>): Promise<void> {
@@ -299,11 +346,6 @@ export class SinkSession {
       const why = reasons.get(index);
       return why === undefined ? [] : [{ packet: source.message, why, publishedAtMs: source.publishedAtMs }];
     });
-    // Resent dead letters that are rejected again do not indicate a configuration error.
-    if (letters.length === batch.length)
-      this.#consecutiveRejections += letters.filter(({ packet }) => refusedAtMsOf(packet) === undefined).length;
-    if (this.#consecutiveRejections >= REJECTIONS_MAX)
-      throw new BridgeError('REFUSED', `the target rejects every message: ${letters.at(-1)?.why}`);
     this.#source?.connection.resume(); // the acknowledgements arrive on this connection
     const lost = await this.#deadLetters?.store(letters);
     for (const letter of letters) {

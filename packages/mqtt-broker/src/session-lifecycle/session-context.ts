@@ -84,7 +84,9 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
     const { options } = this.#broker;
     // A bridge limits its in-flight messages itself, so it gets the largest send window. It may leave some messages
     // unacknowledged while it continues with later ones.
-    return isBridge(this.clientId) ? { inflightMax: 65_535, queuedBytesMax: options.queuedBytesMax } : options;
+    if (!isBridge(this.clientId)) return options;
+    // A bridge must read past the messages that its target does not accept.
+    return { inflightMax: 65_535, queuedBytesMax: Math.max(options.queuedBytesMax, 16 * 1024 * 1024) };
   }
 
   get stats(): PersistentSessionDeliveryDeps['stats'] {

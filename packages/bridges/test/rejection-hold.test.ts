@@ -1,0 +1,138 @@
+// One sender of invalid messages does not stop a bridge, and a target that rejects everything keeps its queue.
+
+import { describe, expect, it } from '@jest/globals';
+import type { Sink } from '../src/index.js';
+import { TwoBrokers, texts } from './two-brokers.js';
+
+const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+
+/** The sinks batch and order messages like the real ones. */
+const SINKS: Record<string, Pick<Sink, 'batchMax' | 'concurrency' | 'resumeOffset'>> = {
+  webhook: { batchMax: 1, concurrency: 16 },
+  'ordered webhook': { batchMax: 1 },
+  Kafka: { batchMax: 25, concurrency: 1 },
+  PostgreSQL: { batchMax: 25, resumeOffset: async () => undefined },
+};
+const WINDOW = 50;
+
+async function start(kind: string, settings: { max_age?: string } = {}) {
+  const target = { isBroken: false, accepted: [] as string[] };
+  const authorizer = {
+    mayPublish: (_: unknown, topic: string) => (target.isBroken || topic.includes('bad') ? 'deny' : 'allow'),
+    maySubscribe: () => 'allow' as const,
+  } as const;
+  const two = await TwoBrokers.start({
+    edge: { engine: { streams: kind === 'PostgreSQL' ? ['all t/#'] : [] } },
+    cloud: { hooks: { authorizer }, engine: { receiveMaximum: WINDOW } },
+  });
+  const there = await two.cloud.connect({ keepAlive: 0 });
+  await there.subscribe('t/#');
+  const write: Sink['write'] = async (batch, { storeRejected, mayCommit }) => {
+    const payloads = batch.map(({ payload }) => String(payload));
+    const isRejected = payloads.map((text) => target.isBroken || text.startsWith('bad'));
+    await storeRejected(new Map(isRejected.flatMap((is, index) => (is ? [[index, 'invalid'] as const] : []))));
+    if (mayCommit?.()) target.accepted.push(...payloads.filter((_, index) => !isRejected[index]));
+  };
+  const bridge = await two.startBridge(
+    { url: [kind === 'MQTT' ? 'mqtt://cloud' : 'http://target'], out: ['t/#'], ...settings },
+    { createSink: () => ({ batchMax: 1, ...SINKS[kind], window: WINDOW, write, close: async () => {} }) },
+  );
+  const publish = async (topicOf: (n: number) => string, payloads: readonly string[]) => {
+    await Promise.all(
+      payloads.map((payload, n) => two.edge.broker.publish({ topicName: topicOf(n), payload, qos: 1 })),
+    );
+    await two.idle();
+  };
+  const pass = async (steps: number, stepMs = 1000) => {
+    for (let step = 0; step < steps; step++) await two.advance(stepMs);
+    target.accepted.push(...texts(there));
+  };
+  return { two, bridge, target, publish, pass, [Symbol.asyncDispose]: () => two[Symbol.asyncDispose]() };
+}
+
+describe.each([...Object.keys(SINKS), 'MQTT'])('%s:', (kind) => {
+  it.each([
+    [30, 1],
+    [3 * WINDOW, 1],
+    [3 * WINDOW, 100],
+  ])('other topics flow after %i invalid messages on %i topics', async (count, topics) => {
+    await using run = await start(kind);
+    await run.publish((n) => `t/bad/${n % topics}`, numbered('bad', count));
+    await run.publish(() => 't/good', numbered('good', 10));
+    await run.pass(5);
+    expect(run.target.accepted).toEqual(numbered('good', 10));
+    expect(run.bridge.stats).toMatchObject({ sent: 10, refused: count });
+    expect(run.bridge.state.kind).toBe('connected');
+  });
+
+  it.each([1, 7])('a target that rejects all of %i topics keeps its queue, in order', async (topics) => {
+    await using run = await start(kind);
+    const { two, bridge, target } = run;
+    const publishedMs = two.clock.wallTime();
+    target.isBroken = true;
+    await run.publish((n) => `t/${n % topics}`, numbered('', 120));
+    await run.pass(12, 60_000);
+    const { refused } = bridge.stats;
+    expect(refused).toBeLessThanOrEqual(20);
+    expect(bridge.state).toMatchObject({ kind: 'held', why: expect.stringMatching(/rejects every message/) });
+    expect((await two.edge.broker.admin.client('$bridge/cloud'))?.oldestMs).toBe(publishedMs);
+    target.isBroken = false;
+    await run.pass(15);
+    expect([bridge.stats.refused, target.accepted.length]).toEqual([refused, 120 - refused]);
+    const ofFirst = target.accepted.map(Number).filter((n) => n % topics === 0);
+    expect(ofFirst).toEqual(ofFirst.toSorted((a, b) => a - b));
+  });
+
+  it('held messages survive a crash', async () => {
+    await using run = await start(kind);
+    run.target.isBroken = true;
+    await run.publish(() => 't/a', numbered('', 40));
+    await run.pass(2);
+    await run.two.edge.kill();
+    run.target.isBroken = false;
+    await run.pass(5);
+    expect(run.target.accepted.slice(-20)).toEqual(numbered('', 40).slice(20));
+  });
+
+  it('held messages expire after max_age', async () => {
+    await using run = await start(kind, { max_age: '5s' });
+    await run.publish(() => 't/bad', numbered('bad', 40));
+    await run.pass(20);
+    const { stats, state } = run.bridge;
+    expect([stats.refused + stats.tooOld, state.kind]).toEqual([40, 'connected']);
+  });
+});
+
+it.each(Object.keys(SINKS))('%s: valid messages pass invalid ones of the same topic', async (kind) => {
+  await using run = await start(kind);
+  await run.publish(() => 't/a', numbered('bad', 30));
+  await run.publish(() => 't/a', numbered('good', 10));
+  await run.pass(10);
+  expect([run.target.accepted, run.bridge.stats.refused]).toEqual([numbered('good', 10), 30]);
+});
+
+it('Other topics pass many messages on which the remote broker closes the connection', async () => {
+  await using two = await TwoBrokers.start();
+  const there = await two.cloud.connect({ keepAlive: 0 });
+  await there.subscribe('t/#');
+  const dial = async () => {
+    const line = two.cloud.openStream();
+    const write = line.write.bind(line);
+    line.write = (bytes: Buffer) => (bytes.includes('bad') ? !line.destroy() : write(bytes));
+    return line;
+  };
+  await two.startBridge({ out: ['t/#'] }, { dial });
+  for (const payload of [...numbered('bad', 30), ...numbered('good', 10)])
+    await two.edge.broker.publish({ topicName: `t/${payload[0]}`, payload, qos: 1 });
+  for (let step = 0; step < 30; step++) await two.advance(10_000);
+  expect(texts(there)).toEqual(numbered('good', 10));
+  expect(two.bridge.stats.refused).toBeGreaterThan(0);
+});
+
+it('Other topics of a stream pass megabytes of invalid messages', async () => {
+  await using run = await start('PostgreSQL');
+  await run.publish(() => 't/bad', numbered('bad'.padEnd(100_000), 45));
+  await run.publish(() => 't/good', ['good']);
+  await run.pass(2);
+  expect([run.target.accepted, run.bridge.stats.refused]).toEqual([['good'], 45]);
+});
