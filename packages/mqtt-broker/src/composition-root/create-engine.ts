@@ -534,6 +534,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
   const sender = new SessionSender({
     clock,
     logger,
+    wills,
     registry,
     lifecycle,
     pendingWrites,
@@ -579,6 +580,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     clock,
     stats,
     logger,
+    wills,
     limitReporter,
     options,
     permissions,

@@ -166,8 +166,8 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     return sendPayloadAhead(payload, qos === 0 || kind === 'transient' ? peers.any : peers.live);
   }
 
-  /** Handles an authorized PUBLISH from a client. */
-  receive(link: LinkToClient, packet: PublishPacket): void {
+  /** Handles an authorized PUBLISH from a client. `after will`: its previous will may be pending on this topic. */
+  receive(link: LinkToClient, packet: PublishPacket, order?: 'after will'): void {
     this.received++;
     link.published++;
     this.receivedBytes += packet.payload.length;
@@ -177,9 +177,9 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     const audience = dispatcher.audience(match);
     if (liveTopics.isOn) liveTopics.count(message, audience);
     if (stats.traces.isOn) this.#traceReceivers(link, packet, match);
-    if (!packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
+    if (!order && !packet.retain && !this.#needsStorage(packet.qos, audience) && this.#mayPass(link, packet, audience))
       this.#publishFast(link, packet, { message, match, audience });
-    else this.#publishPending(link, packet, { message, match, audience });
+    else this.#publishPending(link, packet, { message, match, audience }, order);
     if (queueBudget.isTight) queueBudget.pauseIfTight(link, message);
     const certificate = birthCertificateOf(packet);
     // storage failures are logged elsewhere
@@ -198,8 +198,13 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   /**
    * Slow path: publishes a message that must be stored, retained or confirmed by peers, or that follows such a message.
    */
-  #publishPending(link: LinkToClient, packet: PublishPacket, { message, match, audience }: Matched): void {
-    const mustFollow = packet.retain || !link.acks.isClear;
+  #publishPending(
+    link: LinkToClient,
+    packet: PublishPacket,
+    { message, match, audience }: Matched,
+    order?: 'after will',
+  ): void {
+    const mustFollow = order !== undefined || packet.retain || !link.acks.isClear;
     if (packet.qos === 0) {
       link.acks.waitingQoS0++; // until settled, possibly at once
       this.#publish(new PendingPublish(message, { acks: link.acks }), { match, mustFollow });

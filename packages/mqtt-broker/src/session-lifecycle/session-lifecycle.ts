@@ -301,6 +301,7 @@ export class SessionLifecycle {
   admit(link: LinkToClient, ticket: ConnectTicket): void {
     const { session } = link;
     this.#move(session, 'admit');
+    this.#wills.expedite(session.clientId);
     session.link = link;
     session.ticket = ticket.number;
     session.connectMs = Math.floor(ticket.sinceMs);
@@ -400,6 +401,7 @@ export class SessionLifecycle {
   async handOver(session: Session, requester: number, transfer: () => Promise<TransferOutcome>): Promise<void> {
     const from = session.phase;
     this.#move(session, 'handOver'); // cancels a delayed will, because the client has reconnected [MQTT-3.1.3-9]
+    this.#wills.expedite(session.clientId);
     await this.#deps.pendingWrites.settled(session.clientId); // preserves the client's publish order
     this.#wills.persistDue(session);
     this.#offlineWrites.withdraw(session); // the record must not change while the peer writes it
@@ -498,6 +500,7 @@ export class SessionLifecycle {
   /** Removes a session that a peer owns. Its stored state remains. */
   release(session: Session, peers: MigrationKnowledge = 'may not know'): void {
     this.#move(session, 'release');
+    this.#wills.onMoved(session.clientId, session);
     this.#offlineWrites.withdraw(session);
     session.delivery.end();
     this.#deps.routing.onReleased(session, peers);

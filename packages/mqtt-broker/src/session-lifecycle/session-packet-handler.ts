@@ -39,6 +39,7 @@ import type { PublishPath } from '../publish/publish-path.js';
 import { contentOf } from '../session/incoming-packets.js';
 import type { LinkToClient, Session } from '../session/session.js';
 import type { SubscribeHandler } from '../subscribe/subscribe-handler.js';
+import type { WillPublisher } from '../will/will-publisher.js';
 import type { Qos2SessionTracker } from './qos2-session-tracker.js';
 import type { SessionLifecycle } from './session-lifecycle.js';
 import type { SessionRegistry } from './session-registry.js';
@@ -55,6 +56,7 @@ export interface SessionPacketHandlerDeps {
   readonly ownership: ReplacedBrokerCheck;
   readonly publishPath: PublishPath;
   readonly duplicatePublish: DuplicateQos2Publish;
+  readonly wills: Pick<WillPublisher, 'onPublish'>;
   readonly delayed: DelayedPublisher;
   readonly subscriptions: SubscribeHandler;
   readonly unreleased: UnreleasedPackets;
@@ -340,8 +342,10 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
 
   #receive(packet: PublishPacket, terms: PublishDecisions | undefined): void {
     const seconds = terms?.delaySeconds;
-    if (seconds === undefined || seconds === 0) this.#deps.publishPath.receive(this, packet);
-    else this.#deps.delayed.receive(this, packet, seconds);
+    const { delayed, wills, publishPath } = this.#deps;
+    if (seconds !== undefined && seconds !== 0) delayed.receive(this, packet, seconds);
+    else if (wills.onPublish(this.session.clientId, packet.topicName)) publishPath.receive(this, packet, 'after will');
+    else publishPath.receive(this, packet);
   }
 
   #onPublishQoS2(packet: PublishPacket, terms: PublishDecisions | undefined): void {

@@ -15,11 +15,13 @@
 //     that a journal node of version 0.1.0 accepts.
 //   - The publish permission is rechecked when the will is due, because it may have been revoked since CONNECT.
 //   - A will blocks its client's reconnect for at most BLOCKING_MS_MAX. Then publishing continues in the background.
-//   - A will that was delayed does not overwrite a newer retained message, which may come from the reconnected client.
+//   - A will precedes the messages that its client publishes on the same topic after reconnecting. A reconnect starts
+//     the will's next attempt at once. If that fails, see onPublish() and onMoved().
+//   - A will that had to wait does not overwrite a newer retained message.
 
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
-import type { Timer } from '@robustmq/stdx/clock';
+import { rebased, type Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -42,7 +44,7 @@ export interface WillPublisherDeps extends AttemptDeps {
   readonly retained: RetainedStore;
   readonly permissions: CurrentPermissions;
   readonly stats: DeliveryStats;
-  /** Called when a will's append starts. `stored` settles when the append completes. */
+  /** Called when an attempt starts. `stored` settles when it completes. */
   readonly onSent?: (clientId: string, stored: Promise<void>) => void;
 }
 
@@ -73,8 +75,16 @@ interface DueWill {
   readonly producer: Producer;
   /** When the will became due; 0 if unknown. */
   readonly sinceMs: number;
+  /** Until this time, an attempt that a reconnect triggers does not count as a retry. */
+  readonly retryUntilMs: number;
   /** Called when a will in the `waits` state is finally published or abandoned. */
   readonly onDone: () => void;
+  /** Whether the client has reconnected, so that an attempt must not wait for the retained messages of peers. */
+  isUrgent?: boolean;
+  /** Whether a further append could be ordered after a newer message of the client. */
+  isSuperseded?: boolean;
+  /** Ends the current wait. */
+  wake?: (() => void) | undefined;
 }
 
 export class WillPublisher {
@@ -85,6 +95,8 @@ export class WillPublisher {
   readonly #outcomes = new WeakMap<WillRecord, WillOutcome>();
   /** The wills that were set on this broker and have had no attempt, so that no shard can have them. */
   readonly #untried = new WeakSet<WillRecord>();
+  /** The wills in the `waits` state by client id, oldest first. They can outlive their sessions. */
+  readonly #due = new Map<string, Set<DueWill>>();
   #state: 'open' | 'closed' = 'open';
 
   constructor(deps: WillPublisherDeps) {
@@ -153,6 +165,38 @@ export class WillPublisher {
       );
   }
 
+  /** Sends the due wills of a reconnecting client now, so that they precede its next messages. */
+  expedite(clientId: string): void {
+    for (const due of this.#due.get(clientId) ?? []) {
+      due.isUrgent = true;
+      due.wake?.();
+    }
+  }
+
+  /** Gives up a client's due wills on a topic to which it publishes. Returns whether there are any. */
+  onPublish(clientId: string, topicName: string): boolean {
+    return this.#due.size > 0 && this.#supersede(clientId, ({ record }) => record.will.topicName === topicName);
+  }
+
+  /**
+   * Gives up the wills that a peer has received with `session`, and the client's retained ones: this broker does not see
+   * what the client publishes there.
+   */
+  onMoved(clientId: string, session?: Session): void {
+    this.#supersede(clientId, (due) => due.session === session || due.record.will.retain);
+  }
+
+  /** An append in progress still completes. */
+  #supersede(clientId: string, matches: (due: DueWill) => boolean): boolean {
+    let isFound = false;
+    for (const due of this.#due.get(clientId) ?? []) {
+      if (!matches(due)) continue;
+      due.isSuperseded = isFound = true;
+      due.wake?.();
+    }
+    return isFound;
+  }
+
   /** Moves a will that is due but not appended yet to `lateWills`, before the session migrates to another broker. */
   persistDue(session: Session): void {
     if (session.will !== undefined && this.#outcomes.get(session.will) === 'waits') this.replace(session, undefined);
@@ -180,14 +224,16 @@ export class WillPublisher {
     return outcome ?? (await this.#begin({ session, record, sinceMs: this.#deps.clock.wallTime(), onDone }));
   }
 
-  async #begin(given: Omit<DueWill, 'producer'>): Promise<WillOutcome> {
+  async #begin(given: Omit<DueWill, 'producer' | 'retryUntilMs'>): Promise<WillOutcome> {
     const { session, record } = given;
     assert(!this.#outcomes.has(record), 'a will must become due only once');
     this.#outcomes.set(record, 'waits');
     const { clientId, born } = session;
     // The producer id is unique to this will and the same for all attempts.
     const id = `mqtt/${this.#deps.tenant}/will/${clientId}/${born}/${record.epoch}`;
-    const due = { ...given, producer: { id, epoch: 0, sequence: 0 } };
+    const retryUntilMs = this.#deps.clock.now() + RETRIES_MAX * RETRY_MS;
+    const due = { ...given, retryUntilMs, producer: { id, epoch: 0, sequence: 0 } };
+    this.#due.set(clientId, (this.#due.get(clientId) ?? new Set<DueWill>()).add(due));
     return this.#mayPublish(due) ? await this.#sendWithTimeout(due) : this.#settle(due);
   }
 
@@ -218,21 +264,14 @@ export class WillPublisher {
   async #send(due: DueWill, retries: number): Promise<WillOutcome> {
     const { clientId } = due.session;
     const { will } = due.record;
-    const { publishPath, logger, retained, clock, shards } = this.#deps;
+    const { logger } = this.#deps;
     try {
-      if (!this.#untried.delete(due.record)) {
-        await shards.bridgesMoved;
-        await findEarlierAttempt(will.topicName, due.producer, this.#deps);
-      }
-      // Clients of other brokers may have retained a message on the topic since the will became due. Wait for those
-      // writes, so that the will does not overwrite them.
-      if (will.retain && clock.wallTime() > due.sinceMs) await retained.settledSoon();
-      const stored = publishPath.publishWill(this.#messageOf(due), due.producer);
+      const stored = this.#append(due);
       this.#deps.onSent?.(clientId, stored);
       await stored;
     } catch (error) {
       const fields = { clientId, topic: will.topicName, retries, error: errorMessage(error) };
-      if (retries > 0) {
+      if (retries > 0 && !due.isSuperseded) {
         logger.warn(fields, 'a will could not be published; retrying');
         this.#sendLater(due, retries - 1);
         return 'waits';
@@ -242,18 +281,48 @@ export class WillPublisher {
     return this.#settle(due);
   }
 
+  async #append(due: DueWill): Promise<void> {
+    const { publishPath, retained, clock, shards } = this.#deps;
+    const { topicName, retain } = due.record.will;
+    // A will that has not waited is the newest message of its topic, whatever the clock says.
+    if (this.#untried.delete(due.record)) return await publishPath.publishWill(this.#messageOf(due), due.producer);
+    await shards.bridgesMoved;
+    await findEarlierAttempt(topicName, due.producer, this.#deps);
+    const mayBeStale = retain && clock.wallTime() > due.sinceMs;
+    // Clients of other brokers may have retained a message on the topic since the will became due.
+    if (mayBeStale && !due.isUrgent)
+      await new Promise<unknown>((resolve) => {
+        due.wake = () => resolve(undefined);
+        void retained.settledSoon().then(resolve);
+      });
+    if (due.isSuperseded) {
+      const fields = { clientId: due.session.clientId, topic: topicName };
+      return this.#refusals.log(fields, 'an overdue will is not published by this node: its client has reconnected');
+    }
+    const changedMs = mayBeStale ? retained.lastChangeMs(topicName) : undefined;
+    const isStale = changedMs !== undefined && rebased(clock, changedMs) > rebased(clock, due.sinceMs);
+    await publishPath.publishWill({ ...this.#messageOf(due), retain: retain && !isStale }, due.producer);
+  }
+
   /** Schedules a retry. Storage deduplicates the attempts. */
   #sendLater(due: DueWill, retries: number): void {
     assert(retries >= 0 && retries < RETRIES_MAX, 'will retries must stay bounded');
     if (this.#state === 'closed') return;
-    const timer = this.#deps.clock.setTimer(RETRY_MS, () => {
-      this.#retries.delete(timer);
-      void notifyWhenDone(this.#send(due, retries), due.onDone);
-    });
+    const retry = (left: number) => {
+      timer.cancel();
+      if (this.#retries.delete(timer)) void notifyWhenDone(this.#send(due, left), due.onDone);
+    };
+    const timer = this.#deps.clock.setTimer(RETRY_MS, () => retry(retries));
     this.#retries.add(timer);
+    due.isUrgent = false;
+    // Reconnects must neither use up the retries early nor extend them forever.
+    due.wake = () => retry(this.#deps.clock.now() < due.retryUntilMs ? retries + 1 : retries);
   }
 
-  #settle({ session, record }: DueWill): WillOutcome {
+  #settle(due: DueWill): WillOutcome {
+    const { session, record } = due;
+    const ofClient = this.#due.get(session.clientId);
+    if (ofClient?.delete(due) && ofClient.size === 0) this.#due.delete(session.clientId);
     assert(this.#outcomes.get(record) === 'waits', 'a will must end only once');
     this.#outcomes.set(record, 'gone');
     if (session.will === record) session.will = undefined; // a later connection may have set a new will
@@ -262,12 +331,9 @@ export class WillPublisher {
     return 'gone';
   }
 
-  #messageOf({ session: { clientId: publisherId }, record: { will }, sinceMs }: DueWill): Message {
-    const { topicName, payload, qos, properties: given } = will;
+  #messageOf({ session: { clientId: publisherId }, record: { will } }: DueWill): Message {
+    const { topicName, payload, qos, retain, properties: given } = will;
     const nowMs = this.#deps.clock.wallTime();
-    const hasWaited = nowMs > sinceMs; // a will that has not waited is the newest, whatever the clock says
-    // A newer retained message may come from the reconnected client.
-    const retain = will.retain && !(hasWaited && this.#deps.retained.isChangedSince(topicName, sinceMs));
     const { messageExpiryInterval, willDelayInterval: _, ...properties } = given ?? {};
     const expiresAtMs = messageExpiryInterval === undefined ? undefined : nowMs + messageExpiryInterval * 1000;
     return { topicName, payload, qos, retain, properties, publisherId, publishedAtMs: nowMs, expiresAtMs };

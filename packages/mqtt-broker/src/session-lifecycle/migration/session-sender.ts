@@ -13,6 +13,7 @@ import type { Session } from '../../session/session.js';
 import { isFenced } from '../../session/session-record-writer.js';
 import type { ReplaySubscriptions } from '../../streams/replay-subscriptions.js';
 import type { RetainedOnSubscribe } from '../../subscribe/retained-on-subscribe.js';
+import type { WillPublisher } from '../../will/will-publisher.js';
 import type { SessionLifecycle, TransferOutcome } from '../session-lifecycle.js';
 import type { SessionRegistry } from '../session-registry.js';
 import { stateOf } from '../unreleased-packets.js';
@@ -34,6 +35,7 @@ interface SessionSenderDeps extends PackDeps {
   readonly registry: SessionRegistry;
   readonly lifecycle: SessionLifecycle;
   readonly pendingWrites: PendingWrites;
+  readonly wills: Pick<WillPublisher, 'expedite' | 'onMoved'>;
 }
 
 type Reply = Parameters<HandOverSession>[1];
@@ -54,12 +56,14 @@ export class SessionSender {
   }
 
   async #handOver({ clientId, cleanStart, username, asker }: PeerSessionRequest, reply: Reply): Promise<void> {
-    const { registry, lifecycle, pendingWrites } = this.#deps;
+    const { registry, lifecycle, pendingWrites, wills } = this.#deps;
     if (lifecycle.isClosed) return; // a peer adopts the session after this broker stops
     const known = registry.get(clientId);
     const session = known && (await lifecycle.takeOver(known, { cleanStart, username, address: 'another node' }));
     if (session === undefined) {
+      wills.expedite(clientId);
       await pendingWrites.settled(clientId); // preserves the client's publish order
+      wills.onMoved(clientId);
       await reply(undefined);
     } else await lifecycle.handOver(session, asker, () => this.#transfer(session, reply));
   }
