@@ -26,7 +26,7 @@ export interface NewOwner {
 interface ClientIdTakeoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly events: LimitViolationReporter['events'];
+  readonly events: Pick<LimitViolationReporter['events'], 'add'>;
 }
 
 /** Drains connections that are being taken over, and logs the takeover. */
@@ -36,7 +36,7 @@ export class ClientIdTakeover {
   /** Connections being drained, each with its completion callback. */
   readonly #draining = new Map<LinkToClient, (reason: DetachReason | undefined) => void>();
 
-  readonly #events: LimitViolationReporter['events'];
+  readonly #events: ClientIdTakeoverDeps['events'];
 
   constructor({ clock, logger, events }: ClientIdTakeoverDeps) {
     this.#clock = clock;

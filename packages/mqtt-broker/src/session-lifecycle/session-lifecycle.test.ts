@@ -86,10 +86,10 @@ beforeEach(() => {
       onDetached: call('detached'),
       onEnded: step('deleted', 'cleanup'),
       onReleased: (_: Session, peers: string) => calls.push(`released, peers ${peers}`),
-    } as never,
+    },
     wills,
-    takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } as never }),
-    rewinder: { complete: step('rewind', 'rewind') } as never,
+    takeover: new ClientIdTakeover({ clock, logger, events: { add: () => {} } }),
+    rewinder: { complete: step('rewind', 'rewind') },
     cursors: { resume: call('cursors resumed') },
     sessionLog: {
       appendState: async (state) => {

@@ -94,10 +94,10 @@ interface SessionLifecycleDeps {
   readonly logger: Logger;
   readonly cluster: Pick<ClusterFacade, 'epoch' | 'tickets' | 'mayBeEvicted'>;
   readonly registry: SessionRegistry;
-  readonly routing: SessionRouting;
+  readonly routing: Pick<SessionRouting, 'onDetached' | 'onEnded' | 'onReleased'>;
   readonly wills: WillPublisher;
   readonly takeover: ClientIdTakeover;
-  readonly rewinder: SessionRewinder;
+  readonly rewinder: Pick<SessionRewinder, 'complete'>;
   readonly cursors: Pick<CursorCommitter, 'resume'>;
   readonly sessionLog: Pick<Qos2SessionLog, 'appendState'>;
   readonly recordCleanup: StaleRecordCleanup;
