@@ -83,6 +83,8 @@ export class Samples<Key extends string> {
   /** Returns each round's median ratio of corresponding passes. A value above 1 means that our build is better. */
   #ratios(other: string, row: string): number[] {
     const theirs = this.#byRound(other, row);
+    // A difference of two noisy readings can be negative, and then a ratio means nothing.
+    if ([...theirs, ...this.#byRound(OURS, row)].flat().some((value) => value < 0)) return [];
     const exponent = this.#rows.get(row)?.better === 'higher' ? 1 : -1;
     return this.#byRound(OURS, row)
       .map((passes, round) => median(passes.map((ours, i) => (ours / (theirs[round]?.[i] ?? Number.NaN)) ** exponent)))

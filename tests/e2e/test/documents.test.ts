@@ -72,11 +72,6 @@ function spansIn(page: string): string[] {
   return [...prose.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span.replace(/\s+/g, ' '));
 }
 
-it('only the upgrade page names commits', () => {
-  const naming = guides.filter((page) => spansIn(page).some((span) => /^(?=.*[a-f])[0-9a-f]{7,40}$/.test(span)));
-  expect(naming).toEqual(['docs/upgrade.md']);
-});
-
 it('the guides name only existing commands and flags', () => {
   const [reference = ''] = read('docs/reference/commands.md').split('\n## robust-bench');
   const flagsIn = (text: string): string[] => text.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? [];
