@@ -117,6 +117,19 @@ const CLUSTER = {
     quorum: { available: true, voterCount: 3, requiredVoterCount: 2, healthyVoterCount: 3, toleratedVoterFailures: 1 },
     message: 'Node 2 is the leader. 3 of 3 voters are healthy.',
   }),
+  'GET /cluster/fault-tolerance': checked(api.FaultTolerance, {
+    toleratedNodeFailures: 0,
+    limitedBy: ['messages'],
+    message: 'The cluster tolerates no node failure, limited by message replicas.',
+    components: [
+      { name: 'metadata', available: true, toleratedNodeFailures: 1, message: '3 of 3 voters are available.' },
+      { name: 'messages', available: true, toleratedNodeFailures: 0, message: 'Messages have 1 replica.' },
+    ],
+    zones: [{ zone: 'east', nodeIds: NODES, survivesLoss: false }],
+    recommendations: [{ message: 'Raise the factor.', command: 'robust-server journal set-replication-factor 3' }],
+    measuredAt: '2026-01-01T00:00:00.000Z',
+    stale: false,
+  }),
   'GET /journal/nodes': checked(api.JournalNodeList, {
     items: NODES.map((nodeId) => ({
       nodeId,

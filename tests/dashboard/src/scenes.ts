@@ -324,6 +324,8 @@ function overviewOf(name: SceneName, clients: readonly ClientSummary[], nowMs: n
     roles,
     version: '1.4.0',
     connectedClients: Math.ceil(connected / 3),
+    cpuUsageCores: nodeId / 8,
+    residentMemoryBytes: 200 * 2 ** 20,
     fullestDiskUsageRatio: 0.4 + nodeId / 100,
   });
   const unreachable: NodeSummary = { nodeId: 3, status: 'unreachable', message: 'unreachable', roles };

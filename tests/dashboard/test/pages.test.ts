@@ -38,6 +38,8 @@ const VIEWS = [
   ['#/access?of=tokens', 'grafana'],
   ['#/access?of=changes', 'drained node 2'],
   ['#/nodes', 'data_path'],
+  ['#/bridges', 'retrying in'],
+  ['#/backups', 'Stored in'],
 ] as const;
 
 inBrowser('each page', () => {
@@ -331,12 +333,34 @@ inBrowser('the everyday jobs', () => {
     await page.context().close();
   });
 
-  test('the Nodes page shows the leader and replication, starts a backup, and explains a missing location', async () => {
+  test('the Nodes page shows usage, fault tolerance, the leader and replication', async () => {
     server.show('garden');
     const { page, faults } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/nodes`);
     await page.getByRole('region', { name: 'Metadata' }).getByRole('row', { name: 'node 2 healthy leader' }).waitFor();
     await page.getByText('only 2 of their 3 replicas available. 4 segments are under-replicated.').waitFor();
+    await page.getByRole('row', { name: /node 2 .* 0.25 cores 200/ }).waitFor();
+    await page.getByText('tolerates no node failure, limited by message replicas').waitFor();
+    expect(faults).toEqual([]);
+    await page.context().close();
+  });
+
+  test.each(['fails', 'hangs'])('the Nodes page marks stale data when a request %s', async (fault) => {
+    server.show('garden');
+    const { page } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/nodes`);
+    const metadata = page.getByRole('region', { name: 'Metadata' });
+    await metadata.getByRole('row', { name: 'node 2 healthy' }).waitFor();
+    await page.route('**/cluster/members*', (route) => fault === 'fails' && route.fulfill({ status: 503 }));
+    await metadata.getByText('Stale: this is the state at').waitFor();
+    expect(await metadata.getByRole('table').textContent()).not.toMatch(/healthy|Make leader/);
+    await page.context().close();
+  });
+
+  test('the Backups page starts a backup, and explains a missing location', async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    await page.goto(`${server.url}/#/backups`);
     await page.getByRole('button', { name: 'Back up now…' }).click();
     await page.getByText('A backup would be created in /var/backups/robustmq.').waitFor();
     // The page polls the status, and would remove the button if the backup ran before the click.

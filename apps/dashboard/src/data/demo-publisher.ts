@@ -58,6 +58,7 @@ export function stopDemo(stoppedBy?: string): void {
 function publish({ topic, value }: Sensor): void {
   post('/publish', { topic, payload: value(Date.now()), qos: 1 }).catch((error) => {
     // Keep running through a temporary outage, but stop if the server rejects the request.
-    if (error instanceof RequestError && error.status >= 400 && error.status !== 429) stopDemo(error.message);
+    if (error instanceof RequestError && error.status >= 400 && error.status < 500 && error.status !== 429)
+      stopDemo(error.message);
   });
 }

@@ -11,6 +11,8 @@ export const PAGES = [
   'why',
   'traces',
   'access',
+  'bridges',
+  'backups',
   'nodes',
 ] as const;
 export type Page = (typeof PAGES)[number];

@@ -5,6 +5,7 @@ import { Command } from '../components/copyable-command.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
+import { PolledSection } from '../components/polled-section.js';
 import { dryRun, post } from '../data/api-client.js';
 import type { Backup, BackupList, BackupProgress, BackupRun } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
@@ -31,18 +32,20 @@ const COLUMNS: readonly Column<Backup>[] = [
 ];
 
 export function Backups(): JSX.Element {
-  const { data, error, refetch } = usePolling<BackupProgress>('/backups/status', {}, 2000);
+  const polled = usePolling<BackupProgress>('/backups/status', {}, 2000);
+  const { data, refetch } = polled;
   return (
-    <section class="backups" aria-label="Backups">
-      <h2>Backups</h2>
-      <ErrorText error={error} />
-      {data && <LatestRun progress={data} />}
+    <div class="backups">
+      <h1 class="unseen">Backups</h1>
+      <PolledSection title="Backups" polled={polled}>
+        {data && <LatestRun progress={data} />}
+      </PolledSection>
       {hasRole('admin') ? (
         <StoredBackups run={data?.latestRun} onStarted={refetch} />
       ) : (
         <p class="dim">Listing and starting backups requires the admin role.</p>
       )}
-    </section>
+    </div>
   );
 }
 

@@ -1,8 +1,10 @@
 import type { JSX } from 'preact';
+import { Command } from '../components/copyable-command.js';
 import { type Column, DataTable } from '../components/data-table.js';
+import { PolledSection } from '../components/polled-section.js';
 import type { Bridge, BridgeList, OrphanedBridgeQueue } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
-import { duration, formatInteger } from '../format.js';
+import { describeUnreachable, duration, formatInteger } from '../format.js';
 
 const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
   { name: 'Bridge', cell: ({ name }) => <b>{name}</b> },
@@ -20,18 +22,31 @@ const COLUMNS: readonly Column<Bridge | OrphanedBridgeQueue>[] = [
   { name: 'Node', cell: ({ nodeId }) => nodeId },
 ];
 
-/** The table of bridges. Renders nothing if no bridge is configured. */
-export function Bridges(): JSX.Element | null {
-  const { data } = useWholeList<BridgeList>('/bridges', 2_000);
-  const rows = [...(data?.items ?? []), ...(data?.orphanedQueues ?? [])];
-  if (rows.length === 0) return null;
+export function Bridges(): JSX.Element {
+  const polled = useWholeList<BridgeList>('/bridges', 2_000);
+  const { items = [], orphanedQueues = [], unreachableNodes = [] } = polled.data ?? {};
+  const rows = [...items, ...orphanedQueues];
   return (
-    <section>
-      <h2>Bridges</h2>
-      <DataTable columns={COLUMNS} items={rows} keyOf={({ name }) => name} />
-    </section>
+    <>
+      <h1 class="unseen">Bridges</h1>
+      <PolledSection title="Bridges" polled={polled}>
+        <DataTable columns={COLUMNS} items={rows} keyOf={({ name }) => name} />
+        {unreachableNodes.length > 0 && <p class="dim after">{describeUnreachable(unreachableNodes)}</p>}
+        {polled.data && rows.length + unreachableNodes.length === 0 && <NoBridge />}
+      </PolledSection>
+    </>
   );
 }
+
+const NoBridge = (): JSX.Element => (
+  <div class="summary">
+    <p class="summary">
+      No bridge is running. To forward messages to another broker, a webhook, PostgreSQL or Kafka, add one to the
+      configuration file:
+    </p>
+    <Command text={'[bridges.cloud]\nurl = "mqtts://broker.example.com"\nout = ["sensors/#"]'} />
+  </div>
+);
 
 function BridgeState({ bridge: { status, retryInMs = 0, lastError } }: { bridge: Bridge }): JSX.Element {
   const retry = `retrying in ${duration(retryInMs)}`;

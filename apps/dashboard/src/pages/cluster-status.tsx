@@ -1,8 +1,9 @@
 // The sections of the Nodes page about the metadata members and the replication of messages.
+
 import type { JSX } from 'preact';
 import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { ErrorText } from '../components/error-text.js';
+import { PolledSection } from '../components/polled-section.js';
 import { change } from '../data/api-client.js';
 import type {
   JournalNode,
@@ -19,9 +20,9 @@ import { formatInteger, plural } from '../format.js';
 const REFRESH_MS = 5000;
 const STATUS_CLASSES = { healthy: 'st', lagging: 'st wait', disconnected: 'st lost', unreachable: 'st lost' } as const;
 
-export function Members(): JSX.Element | null {
-  const { data, error, refetch } = useWholeList<MemberList>('/cluster/members', REFRESH_MS);
-  if (!data && !error) return null;
+export function Members(): JSX.Element {
+  const polled = useWholeList<MemberList>('/cluster/members', REFRESH_MS);
+  const { data, staleSinceMs, refetch } = polled;
   const columns: Column<Member>[] = [
     { name: 'Member', cell: ({ nodeId }) => <b>node {nodeId}</b> },
     {
@@ -37,7 +38,8 @@ export function Members(): JSX.Element | null {
     {
       name: 'Lag',
       isNumeric: true,
-      cell: ({ raftLogLagEntries: lag }) => (lag === undefined ? '–' : plural(lag, 'entry', 'entries')),
+      cell: ({ role, raftLogLagEntries: lag }) =>
+        lag === undefined || role === 'leader' ? '–' : plural(lag, 'entry', 'entries'),
     },
   ];
   const transfer = ({ nodeId, role, status }: Member): JSX.Element | false =>
@@ -51,14 +53,24 @@ export function Members(): JSX.Element | null {
         act={() => change('POST', '/cluster/members/transfer-leadership', { nodeId }).finally(refetch)}
       />
     );
-  if (hasRole('operate') && (data?.items.length ?? 0) > 1) columns.push({ cell: transfer });
+  if (hasRole('operate') && data?.quorum?.available && data.items.length > 1 && staleSinceMs === undefined)
+    columns.push({ cell: transfer });
   return (
-    <section aria-label="Metadata">
-      <h2>Metadata</h2>
-      <ErrorText error={error} />
+    <PolledSection title="Metadata" polled={polled}>
       {data && <p class={`summary ${quorumClass(data.quorum)}`}>{describeMembers(data)}</p>}
-      <DataTable columns={columns} items={data?.items ?? []} keyOf={({ nodeId }) => nodeId} />
-    </section>
+      <DataTable
+        columns={staleSinceMs === undefined ? columns : withoutState(columns)}
+        items={data?.items ?? []}
+        keyOf={({ nodeId }) => nodeId}
+      />
+    </PolledSection>
+  );
+}
+
+/** A node that has died since the last response must not appear healthy. */
+function withoutState<Item>(columns: readonly Column<Item>[]): Column<Item>[] {
+  return columns.map((one) =>
+    one.name === 'State' ? { ...one, cell: () => <span class="st off">unknown</span> } : one,
   );
 }
 
@@ -82,22 +94,25 @@ const JOURNAL_COLUMNS: readonly Column<JournalNode>[] = [
   { name: 'Journal node', cell: ({ nodeId }) => <b>node {nodeId}</b> },
   { name: 'State', cell: (node) => <JournalState node={node} /> },
   { name: 'Segment replicas', isNumeric: true, cell: (node) => formatInteger(node.segmentReplicaCount) },
-  { name: 'Shards written', isNumeric: true, cell: (node) => formatInteger(node.shardsLedCount) },
+  { name: 'Shards led', isNumeric: true, cell: (node) => formatInteger(node.shardsLedCount) },
   { name: 'Unreplicated shards', isNumeric: true, cell: (node) => formatInteger(node.singleReplicaShardCount) },
 ];
 
 /** Renders nothing if no node runs the journal. */
 export function Replication(): JSX.Element | null {
-  const { data: nodes, error: nodesError } = useWholeList<JournalNodeList>('/journal/nodes', REFRESH_MS);
-  const { data, error } = usePolling<JournalReplication>('/journal/replication', {}, REFRESH_MS);
-  if (!nodes?.items.length && !nodesError) return null;
+  const list = useWholeList<JournalNodeList>('/journal/nodes', REFRESH_MS);
+  const summary = usePolling<JournalReplication>('/journal/replication', {}, REFRESH_MS);
+  if (list.data?.items.length === 0) return null;
+  const polled = list.error || list.staleSinceMs !== undefined ? list : summary;
   return (
-    <section aria-label="Replication">
-      <h2>Replication</h2>
-      <ErrorText error={nodesError ?? error} />
-      {data && !error && <ReplicationSummary replication={data} />}
-      <DataTable columns={JOURNAL_COLUMNS} items={nodes?.items ?? []} keyOf={({ nodeId }) => nodeId} />
-    </section>
+    <PolledSection title="Replication" polled={polled}>
+      {summary.data && summary.staleSinceMs === undefined && <ReplicationSummary replication={summary.data} />}
+      <DataTable
+        columns={list.staleSinceMs === undefined ? JOURNAL_COLUMNS : withoutState(JOURNAL_COLUMNS)}
+        items={list.data?.items ?? []}
+        keyOf={({ nodeId }) => nodeId}
+      />
+    </PolledSection>
   );
 }
 

@@ -6,10 +6,9 @@ import { change } from '../data/api-client.js';
 import type { NodeSummary } from '../data/api-types.js';
 import { hasRole } from '../data/login-state.js';
 import { overview } from '../data/overview.js';
-import { formatInteger, plural } from '../format.js';
-import { Backups } from './backups.js';
-import { Bridges } from './bridges.js';
+import { bytes, formatInteger, plural } from '../format.js';
 import { Members, Replication } from './cluster-status.js';
+import { FaultToleranceSection } from './fault-tolerance.js';
 import { Settings } from './settings.js';
 
 export function Nodes(): JSX.Element {
@@ -24,10 +23,9 @@ export function Nodes(): JSX.Element {
         keyOf={({ nodeId }) => nodeId}
         rowClass={({ status }) => (status === 'ready' || status === 'drained' ? '' : 'gone')}
       />
+      {nodes.length > 1 && <FaultToleranceSection />}
       <Members />
       <Replication />
-      <Bridges />
-      <Backups />
       {hasRole('admin') && <Settings />}
     </>
   );
@@ -41,6 +39,12 @@ const COLUMNS: readonly Column<NodeSummary>[] = [
   { name: 'State', cell: (node) => <NodeState node={node} /> },
   { name: 'Roles', cell: describeRoles },
   { name: 'Clients', isNumeric: true, cell: ({ connectedClients: n }) => (n === undefined ? '–' : formatInteger(n)) },
+  {
+    name: 'CPU',
+    isNumeric: true,
+    cell: ({ cpuUsageCores: cores }) => (cores === undefined ? '–' : `${cores.toFixed(2)} cores`),
+  },
+  { name: 'Memory', isNumeric: true, cell: ({ residentMemoryBytes: n }) => (n === undefined ? '–' : bytes(n)) },
   { name: 'Disk used', isNumeric: true, cell: (node) => <DiskUsed part={node.fullestDiskUsageRatio} /> },
   { name: 'Version', cell: ({ version }) => version ?? '–' },
 ];

@@ -315,7 +315,7 @@ function LastBackup({ backup: { lastSuccess: last } }: { backup: NonNullable<Sta
   if (!last)
     return (
       <p class="backup dim after">
-        Last backup: none. <a href={link('nodes')}>Set up backups</a>
+        Last backup: none. <a href={link('backups')}>Set up backups</a>
       </p>
     );
   return (

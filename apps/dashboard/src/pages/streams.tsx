@@ -19,6 +19,7 @@ export function Streams(): JSX.Element {
     <>
       <h1 class="unseen">Streams</h1>
       <ErrorText error={error} />
+      {!data && !error && <p class="dim">Loading…</p>}
       {data && <PendingChanges changes={data.pendingConfigChanges} />}
       {data?.items.length === 0 && <NoStream />}
       <DataTable columns={columnsFor(chosen)} items={data?.items ?? []} keyOf={(stream) => stream.name} />
@@ -40,6 +41,11 @@ export function Streams(): JSX.Element {
   );
 }
 
+const STORAGE_TYPES = new Map([
+  ['strict', 'disk, synced before PUBACK'],
+  ['relaxed', 'disk, synced later'],
+]);
+
 const columnsFor = (chosen: Stream | undefined): Column<Stream>[] => [
   {
     name: 'Stream',
@@ -57,7 +63,7 @@ const columnsFor = (chosen: Stream | undefined): Column<Stream>[] => [
   { name: 'Size', isNumeric: true, cell: describeSize },
   { name: 'Oldest', cell: ({ oldestMessageAt }) => (oldestMessageAt ? ago(oldestMessageAt, nowMs.value) : '–') },
   { name: 'Retention', cell: describeRetention },
-  { name: 'Storage', cell: ({ storageType }) => storageType },
+  { name: 'Storage', cell: ({ storageType }) => STORAGE_TYPES.get(storageType) ?? storageType },
 ];
 
 function describeSize({ sizeBytes, sizeIsEstimated }: Stream): string {

@@ -11,8 +11,8 @@ import { useWholeList } from '../data/use-polling.js';
 
 const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
   none: 'MQTT only',
-  view: 'view without payloads',
-  read: 'view with payloads',
+  view: 'status only, no payloads',
+  read: 'status and payloads',
   operate: 'publish, disconnect, ban',
   admin: 'full access',
 };

@@ -51,7 +51,7 @@ export function WatchedTopics(): JSX.Element {
     <section class="watched">
       <div class="title">
         <h2>Watched topics</h2>
-        {data && <span class="dim">{plural(data.total, 'topic')} found</span>}
+        {data && <span class="dim">{plural(data.total, 'topic')}, including those that raise no alarm yet</span>}
       </div>
       <div class="row">
         <input

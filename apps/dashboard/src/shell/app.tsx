@@ -6,6 +6,8 @@ import { login } from '../data/login-state.js';
 import { startOverview } from '../data/overview.js';
 import { type Page, route } from '../data/router.js';
 import { Access } from '../pages/access.js';
+import { Backups } from '../pages/backups.js';
+import { Bridges } from '../pages/bridges.js';
 import { Clients } from '../pages/clients.js';
 import { Events } from '../pages/events.js';
 import { LoginPage } from '../pages/login.js';
@@ -38,6 +40,8 @@ const VIEWS: Readonly<Record<Page, PageView>> = {
   why: { title: 'Troubleshoot', View: Troubleshoot, subscribes: true },
   traces: { title: 'Traces', View: Traces, subscribes: true },
   access: { title: 'Access', View: Access },
+  bridges: { title: 'Bridges', View: Bridges },
+  backups: { title: 'Backups', View: Backups },
   nodes: { title: 'Nodes', View: Nodes },
 };
 

@@ -10,10 +10,12 @@ const NAMES: readonly (readonly [Page, string])[] = [
   ['topics', 'Topics'],
   ['clients', 'Clients'],
   ['streams', 'Streams'],
+  ['bridges', 'Bridges'],
   ['watch', 'Watch'],
   ['why', 'Troubleshoot'],
   ['access', 'Access'],
   ['nodes', 'Nodes'],
+  ['backups', 'Backups'],
 ];
 
 /** The parent of each page that has no navigation entry. */

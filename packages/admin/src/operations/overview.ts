@@ -221,7 +221,7 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
     byId.set(node, { status: 'unreachable', message: 'offline', roles: ['meta'] });
   for (const { node, since, roles } of lost)
     byId.set(node, { status: 'unreachable', message: 'unreachable', unreachableSince: since, roles: [...roles] });
-  for (const { node, isReady, state, roles, version, clients, diskUsed, isDrained = false } of answers)
+  for (const { node, isReady, state, roles, version, clients, diskUsed, usage, isDrained = false } of answers)
     byId.set(node, {
       status: isDrained ? 'drained' : statusOf(state),
       message: isReady ? undefined : state,
@@ -229,6 +229,7 @@ export async function listNodeSummaries({ cluster, node: { facts } }: Services<'
       version,
       connectedClients: clients,
       fullestDiskUsageRatio: diskUsed,
+      ...usage,
     });
   const { voters = [], learners = [] } = metadata ?? {};
   const metadataRoleOf = (id: number): NodeSummary['metadataRole'] => {

@@ -21,6 +21,11 @@ interface Reading {
   readonly counts: Counts;
 }
 
+interface CpuReading {
+  readonly atMs: number;
+  readonly usedMs: number;
+}
+
 /** The metrics history of one run of a node. */
 export class MetricsHistory {
   readonly topics: TopicValueRecorder;
@@ -35,11 +40,15 @@ export class MetricsHistory {
   };
   /** The last two counter readings. */
   #readings: readonly (Reading | undefined)[] = [];
+  /** The last two readings of the CPU time. */
+  #cpu: readonly [CpuReading, CpuReading];
 
   constructor(node: NodeWithMetrics) {
     this.#node = node;
     this.#time = new NonDecreasingClock(node.clock);
     this.#sinceMs = this.#time.now();
+    const cpu = this.#readCpu();
+    this.#cpu = [cpu, cpu];
     this.topics = new TopicValueRecorder(node.clock, this.#time);
     this.#next();
   }
@@ -67,6 +76,18 @@ export class MetricsHistory {
     return ratesBetween(this.#readings[0] ?? this.#readings[1], this.#read());
   }
 
+  /** Returns the cores that this process has used over the last five to ten seconds. */
+  cpuCores(): number {
+    const [before] = this.#cpu;
+    const { atMs, usedMs } = this.#readCpu();
+    return atMs > before.atMs ? (usedMs - before.usedMs) / (atMs - before.atMs) : 0;
+  }
+
+  #readCpu(): CpuReading {
+    const { user, system } = process.cpuUsage();
+    return { atMs: this.#node.clock.now(), usedMs: (user + system) / 1000 };
+  }
+
   #next(): void {
     const { clock, recoveryRequested } = this.#node;
     const passedMs = clock.wallTime() % SAMPLE_INTERVAL_MS;
@@ -82,6 +103,7 @@ export class MetricsHistory {
     const [, before] = this.#readings;
     const reading = this.#read();
     this.#readings = [before, reading];
+    this.#cpu = [this.#cpu[1], this.#readCpu()];
     const atMs = Math.round(this.#time.now() / SAMPLE_INTERVAL_MS) * SAMPLE_INTERVAL_MS;
     const figures = { clients: clientCount(this.#node), ...ratesBetween(before, reading) };
     for (const name of SERIES) {

@@ -38,6 +38,7 @@ export async function nodeStatus(node: NodeWithHistory): Promise<QueryResult<'no
     roles: [...config.roles],
     now: history.now(),
     diskUsed,
+    usage: { cpuUsageCores: history.cpuCores(), residentMemoryBytes: process.memoryUsage.rss() },
     state: isReady ? 'ready' : state,
     isDrained: facts.brokerInstance?.drain?.isDrained ?? false,
     away: Math.max(0, sessions - (broker?.stats.sessionsOnline ?? 0)),

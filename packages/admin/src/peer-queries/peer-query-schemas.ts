@@ -106,6 +106,7 @@ export const QUERIES = {
       away: z.number(),
       now: rates,
       diskUsed: z.number().optional(),
+      usage: z.object({ cpuUsageCores: z.number(), residentMemoryBytes: z.number() }).optional(),
       isDrained: z.boolean().optional(),
       /** Details from health checks that pass. */
       remarks: z.array(z.string()).optional(),

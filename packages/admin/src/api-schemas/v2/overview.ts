@@ -78,6 +78,8 @@ export const NodeSummary = z.object({
     .describe('Any of `broker` (serves MQTT), `journal` (stores messages) and `meta` (stores metadata).'),
   version: z.string().optional(),
   connectedClients: z.number().optional(),
+  cpuUsageCores: z.number().optional().describe('Of the main process, over the last five to ten seconds.'),
+  residentMemoryBytes: z.number().optional().describe('Of the main process.'),
   fullestDiskUsageRatio: z
     .number()
     .optional()
