@@ -4,6 +4,7 @@ import { expect, it } from '@jest/globals';
 import type { Offset, ShardConfig, StoredRecord } from '@robustmq/storage-adapter';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
 import { retentionCutoff, withPause } from '../src/model/retention-pauses.js';
+import { readReplicationPolicy, updateReplicationPolicy } from '../src/registry/replication-policy.js';
 import { inspectJournal } from '../src/repair/repair-disk.js';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
@@ -93,3 +94,17 @@ it('skips each pause within the retention time', () => {
   expect([5, 15, 25].map((retentionMs) => retentionCutoff(310, retentionMs, pauses))).toEqual([305, 205, 95]);
   expect(withPause(pauses, { fromMs: 400, toMs: 350 })).toEqual(pauses);
 });
+
+it.each([
+  [3, { replicationFactor: 3 }],
+  [1, {}],
+])(
+  'a restore with factor %i replaces the factor of the cluster, and drops a change in progress',
+  async (replicationFactor, policy) => {
+    const { disk, clock, meta } = new SimulatedJournal();
+    await updateReplicationPolicy(meta, () => ({ replicationFactor: 5, rebalance: true, bytesPerSecond: 1024 }));
+    const options = { directory: '/restored', clusterName: 'robustmq', nodeId: 1, replicationFactor, from: [] };
+    await restoreJournal(meta, options, { disk, clock });
+    expect(await readReplicationPolicy(meta)).toEqual(policy);
+  },
+);

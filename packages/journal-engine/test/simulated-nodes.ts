@@ -1,5 +1,6 @@
-// Three journal nodes with simulated disks, network and time. Only the test injects faults.
+// Three or more journal nodes with simulated disks, network and time. Only the test injects faults.
 
+import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type SimHost, SimWorld } from '@robustmq/meta-raft/testing';
 import { createPrng } from '@robustmq/stdx/prng';
 import { decodeSegment, type SegmentRecord } from '../src/model/meta-records.js';
@@ -10,7 +11,7 @@ import { type JournalInstance, SimJournalNode } from '../src/testing/simulation/
 import { SimMeta } from '../src/testing/simulation/sim-meta.js';
 import { SimReplicaNetwork } from '../src/testing/simulation/sim-replica-network.js';
 
-type ThreeNodes = readonly [SimJournalNode, SimJournalNode, SimJournalNode];
+type ThreeNodes = readonly [SimJournalNode, SimJournalNode, SimJournalNode, ...SimJournalNode[]];
 
 export class SimulatedNodes {
   readonly world = new SimWorld();
@@ -18,10 +19,11 @@ export class SimulatedNodes {
   readonly network: SimReplicaNetwork;
   readonly #meta: SimMeta;
 
-  constructor(options: Partial<JournalOptions> = {}) {
+  constructor(options: Partial<JournalOptions> = {}, count = 3) {
     const { world } = this;
     const prng = createPrng('simulated nodes');
-    const hosts = new Map([1, 2, 3].map((id): [number, SimHost] => [id, newHost(id)]));
+    const ids = Array.from({ length: count }, (_, at) => at + 1);
+    const hosts = new Map(ids.map((id): [number, SimHost] => [id, newHost(id)]));
     this.network = new SimReplicaNetwork({ world, prng: prng.fork('network'), hosts, answered: () => {} });
     const { network } = this;
     this.#meta = new SimMeta(world, prng.fork('meta'), 1);
@@ -40,6 +42,10 @@ export class SimulatedNodes {
           },
         }),
     ) as unknown as ThreeNodes; // one per host
+  }
+
+  get meta(): MetaClient {
+    return this.#meta.memory;
   }
 
   /** Runs `act` and advances the clock by `forMs`. Returns undefined if the result is still pending. */

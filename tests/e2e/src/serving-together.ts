@@ -8,6 +8,8 @@ import { freePort, ServerProcess } from './server-process.js';
 type Settings = Readonly<Record<string, string>>;
 
 interface Program {
+  /** The nodes in `meta.peers`. Default: all. */
+  readonly peers?: readonly number[];
   readonly env?: Readonly<Record<string, string>>;
   readonly launcher?: string;
   readonly args?: readonly string[];
@@ -47,7 +49,7 @@ export class ServingTogether implements AsyncDisposable {
   }
 
   /** Resolves when the node serves. */
-  async run(node: number, set: Settings = {}, program: Program = {}): Promise<void> {
+  async run(node: number, set: Settings = {}, { peers, ...program }: Program = {}): Promise<void> {
     const server = new ServerProcess({
       dataPath: this.pathOf(node),
       set: {
@@ -55,7 +57,7 @@ export class ServingTogether implements AsyncDisposable {
         'grpc.bind': this.grpcOf(node),
         'mqtt.listeners.tcp.bind': this.mqtt.get(node) ?? '',
         'mqtt.cluster.bind': '127.0.0.1:0',
-        ...this.peers,
+        ...this.#peerSettings(peers),
         ...set,
       },
       ...program,
@@ -67,7 +69,11 @@ export class ServingTogether implements AsyncDisposable {
 
   /** The `meta.peers` setting of every node. */
   get peers(): Settings {
-    return Object.fromEntries([...this.#grpc].map(([peer, address]) => [`meta.peers.${peer}`, address]));
+    return this.#peerSettings();
+  }
+
+  #peerSettings(nodes: readonly number[] = [...this.#grpc.keys()]): Settings {
+    return Object.fromEntries(nodes.map((peer) => [`meta.peers.${peer}`, this.grpcOf(peer)]));
   }
 
   /** The MQTT host:port of each node. */
