@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { repairLinks } from './archive-links.mjs';
 import { PACKAGES, writeLibraries } from './libraries.mjs';
 import { packagesIn, writeThirdParty } from './third-party.mjs';
 
@@ -62,9 +63,10 @@ export async function writeArtefact(folder, { platform } = {}) {
     'CHANGELOG.md',
     'ARCHITECTURE.md',
     'CONTRIBUTING.md',
+    ...PACKAGES.map((name) => `packages/${name}/README.md`),
   ])
     cpSync(join(root, part), join(folder, part), { recursive: true });
-  removeBrokenLinks(folder);
+  repairLinks(folder);
   const inPrograms = PROGRAMS.flatMap(({ folder: app }) =>
     JSON.parse(readFileSync(join(app, 'dist/third-party.json'), 'utf8')),
   );
@@ -72,19 +74,6 @@ export async function writeArtefact(folder, { platform } = {}) {
   writeThirdParty(folder, manifest, packages);
   writeFileSync(join(folder, 'package.json'), `${JSON.stringify(publishedManifest(), undefined, 2)}\n`);
   return packages;
-}
-
-/** Replaces links to files outside the artefact, such as sources, with their text. */
-function removeBrokenLinks(folder) {
-  for (const page of readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.md'))) {
-    const text = readFileSync(join(folder, page), 'utf8');
-    const isThere = (target) =>
-      /^(#|[a-z]+:)/.test(target) || existsSync(join(folder, dirname(page), target.split('#')[0]));
-    const linked = text.replace(/\[([^\]]+)\]\(([^)\s]+)\)/g, (link, words, target) =>
-      isThere(target) ? link : words,
-    );
-    writeFileSync(join(folder, page), linked);
-  }
 }
 
 /** Empty when there is none for the platform. */
@@ -95,13 +84,17 @@ export function nativesOf(platform) {
 
 /** The fields of the root package.json that users need, with the paths of the artefact. */
 function publishedManifest() {
-  const { name, version, description, keywords, license, type, engines, bin, exports } = manifest;
+  const { name, version, description, keywords, license, type, engines, bin, exports, types, typesVersions } = manifest;
   const scripts = { start: 'exec bin/robust-server start' }; // README says `npm start`
   // npm rejects a package with provenance unless this field names the repository that built it.
   const { GITHUB_SERVER_URL: server = 'https://github.com', GITHUB_REPOSITORY: path } = process.env;
   const repository = path ? { type: 'git', url: `git+${server}/${path}.git` } : manifest.repository;
   const published = { name, version, description, keywords, license, repository, type, engines, bin, exports, scripts };
-  return JSON.parse(JSON.stringify(published).replaceAll(PREFIX, './').replaceAll(PREFIX.slice(2), ''));
+  return JSON.parse(
+    JSON.stringify({ ...published, types, typesVersions })
+      .replaceAll(PREFIX, './')
+      .replaceAll(PREFIX.slice(2), ''),
+  );
 }
 
 /** Builds the commands and the libraries that have changed. */

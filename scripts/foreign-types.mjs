@@ -40,7 +40,6 @@ export class ForeignTypes {
     if (this.#copied.has(target)) return target;
     this.#copied.add(target);
     mkdirSync(dirname(target), { recursive: true });
-    this.#sayFormats({ home, file, place });
     for (const terms of readdirSync(home).filter((one) => /^licen[cs]e/i.test(one)))
       copyFileSync(join(home, terms), join(place, terms));
     const text = readFileSync(file, 'utf8').replace(/^\/\/# sourceMappingURL=.*$/m, '');
@@ -52,16 +51,6 @@ export class ForeignTypes {
       this.#copy({ home, name, file: join(dirname(file), other) });
     writeFileSync(target, this.placed(text, { source: file, target }));
     return target;
-  }
-
-  /** Writes the module type of the nearest package.json next to the copy, because a package may mix module types. */
-  #sayFormats({ home, file, place }) {
-    for (let folder = dirname(file); folder.startsWith(home); folder = dirname(folder)) {
-      if (!existsSync(join(folder, 'package.json'))) continue;
-      const { name, version, license, type = 'commonjs' } = manifestOf(folder);
-      const written = join(place, relative(home, folder), 'package.json');
-      writeFileSync(written, `${JSON.stringify({ name, version, license, type })}\n`);
-    }
   }
 }
 

@@ -1,15 +1,10 @@
-// The libraries of the workspace, as separate archives or as one set of files without dependencies. For each entry
-// point of a package, such as `mqtt-broker/testing`, that set has lib/packages/mqtt-broker/testing.js and
-// lib/types/mqtt-broker/testing.d.ts.
-import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+// The libraries in the `robustmq` package, as one set of files without dependencies. Each entry point, such as
+// `mqtt-broker/testing`, has an ES module in lib/packages, a CommonJS file in lib/commonjs, and its types in lib/types.
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { promisify } from 'node:util';
-import { build } from 'esbuild';
-import { create, extract } from 'tar';
 import { BUNDLED, nativeIn } from './bundling.mjs';
 import { ForeignTypes } from './foreign-types.mjs';
+import { markAsCommonJs, writeBundles } from './library-bundles.mjs';
 
 export const PACKAGES = [
   'stdx',
@@ -26,56 +21,19 @@ const EXTERNAL = [...BUNDLED.external, '@jest/globals'];
 /** Needs the built packages, for their types. Returns the paths of the bundled source files. */
 export async function writeLibraries(root, lib) {
   const entries = PACKAGES.flatMap((name) => entriesOf(root, name));
-  const { metafile } = await build({
-    ...BUNDLED,
-    external: EXTERNAL,
-    entryPoints: Object.fromEntries(entries.map(({ entry, source }) => [entry, source])),
-    outdir: join(lib, 'packages'),
-    splitting: true,
-    metafile: true,
-    chunkNames: 'shared/[name]-[hash]',
-    plugins: [nativeIn('../../native')],
-  });
+  const inputs = await writeBundles(
+    { modules: join(lib, 'packages'), commonjs: join(lib, 'commonjs') },
+    {
+      external: EXTERNAL,
+      entryPoints: Object.fromEntries(entries.map(({ entry, source }) => [entry, source])),
+      plugins: [nativeIn('../../native')],
+    },
+  );
   const foreign = new ForeignTypes(join(lib, 'types/foreign'));
   for (const name of PACKAGES) copyTypes(root, name, { types: join(lib, 'types'), foreign });
   for (const { entry, types } of entries) writeEntry(join(lib, 'types'), entry, types);
-  return Object.keys(metafile.inputs);
-}
-
-/** Writes one archive per library. Needs the built packages. */
-export async function packLibraries(root, folder) {
-  mkdirSync(folder, { recursive: true });
-  // Archives of another version would conflict in `npm install *.tgz`.
-  for (const file of readdirSync(folder)) if (/^robustmq-.*\.tgz$/.test(file)) rmSync(join(folder, file));
-  const stage = mkdtempSync(join(tmpdir(), 'robustmq-libraries-'));
-  try {
-    // pnpm replaces the workspace: and catalog: ranges, as it does when publishing.
-    const pack = [...PACKAGES.map((name) => `--filter=@robustmq/${name}`), 'pack', '--pack-destination', stage];
-    await promisify(execFile)(join(root, 'node_modules/.bin/pnpm'), pack, { cwd: root });
-    for (const file of readdirSync(stage)) await repack(join(stage, file), join(folder, file));
-  } finally {
-    rmSync(stage, { recursive: true, force: true });
-  }
-}
-
-async function repack(from, to) {
-  const cwd = mkdtempSync(`${from}-`);
-  extract({ file: from, cwd, sync: true });
-  const manifest = join(cwd, 'package/package.json');
-  writeFileSync(manifest, `${JSON.stringify(withPeers(JSON.parse(readFileSync(manifest, 'utf8'))), undefined, 2)}\n`);
-  await create({ file: to, cwd, gzip: true, portable: true }, ['package']);
-}
-
-/**
- * Makes the other libraries peer dependencies. pnpm looks for an ordinary dependency in the registry, even if the
- * project installs it from an archive.
- */
-function withPeers(manifest) {
-  const dependencies = {};
-  const peerDependencies = { ...manifest.peerDependencies };
-  for (const [name, range] of Object.entries(manifest.dependencies ?? {}))
-    (name.startsWith('@robustmq/') ? peerDependencies : dependencies)[name] = range;
-  return { ...manifest, dependencies, peerDependencies };
+  markAsCommonJs(join(lib, 'types')); // TypeScript lets both kinds of modules import such declarations
+  return inputs;
 }
 
 /** The entry points of a package. */
@@ -85,14 +43,7 @@ function entriesOf(root, name) {
   return Object.entries(exports).flatMap(([path, target]) => {
     const { '@robustmq/source': source, types } = target;
     if (source === undefined) return [];
-    const entry = (stem) => ({
-      entry: join(name, path.replace('*', stem)),
-      source: join(folder, source.replace('*', stem)),
-      types: join(name, types.replace('*', stem).replace('./dist/', '')),
-    });
-    if (!path.includes('*')) return [entry('')];
-    const files = readdirSync(dirname(join(folder, source))).filter((file) => /^[^.]+\.ts$/.test(file));
-    return files.map((file) => entry(file.replace(/\.ts$/, '')));
+    return [{ entry: join(name, path), source: join(folder, source), types: join(name, types.replace('./dist/', '')) }];
   });
 }
 

@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import { create } from 'tar';
 import { buildWorkspace, manifest, nativesOf, root, writeArtefact } from './artefact.mjs';
 import { writeDeb } from './debian.mjs';
-import { packLibraries } from './libraries.mjs';
+import { packLibraries } from './library-archives.mjs';
 
 const { values: options } = parseArgs({
   options: {

@@ -36,12 +36,12 @@ export class ExampleProject {
   }
 
   /** Copies an example, and runs `npm start` in it. */
-  async start(name: string, settings: Readonly<Record<string, string>> = {}): Promise<RunningExample> {
+  async start(name: string, settings: Readonly<Record<string, string>> = {}, from = EXAMPLES): Promise<RunningExample> {
     const folder = join(this.#directory, name);
     await mkdir(folder, { recursive: true });
-    for (const file of await readdir(join(EXAMPLES, name), { withFileTypes: true })) {
+    for (const file of await readdir(join(from, name), { withFileTypes: true })) {
       if (!file.isFile()) continue;
-      const text = await readFile(join(EXAMPLES, name, file.name), 'utf8');
+      const text = await readFile(join(from, name, file.name), 'utf8');
       for (const [fixed] of text.matchAll(FIXED_PORT)) await this.portFor(fixed);
       await writeFile(
         join(folder, file.name),

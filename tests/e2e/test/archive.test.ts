@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import mqtt from 'mqtt';
+import { testEarlierExamples, testEarlierReadmes } from '../src/earlier-programs.js';
+import { testEcosystem } from '../src/ecosystem.js';
 import { ExampleProject } from '../src/example-project.js';
 import { installLibraries } from '../src/packed-libraries.js';
 import { testQuickStarts } from '../src/quick-starts.js';
@@ -121,6 +123,8 @@ describe('the archive', () => {
       }, 90_000);
 
       if (install === 'npm install') describe('quick start', () => testQuickStarts(() => project));
+      if (install === 'npm install') describe('ecosystem', () => testEcosystem('@robustmq', () => project));
+      if (install === 'npm install') describe('earlier READMEs', () => testEarlierReadmes(() => project));
     },
   );
 
@@ -147,6 +151,9 @@ describe('the archive', () => {
     }, 90_000);
 
     it('has commands and libraries', () => expectInstalled(directory), 90_000);
+
+    describe('ecosystem', () => testEcosystem('robustmq', () => directory));
+    describe('earlier examples', () => testEarlierExamples(() => ({ directory, project })));
 
     const withoutNumbers = (text: string) => text.replace(/\d+/g, 'N');
     const numbersIn = (text: string) => (text.match(/\d+/g) ?? []).map(Number);
