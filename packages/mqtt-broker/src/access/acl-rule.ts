@@ -37,7 +37,7 @@ export interface AclRule {
   readonly clientId: string | undefined;
   /** The filter as written, including placeholders. */
   readonly topicFilter: string;
-  /** A string if the filter has no placeholders, otherwise a per-client template. */
+  /** @internal A string if the filter has no placeholders, otherwise a per-client template. */
   readonly filter: string | OwnFilter;
   /** A warning that explains why the rule may not mean what its author intended. */
   readonly warning: string | undefined;

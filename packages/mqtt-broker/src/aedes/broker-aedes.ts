@@ -97,6 +97,7 @@ interface LibraryMembers extends EventEmitter<AedesEvents>, Handlers {
   /** The last `brokerCounter`. */
   counter: number;
 }
+/** @internal */
 const Library = LibraryAedes as unknown as new (options: AedesOptions) => LibraryMembers; // see above
 
 const HEARTBEAT_MS = 60_000;
@@ -114,7 +115,9 @@ export function hostedAedes<Host extends AedesHost>({ hooks, clock, logger }: Ho
 
 export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library implements ClientOwner {
   connectedClients = 0;
+  /** @internal */
   readonly isStandalone: boolean;
+  /** @internal */
   readonly admitsAnonymous: boolean;
   readonly #deps: BrokerAedesDeps;
   readonly #failures: RateLimitedLog;
@@ -123,7 +126,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   readonly #byConnection = new WeakMap<ClientIdentity, Client>();
   readonly #subscriptions = new Map<Deliver, Map<string, () => void>>();
   readonly #wills = new WillClientTracker();
-  /** Checks wills and resumed subscriptions. */
+  /** @internal Checks wills and resumed subscriptions. */
   readonly authorizer: Authorizer = authorizerFor(this, (identity) => this.#byConnection.get(identity), this.#wills);
   #broker: Host | undefined;
   #timeoutMs = 0;
@@ -132,9 +135,11 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   /** When each recent warning was logged. */
   readonly #warnedMs = new Map<string, number>();
   #closing: Promise<void> | undefined;
+  /** @internal */
   readonly active = new ActiveHandlers();
   #heartbeat: Timer | undefined;
 
+  /** @internal */
   constructor(options: AedesOptions, deps: BrokerAedesDeps) {
     const given = Object.entries(options).filter(([name, value]) => (name in DEFAULT_HANDLERS ? value : value != null));
     const mq = {}; // keeps aedes from creating its own message emitter
@@ -175,7 +180,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     if (this.hasHandler('authorizeForward')) for (const one of Object.values(this.clients)) one.installForwardHandler();
   }
 
-  /** Called by the broker, once. */
+  /** @internal Called by the broker, once. */
   attach(broker: Host, { connections, timeoutMs }: Pick<ExtensionDeps, 'connections' | 'timeoutMs'>): Extension {
     const { clock, logger } = this.#deps;
     this.#broker = broker;
@@ -187,7 +192,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     return new ConnectionAdapter(this, { clock, logger, timeoutMs, connections, handled, clients });
   }
 
-  /** Called before plug-ins are installed. From then on, calls are scheduled and `closed` listeners are awaited. */
+  /**
+   * @internal Called before plug-ins are installed. From then on, calls are scheduled and `closed` listeners are
+   * awaited.
+   */
   hostPlugins(): void {
     const host = this.#host;
     const publish: Operation<unknown> = (message, done) => void host.publish(Object(message)).then(() => done(), done);
@@ -294,7 +302,10 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     if (typeof callback === 'function') callback();
   }
 
-  /** Called by the broker when its last client has gone. Resolves when the plug-ins have shut down. Never rejects. */
+  /**
+   * @internal Called by the broker when its last client has gone. Resolves when the plug-ins have shut down. Never
+   * rejects.
+   */
   async onBrokerClosed(): Promise<void> {
     const wasOpen = !this.closed;
     this.closed = true;
@@ -381,10 +392,12 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
 
   // Implementation of ClientOwner.
 
+  /** @internal */
   hasHandler(name: keyof Handlers): boolean {
     return this.active.handlers[name] !== DEFAULT_HANDLERS[name];
   }
 
+  /** @internal */
   onJoined(client: Client): void {
     this.clients[client.id] = client;
     this.connectedClients++;
@@ -393,6 +406,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     void this.announce('new/clients', client.id);
   }
 
+  /** @internal */
   onLeft(client: Client): void {
     if (this.clients[client.id] === client) delete this.clients[client.id];
     this.connectedClients--;
@@ -402,16 +416,19 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     void this.announce('disconnect/clients', client.id);
   }
 
+  /** @internal */
   onUnobserved(client: Client | undefined, packet: PublishPacket): void {
     if (client === undefined) return;
     const failed = (error: unknown) => this.logFailure(undefined, 'the published handler failed', error);
     notify(() => this.#onPublished({ ...packet, publisherId: client.id }, client), failed);
   }
 
+  /** @internal */
   tell(event: string, ...values: readonly unknown[]): void {
     this.emitOn(this as EventEmitter, event, values); // events of any name
   }
 
+  /** @internal */
   emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void {
     for (const listener of emitter.rawListeners(event)) {
       const plugin = pluginOfListener(listener);
@@ -422,6 +439,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     }
   }
 
+  /** @internal */
   perform<Input>(input: Input, operation: Operation<Input>, callback: Done | undefined): void {
     const done = this.#callback(callback);
     if (this.#plugins === undefined) operation(input, done);
@@ -452,10 +470,12 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     return (message) => reactingTo(message, () => guarded(message));
   }
 
+  /** @internal */
   logFailure(plugin: string | undefined, what: string, error: unknown): void {
     runAsBroker(() => this.#failures.log({ err: asError(error) }, naming(plugin, what)));
   }
 
+  /** @internal */
   warn(plugin: string | undefined, message: string): void {
     const text = naming(plugin, message);
     const nowMs = this.#deps.clock.now();
@@ -469,8 +489,8 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   /**
-   * Does nothing on a host broker, which has its own `$SYS` topics. Never rejects, even if the instance id or a limit
-   * makes the topic invalid.
+   * @internal Does nothing on a host broker, which has its own `$SYS` topics. Never rejects, even if the instance id or
+   * a limit makes the topic invalid.
    */
   async announce(name: string, payload: string): Promise<void> {
     if (this.closed || !this.isStandalone) return;
@@ -479,6 +499,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     );
   }
 
+  /** @internal */
   numbered(message: DeliveredMessage): AedesPublishPacket {
     this.counter++;
     return asMessage(message, { brokerId: this.id, brokerCounter: this.counter });

@@ -32,27 +32,31 @@ export interface ClientOwner extends Handlers {
   readonly keepaliveLimit: number;
   /** The longest MQTT 3.1 client id, in characters. */
   readonly maxClientsIdLength: number;
-  /** Whether the instance has started the broker; otherwise it follows the rules of a host broker. */
+  /** @internal Whether the instance has started the broker; otherwise it follows the rules of a host broker. */
   readonly isStandalone: boolean;
-  /** Whether the authenticate handler overrides the host's rule for clients without a user name. */
+  /** @internal Whether the authenticate handler overrides the host's rule for clients without a user name. */
   readonly admitsAnonymous: boolean;
-  /** Whether the program has replaced the default handler. */
+  /** @internal Whether the program has replaced the default handler. */
   hasHandler(name: keyof Handlers): boolean;
+  /** @internal */
   readonly active: ActiveHandlers;
-  /** Reports a message on a topic that begins with `$`, which the subscription to `#` does not match. */
+  /** @internal Reports a message on a topic that begins with `$`, which the subscription to `#` does not match. */
   onUnobserved(client: Client | undefined, packet: PublishPacket): void;
-  /** Runs a call of the program. The calls of plug-ins may be delayed or refused (plugin-scheduler.ts). */
+  /** @internal Runs a call of the program. The calls of plug-ins may be delayed or refused (plugin-scheduler.ts). */
   perform<Input>(input: Input, operation: Operation<Input>, callback: Done | undefined): void;
-  /** Logs a warning. Repetitions are suppressed. */
+  /** @internal Logs a warning. Repetitions are suppressed. */
   warn(plugin: string | undefined, message: string): void;
+  /** @internal */
   onJoined(client: Client): void;
+  /** @internal */
   onLeft(client: Client): void;
-  /** Emits an event of the instance. */
+  /** @internal Emits an event of the instance. */
   tell(event: string, ...values: readonly unknown[]): void;
-  /** Calls every listener; one that throws or rejects is logged. */
+  /** @internal Calls every listener; one that throws or rejects is logged. */
   emitOn(emitter: EventEmitter, event: string, values: readonly unknown[]): void;
-  /** Publishes below `$SYS/<id>/`. */
+  /** @internal Publishes below `$SYS/<id>/`. */
   announce(name: string, payload: string): void;
+  /** @internal */
   numbered(message: DeliveredMessage): AedesPublishPacket;
 }
 
@@ -134,27 +138,30 @@ export class Client extends EventEmitter implements ClientObserver {
   closed = false;
   /** Subscriptions by topic filter. */
   readonly subscriptions: Record<string, Subscription> = Object.create(null);
-  /** Set until the published handler calls back. The client's next message waits for this promise. */
+  /** @internal Set until the published handler calls back. The client's next message waits for this promise. */
   publishing: Promise<void> | undefined;
-  /** When emptyOutgoingQueue() was called, in milliseconds since 1970. Older messages are not sent. */
+  /** @internal When emptyOutgoingQueue() was called, in milliseconds since 1970. Older messages are not sent. */
   emptiedAtMs = 0;
-  /** Why the connection ends, if the socket has failed or a handler has passed an error. */
+  /** @internal Why the connection ends, if the socket has failed or a handler has passed an error. */
   failure: Error | undefined;
-  /** The topic and delay of the client's will. The payload is not kept, because it is a view of the socket's buffer. */
+  /**
+   * @internal The topic and delay of the client's will. The payload is not kept, because it is a view of the socket's
+   * buffer.
+   */
   willSettings: WillSettings | undefined;
-  /** Ends the connection. */
+  /** @internal Ends the connection. */
   onClosing: () => void;
-  /** Routes deliveries through authorizeForward. Idempotent. */
+  /** @internal Routes deliveries through authorizeForward. Idempotent. */
   installForwardHandler: () => void = () => {};
-  /** Applies the access rules of a host broker to subscribe(). */
+  /** @internal Applies the access rules of a host broker to subscribe(). */
   maySubscribe: (request: SubscriptionRequest) => Decision | Promise<Decision> = () => 'allow';
-  /** Records why a handler has refused a request, for the log and the events. */
+  /** @internal Records why a handler has refused a request, for the log and the events. */
   explainDenial: (request: DeniedRequest, why: string) => void = () => {};
-  /** The most recent call of a plug-in's handler for this client. */
+  /** @internal The most recent call of a plug-in's handler for this client. */
   lastCall: HandlerCall | undefined;
-  /** Adds an event for a message that a plug-in has withheld from the client. */
+  /** @internal Adds an event for a message that a plug-in has withheld from the client. */
   reportWithheld: (topic: string, why: string) => void = () => {};
-  /** Whether `conn` stands in for a socket that the broker owns. */
+  /** @internal Whether `conn` stands in for a socket that the broker owns. */
   hasPlaceholder = false;
   // The types of aedes omit null.
   readonly #identity = { id: null, clean: true, version: null, username: undefined } as unknown as Identity;
@@ -167,6 +174,7 @@ export class Client extends EventEmitter implements ClientObserver {
   /** Callbacks of subscribe(), by their requests. */
   readonly #subscribing = new Map<readonly SubscriptionRequest[], Done>();
 
+  /** @internal */
   constructor(broker: ClientOwner, conn: Duplex, req?: IncomingMessage) {
     super();
     Object.defineProperties(this, Client.#ACCESSORS);
@@ -266,7 +274,7 @@ export class Client extends EventEmitter implements ClientObserver {
     if (typeof done === 'function') done();
   }
 
-  /** Ends the connection and emits clientError. */
+  /** @internal Ends the connection and emits clientError. */
   fail(error: Error): void {
     this.failure ??= error;
     this.close();
@@ -284,7 +292,7 @@ export class Client extends EventEmitter implements ClientObserver {
       setImmediate(done, new Error(`more than ${WAITING_MAX} calls are queued for a client that is not connected yet`));
   }
 
-  /** Delays the client's next message until `handled` is settled. */
+  /** @internal Delays the client's next message until `handled` is settled. */
   wait(handled: Promise<void>): void {
     const over = handled
       .catch((error: unknown) => this.fail(asError(error)))
@@ -296,12 +304,13 @@ export class Client extends EventEmitter implements ClientObserver {
 
   // Called by the broker.
 
+  /** @internal */
   begin({ clientId, cleanStart, protocolVersion, will }: ConnectPacket): void {
     this.willSettings = will && { topicName: will.topicName, delaySeconds: will.properties?.willDelayInterval ?? 0 };
     Object.assign(this.#identity, { id: clientId, clean: cleanStart, version: protocolVersion });
   }
 
-  /** Ends the authentication, after which handlers cannot change the identity. */
+  /** @internal Ends the authentication, after which handlers cannot change the identity. */
   identify(username: string | undefined): void {
     this.#isIdentified = true;
     const { username: assigned = username } = this.#identity;
@@ -309,6 +318,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.#identity.username = this.broker.isStandalone ? assigned : username;
   }
 
+  /** @internal */
   join(link: LinkToSession, connection: ExtendedConnection): void {
     const { clientId: id, cleanStart: clean, version, username } = connection;
     if (this.id === null) Object.assign(this.#identity, { id, clean, version }); // it connected before the instance existed
@@ -325,7 +335,7 @@ export class Client extends EventEmitter implements ClientObserver {
       this.subscriptions[request.topicFilter] = asSubscription(request, this.version);
   }
 
-  /** CONNACK was written. */
+  /** @internal CONNACK was written. */
   ready(): void {
     this.#restoreSubscriptions(); // authorizeSubscribe may have removed some subscriptions
     this.connecting = false;
@@ -335,6 +345,7 @@ export class Client extends EventEmitter implements ClientObserver {
     for (const one of waiting) this.#whenConnected(one);
   }
 
+  /** @internal */
   end(): void {
     this.closed = true;
     this.connecting = false;
@@ -349,6 +360,7 @@ export class Client extends EventEmitter implements ClientObserver {
     for (const done of waiting) setImmediate(done, gone);
   }
 
+  /** @internal */
   emitFailure(error: Error | undefined): void {
     const failure = this.failure ?? error;
     if (failure === undefined) return;
@@ -356,15 +368,18 @@ export class Client extends EventEmitter implements ClientObserver {
     this.broker.tell(this.id === null ? 'connectionError' : 'clientError', this, failure);
   }
 
+  /** @internal */
   onPing(): void {
     this.broker.tell('ping', { cmd: 'pingreq', length: 0 }, this);
   }
 
+  /** @internal */
   onSent(message: DeliveredMessage, packetId: number): void {
     if (this.#active.observesAcks && message.qos === 1)
       this.#sent.set(packetId, { ...this.broker.numbered(message), messageId: packetId });
   }
 
+  /** @internal */
   onAcknowledged(messageId: number, qos: 1 | 2): void {
     if (!this.#active.observesAcks) return;
     const packet =
@@ -373,6 +388,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.broker.tell('ack', packet, this);
   }
 
+  /** @internal */
   onSubscribed(requests: readonly SubscriptionRequest[], codes: readonly ReasonCode[]): void {
     if (this.closed) return;
     const answers = requests.map((request, i) => {
@@ -387,6 +403,7 @@ export class Client extends EventEmitter implements ClientObserver {
     this.broker.announce('new/subscribes', JSON.stringify({ clientId: this.id, subs: answers }));
   }
 
+  /** @internal */
   onUnsubscribed(topicFilters: readonly string[]): void {
     for (const filter of topicFilters) delete this.subscriptions[filter];
     if (topicFilters.length === 0) return;

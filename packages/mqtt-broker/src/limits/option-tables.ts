@@ -37,7 +37,7 @@ type ValueOf<Facts> = Facts extends { readonly choices: readonly (infer Word)[] 
     ? number | undefined
     : number;
 
-/** The options that a table describes. Mapping over both types keeps the doc comments of both. */
+/** @internal The options that a table describes. Mapping over both types keeps the doc comments of both. */
 export type OptionsOf<Table extends OptionTable> = {
   readonly [Name in keyof (OptionDocs & Table) as Name extends keyof Table ? Name : never]?: ValueOf<
     Table[Name & keyof Table]

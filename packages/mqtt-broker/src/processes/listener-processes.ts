@@ -71,7 +71,7 @@ export class ListenerProcesses {
     );
   }
 
-  /** Opens a listener in all processes. Errors: ADDRESS_IN_USE, INVALID_OPTION, PACKAGE_MISSING. */
+  /** @internal Opens a listener in all processes. Errors: ADDRESS_IN_USE, INVALID_OPTION, PACKAGE_MISSING. */
   readonly open = async (asked: ResolvedListener, deps: OpenListenerDeps): Promise<Listener> => {
     if (asked.kind === 'quic') return await openListener(asked, deps); // QUIC uses a single socket
     const options = { ...asked, port: await freePort(asked) };

@@ -37,6 +37,7 @@ export class PacketFaults {
   /** The bytes of an incomplete packet, by direction. */
   readonly #rest: Record<Direction, Buffer> = { 'to-broker': Buffer.alloc(0), 'to-client': Buffer.alloc(0) };
 
+  /** @internal */
   constructor(deps: PacketFaultsDeps) {
     this.#deps = deps;
   }
@@ -53,7 +54,8 @@ export class PacketFaults {
   }
 
   /**
-   * Forwards bytes and applies the rules. While no rule is pending for the client's bytes, they need not be valid MQTT.
+   * @internal Forwards bytes and applies the rules. While no rule is pending for the client's bytes, they need not be
+   * valid MQTT.
    */
   pass(direction: Direction, bytes: Buffer): void {
     if (direction === 'to-broker' && this.#rules.every((rule) => rule.direction !== direction)) {

@@ -5,6 +5,7 @@ import type { TlsOptions } from './tls-credentials.js';
 
 /**
  * A string. It is typed `any` so that applications can omit the host and also read it back without handling undefined.
+ * @internal
  */
 // biome-ignore lint/suspicious/noExplicitAny: the only type that an optional member has without undefined
 type Host = any;
