@@ -82,10 +82,9 @@ export class SessionContext implements PersistentSessionDeliveryDeps, LogPositio
 
   get options(): PersistentSessionDeliveryDeps['options'] {
     const { options } = this.#broker;
+    if (!isBridge(this.clientId)) return options;
     // A bridge limits its in-flight messages itself, so it gets the largest send window. It may leave some messages
     // unacknowledged while it continues with later ones.
-    if (!isBridge(this.clientId)) return options;
-    // A bridge must read past the messages that its target does not accept.
     return { inflightMax: 65_535, queuedBytesMax: Math.max(options.queuedBytesMax, 16 * 1024 * 1024) };
   }
 
