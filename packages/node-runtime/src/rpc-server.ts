@@ -30,6 +30,8 @@ export interface RpcServerOptions {
   readonly bind: Address;
   /** The shared secret that every call must carry. If absent, calls are not authenticated. */
   readonly secret?: string | undefined;
+  /** Also accepted instead of `secret`, during a rotation. */
+  readonly additionalSecret?: string | undefined;
   /** Mutual TLS credentials. If absent, the server uses plaintext. */
   readonly tls?: ServerCredentials | undefined;
   /** All services that this node may offer. They return UNAVAILABLE until they are mounted. */
@@ -135,7 +137,10 @@ class MountableServer implements RpcServer {
       'grpc.keepalive_time_ms': KEEPALIVE_EVERY_MS,
       'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
       'grpc.keepalive_permit_without_calls': 1,
-      interceptors: options.secret === undefined ? [] : [requireSecret(options.secret, openPaths, onRefused)],
+      interceptors:
+        options.secret === undefined
+          ? []
+          : [requireSecret([options.secret].concat(options.additionalSecret ?? []), openPaths, onRefused)],
     });
     this.#router = new ServiceRouter(this.#server, options.services, activity);
     const { processId, directoryId } = options;

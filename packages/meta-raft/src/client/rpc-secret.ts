@@ -8,25 +8,25 @@ import {
 } from '@grpc/grpc-js';
 
 /**
- * Returns an interceptor that requires the shared secret, except for calls to open paths. A call sends it as
+ * Returns an interceptor that requires a shared secret, except for calls to open paths. A call sends it as
  * `authorization: Bearer <secret>`, or as `token: <secret>` like etcd clients. A call without it fails with
  * UNAUTHENTICATED before any message is read, and is reported to `onRefused`.
  *
  * @internal
  */
 export function requireSecret(
-  secret: string,
+  secrets: string | readonly string[],
   openPaths: ReadonlySet<string>,
   onRefused: (caller: string, reason: string) => void,
 ): ServerInterceptor {
-  const expected = digest(`Bearer ${secret}`);
+  const expected = [secrets].flat().map((secret) => digest(`Bearer ${secret}`));
   return (method, call) => {
     if (openPaths.has(method.path)) return new ServerInterceptingCall(call);
     const listener = new ServerListenerBuilder()
       .withOnReceiveMetadata((metadata, next) => {
         const [token] = metadata.get('token');
         const given = metadata.get('authorization')[0] ?? (token === undefined ? undefined : `Bearer ${token}`);
-        if (given !== undefined && timingSafeEqual(digest(given), expected)) return next(metadata);
+        if (given !== undefined && expected.some((one) => timingSafeEqual(digest(given), one))) return next(metadata);
         const details = given === undefined ? MISSING : WRONG;
         onRefused(call.getPeer(), details);
         call.sendStatus({ code: status.UNAUTHENTICATED, details });

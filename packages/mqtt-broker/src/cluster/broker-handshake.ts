@@ -36,6 +36,8 @@ export interface HandshakeDeps {
   readonly self: BrokerIdentity;
   /** If empty, any broker that can reach the port is accepted. */
   readonly secret: string;
+  /** Also accepted from peers, during a rotation of `secret`. */
+  readonly additionalSecret?: string | undefined;
 }
 
 /** The broker at the other end of a connection. */
@@ -89,7 +91,8 @@ export async function initiateHandshake(
 }
 
 /** Sends the initiator's first message and verifies the acceptor's proof. */
-async function handshakeWith(handshake: Handshake, peer: HandshakePeer, { self, secret }: HandshakeDeps) {
+async function handshakeWith(handshake: Handshake, peer: HandshakePeer, deps: HandshakeDeps) {
+  const { self } = deps;
   const nonce = newNonce();
   handshake.send({ ...self, to: peer.epoch, toNode: peer.node, protocol: PROTOCOL, nonce });
   const answer = await handshake.receive();
@@ -98,7 +101,7 @@ async function handshakeWith(handshake: Handshake, peer: HandshakePeer, { self, 
     throw new MqttError('CONNECTION_CLOSED', `node ${found.node} with epoch ${found.epoch} responds at that address`);
   const nonces = [nonce, textOf(answer.nonce)] as const;
   const epochs = [self.epoch, peer.epoch] as const;
-  checkProof(answer, proofOf('answer', { nonces, epochs, secret }));
+  checkProof(answer, deps, (secret) => proofOf('answer', { nonces, epochs, secret }));
   return { found, nonces, epochs };
 }
 
@@ -121,7 +124,7 @@ export async function acceptHandshake(
     const proof = proofOf('answer', { nonces, epochs, secret: deps.secret });
     handshake.send({ ...deps.self, to: peer.epoch, protocol: PROTOCOL, nonce, proof });
     const last = await handshake.receive();
-    checkProof(last, proofOf('dial', { nonces, epochs, secret: deps.secret }));
+    checkProof(last, deps, (secret) => proofOf('dial', { nonces, epochs, secret }));
     handshake.trust();
     const inForce = inForceOf(peer);
     if (inForce === undefined)
@@ -256,10 +259,10 @@ function proofOf(
   return createHmac('sha256', given.secret).update(text).digest('base64');
 }
 
-function checkProof({ proof }: HandshakeMessage, expected: string): void {
+function checkProof({ proof }: HandshakeMessage, deps: HandshakeDeps, proofFor: (secret: string) => string): void {
   const given = Buffer.from(textOf(proof));
-  const wanted = Buffer.from(expected);
-  if (given.length !== wanted.length || !timingSafeEqual(given, wanted))
+  const valid = [deps.secret].concat(deps.additionalSecret || []).map((secret) => Buffer.from(proofFor(secret)));
+  if (!valid.some((one) => given.length === one.length && timingSafeEqual(given, one)))
     throw new MqttError('NOT_AUTHORIZED', 'the secrets differ: grpc.secret must be the same on every node');
 }
 

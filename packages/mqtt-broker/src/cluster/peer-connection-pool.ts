@@ -95,6 +95,7 @@ export class PeerConnectionPool {
         network,
         self,
         secret,
+        additionalSecret: this.#deps.additionalSecret,
         unconfirmedBytesMax,
         backlogs,
         tickets,

@@ -489,6 +489,19 @@ describe('A handshake', () => {
     return [greeted, await answered];
   };
 
+  it('succeeds during a rotation only if each broker accepts the secret of the other', async () => {
+    const knowing = (epoch: number, secret: string, additionalSecret = '') => ({
+      ...depsOf(epoch),
+      secret,
+      additionalSecret,
+    });
+    const refused = [expect.stringContaining('secrets differ'), expect.stringContaining('secrets differ')];
+    expect(await meet(knowing(2, 'old', 'new'), knowing(1, 'new', 'old'))).toEqual(['node 1', 'node 2']);
+    expect(await meet(knowing(2, 'old', 'new'), knowing(1, 'new'))).toEqual(refused);
+    expect(await meet(knowing(2, 'new'), knowing(1, 'old', 'new'))).toEqual(refused);
+    expect(await meet(knowing(2, '', 'new'), knowing(1, 'new'))).toEqual(refused);
+  });
+
   it('logs on both sides why two brokers are incompatible', async () => {
     expect(await meet(depsOf(2), depsOf(1))).toEqual(['node 1', 'node 2']);
     const [here, there] = await meet(depsOf(2, { secret: 'y' }), depsOf(1));

@@ -79,6 +79,7 @@ export interface PeerConnectionDeps {
   readonly network: BrokerDialer;
   readonly self: BrokerIdentity;
   readonly secret: string;
+  readonly additionalSecret?: string | undefined;
   /** Maximum unconfirmed bytes per peer, not counting one message. Messages above the limit are dropped. */
   readonly unconfirmedBytesMax: number;
   readonly backlogs: BacklogKinds;

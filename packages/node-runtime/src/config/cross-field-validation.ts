@@ -8,7 +8,12 @@ interface DependentSettings {
   readonly http: { readonly tls: Pick<RpcTlsSettings, 'cert' | 'key'> };
   readonly node_id: number;
   readonly roles: readonly string[];
-  readonly grpc: { readonly bind: Address; readonly secret?: string | undefined; readonly tls: RpcTlsSettings };
+  readonly grpc: {
+    readonly bind: Address;
+    readonly secret?: string | undefined;
+    readonly additional_secret?: string | undefined;
+    readonly tls: RpcTlsSettings;
+  };
   readonly meta: {
     readonly backend: 'embedded' | 'etcd';
     readonly etcd: EtcdSettings;
@@ -80,6 +85,8 @@ export function* settingConflicts(config: DependentSettings): Iterable<Conflict>
       message: `is required because grpc.bind (${grpc.bind.host}) is reachable from other machines: set the same secret on every node, or set grpc.tls.cert, key and ca, or bind to 127.0.0.1`,
     };
   }
+  if (grpc.additional_secret !== undefined && grpc.secret === undefined)
+    yield { path: ['grpc', 'secret'], message: 'is required because grpc.additional_secret is set' };
   if (meta.election_ms < 4 * meta.heartbeat_ms) {
     yield {
       path: ['meta', 'election_ms'],

@@ -49,6 +49,14 @@ const grpc = z
         secret: true,
       },
     ),
+    additional_secret: setting(
+      z.string().min(SECRET_LENGTH_MIN, `must have at least ${SECRET_LENGTH_MIN} characters`).optional(),
+      {
+        description:
+          'A second secret that this node accepts but never sends, so that grpc.secret can be rotated with rolling restarts. Requires grpc.secret.',
+        secret: true,
+      },
+    ),
     tls: z
       .strictObject({
         cert: setting(
@@ -58,7 +66,7 @@ const grpc = z
         key: setting(pemFile(), 'A PEM file with the private key for grpc.tls.cert.'),
         ca: setting(
           pemFile(),
-          'A PEM file with the CA certificate of the cluster. Callers without a certificate from this CA are rejected on every gRPC service, including health.',
+          'A PEM file with the CA certificate of the cluster, or several during a rotation. Callers without a certificate from one of them are rejected on every gRPC service, including health.',
         ),
       })
       .prefault({}),

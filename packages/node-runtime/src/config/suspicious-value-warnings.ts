@@ -18,7 +18,7 @@ export function literalValueWarning({ path, value, origin }: Assignment): string
 }
 
 function mistakeIn(text: string, path: readonly string[]): string | undefined {
-  if (path.join('.') === 'grpc.secret' && /[^ -~]/.test(text))
+  if (/^grpc\.(?:additional_)?secret$/.test(path.join('.')) && /[^ -~]/.test(text))
     return 'contains a character outside printable ASCII, which gRPC cannot send, so calls to this node will fail. Choose another secret';
   const isSecret = settingAt(path)?.secret === true;
   if (!isSecret && !isPathSetting(path) && path.at(-1) !== 'username') return undefined;

@@ -57,6 +57,7 @@ export async function startGrpc(node: Node, ask: NonNullable<Node['facts']['ask'
     {
       bind: config.grpc.bind,
       secret: config.grpc.secret,
+      additionalSecret: config.grpc.additional_secret,
       tls: node.tls?.server,
       services,
       openMethods: META_OPEN_METHODS,
