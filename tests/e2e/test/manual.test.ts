@@ -343,12 +343,6 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     return begin(PAGE, 'robust-server start');
   }
 
-  async function untilDrained(node: number): Promise<void> {
-    const drained = `node ${node} is drained: nothing is left`;
-    while (!(await reader.type(PAGE, 'robust-server journal nodes')).includes(drained))
-      await pause(systemClock, LOOK_MS);
-  }
-
   it('three machines; one node is removed, and one is replaced', async () => {
     const nodes = [await startNode(1), await startNode(2), await startNode(3)];
     await Promise.any(nodes.map((node) => node.until(READY)));
@@ -357,19 +351,16 @@ const LOOPBACK = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 10
     await reader.type(PAGE, 'robust-server members add 4', { own: { 'node4.example.net': addressOf(4) } });
     const fourth = await startNode(4, (settings) => settings.replace('[meta.peers]', join4));
     await fourth.until(/this node is a voting member now/);
-    await reader.type(PAGE, 'robust-server journal drain 3', { own: { 'drain 3': 'drain 2' } });
-    await untilDrained(2);
-    await run('robust-server journal serve 2 --config robust-server.toml').ended;
 
     await reader.type(PAGE, 'robust-server members transfer-leadership 2');
     await nodes[2]?.end('SIGKILL');
     expect(await reader.type(PAGE, 'robust-server members list')).toMatch(/^3 .* unreachable.*\n4 .* healthy$/m);
     await reader.type(PAGE, 'robust-server members update 3', { own: { 'node3.example.net': addressOf(5) } });
-    await reader.type(PAGE, 'robust-server members remove 3');
+    expect(await reader.type(PAGE, 'robust-server decommission 3')).toContain('node 3 is decommissioned');
     await reader.type('docs/recovery.md', 'robust-server meta snapshot');
-    await reader.type(PAGE, 'robust-server journal drain 3');
-    await untilDrained(3);
-    await reader.type(PAGE, 'robust-server journal forget 3');
+    await reader.type(PAGE, 'robust-server decommission 3', { own: { 'decommission 3': 'decommission 2' } });
+    await nodes[1]?.ended;
+    expect(await reader.type(PAGE, 'robust-server members list')).toContain('2 of 2 voters');
   }, 300_000);
 });
 

@@ -160,10 +160,8 @@ async function sitAt(node: number): Promise<Reader> {
       await feed.goesOn();
     }
     for (const node of META) await at(1).type(PAGE, `robust-server journal serve ${node}`);
-    for (const node of BROKERS) await at(1).type(PAGE, `robust-server journal drain ${node}`);
-    await untilNothingIsLeftOn(BROKERS);
-    for (const node of BROKERS) await stop(node, 'broker-only');
-    for (const node of BROKERS) await at(1).type(PAGE, `robust-server journal forget ${node}`);
+    for (const node of BROKERS)
+      expect(await at(1).type(PAGE, `robust-server decommission ${node}`)).toContain(`node ${node} is decommissioned`);
     await feed.goesOn();
     await feed.endsWhole();
 
