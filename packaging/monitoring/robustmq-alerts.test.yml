@@ -236,3 +236,26 @@ tests:
               summary: "Silent topics: 3"
               description: "Run robust-server silent for the topics and their clients."
       - { alertname: RobustMQSilentTopics, eval_time: 14m }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="robustmq",instance="a"}', values: 1x50 }
+      - { series: 'up{job="robustmq",instance="b"}', values: _x20 1x30 }
+      - { series: 'cluster_tolerated_node_failures{job="robustmq",instance="a",component="metadata"}', values: 1x50 }
+      - { series: 'cluster_tolerated_node_failures{job="robustmq",instance="a",component="messages"}', values: 0x40 -1x9 }
+    alert_rule_test:
+      - { alertname: RobustMQNoFaultTolerance, eval_time: 19m } # a single node
+      - alertname: RobustMQNoFaultTolerance
+        eval_time: 38m
+        exp_alerts:
+          - exp_labels: { component: messages, severity: warning }
+            exp_annotations:
+              summary: "The cluster tolerates no node failure, limited by its messages"
+              description: "Run robust-server status (docs/cluster.md#fault-tolerance)."
+      - { alertname: RobustMQComponentUnavailable, eval_time: 40m }
+      - alertname: RobustMQComponentUnavailable
+        eval_time: 44m
+        exp_alerts:
+          - exp_labels: { component: messages, severity: critical }
+            exp_annotations:
+              summary: "Too few nodes are available for the messages"
+              description: "Run robust-server status, and start the nodes that are offline."

@@ -37,6 +37,20 @@ groups:
         annotations:
           summary: "{{ $value }} segments are under-replicated"
           description: "Another failure may lose messages. Start or replace the missing node (docs/recovery.md#replace-one-node)."
+      - alert: RobustMQNoFaultTolerance
+        expr: min by (component) (cluster_tolerated_node_failures{job="robustmq"}) == 0 and on () count(up{job="robustmq"}) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster tolerates no node failure, limited by its {{ $labels.component }}"
+          description: "Run robust-server status (docs/cluster.md#fault-tolerance)."
+      - alert: RobustMQComponentUnavailable
+        expr: max by (component) (cluster_tolerated_node_failures{job="robustmq"}) < 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Too few nodes are available for the {{ $labels.component }}"
+          description: "Run robust-server status, and start the nodes that are offline."
       - alert: RobustMQDiskUnusable
         expr: journal_disk_state{job="robustmq"} > 0 or meta_disk_short{job="robustmq"} > 0
         labels: { severity: critical }

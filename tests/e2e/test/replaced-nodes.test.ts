@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { connectMeta } from '@robustmq/meta-raft/client';
+import mqtt from 'mqtt';
 import { cleanUp, cleanups, connect, DASHBOARD, received } from '../src/clients.js';
 import { freePort, runCommand, type ServerOptions, ServerProcess } from '../src/server-process.js';
 
@@ -105,4 +106,33 @@ it('three nodes shrink to one without a drain, and every message is acknowledged
   for (const node of ['2', '3'])
     expect(await runCommand(['journal', 'forget', node, ...typed])).toMatchObject({ code: 0, stderr: '' });
   expect((await runCommand(['journal', 'nodes', ...typed])).stdout).toMatch(/^node 1 is active: .*\n$/);
+}, 300_000);
+
+it('the member with the only replica leaves only by force, and its messages can then be recovered', async () => {
+  const ready = await Promise.all([1, 2].map((node) => start(node, [1, 2]).ready()));
+  const type = (node: number, line: string) =>
+    runCommand([...line.split(' '), '--data-path', join(directory, String(node))]);
+  const [one, two] = JSON.parse((await type(1, 'journal nodes --json')).stdout);
+  const [staying, leaving] = one.shardsLedCount > two.shardsLedCount ? [2, 1] : [1, 2];
+  const url = `mqtt://${ready[staying - 1]?.mqtt}`;
+  const feed = await connect(url, { clientId: 'feed', reconnectPeriod: 0 });
+  const offline = await connect(url, DASHBOARD);
+  await offline.subscribeAsync('plant/#', { qos: 1 });
+  await offline.endAsync();
+  await feed.publishAsync('plant/press', 'queued', { qos: 1 });
+
+  const refusal = { code: 1, stderr: expect.stringContaining('journal set-replication-factor 2') };
+  expect(await type(leaving, 'stop --when-safe')).toMatchObject(refusal);
+  expect(await type(staying, `members remove ${leaving}`)).toMatchObject(refusal);
+  expect(await type(staying, `members remove ${leaving} --force`)).toMatchObject({ code: 0 });
+  await running.get(leaving)?.exited;
+  await running.get(staying)?.waitFor(({ msg }) => msg.includes('are unavailable for lack of replicas'));
+
+  await start(leaving, [staying], { set: { roles: 'journal,broker', advertise_host: '127.0.0.1' } }).ready();
+  for (const line of ['journal set-replication-factor 2', `decommission ${leaving}`])
+    expect(await type(staying, line)).toEqual(expect.objectContaining({ code: 0 }));
+  await running.get(leaving)?.exited;
+  const back = mqtt.connect(url, DASHBOARD);
+  cleanups.push(() => back.endAsync(true));
+  expect(await received(back).until((got) => got.length > 0)).toEqual(['queued']);
 }, 300_000);

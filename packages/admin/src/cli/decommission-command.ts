@@ -4,11 +4,11 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import { pause } from '@robustmq/stdx/pause';
-import { OperationFailed } from '../client/admin-client.js';
+import { hasCode, OperationFailed } from '../client/admin-client.js';
 import { decommissionNode } from '../operations/decommission.js';
 import type { RemovalRequest } from '../operations/departure-guard.js';
 import type { CommandContext } from './command-context.js';
-import { asLine } from './node-commands.js';
+import { asLine, onceOffline } from './node-commands.js';
 
 /** The command fails after this long without progress. */
 const STALLED_MS_MAX = 300_000;
@@ -20,7 +20,7 @@ export async function decommission(
   { client, print, report }: Pick<CommandContext, 'client' | 'print' | 'report'>,
   clock: Clock = systemClock,
 ): Promise<undefined> {
-  let step = await client.call(decommissionNode, request);
+  let step = await onceOffline(request.nodeId, () => client.call(decommissionNode, request), { print, clock });
   // A line that recurs is no progress, as when a service manager keeps restarting the node.
   const printed = new Set<string>();
   let [line, progressMs] = [asLine(step.message), clock.now()];
@@ -49,6 +49,7 @@ export async function decommission(
 
 /** Another node may fail, or the metadata may elect a leader, while the data moves. */
 function isTemporary(error: unknown): boolean {
+  if (hasCode(error, 'NODE_STILL_REGISTERED')) return true;
   if (error instanceof OperationFailed && error.problem.unsafe) return error.problem.unsafe === 'temporary';
   return error instanceof CodedError && (error.next !== 'never' || ['CLOSED', 'REMOVED'].includes(error.code));
 }

@@ -1,6 +1,7 @@
 // Reads the topology for a decision about a stop or a removal. It asks every node, because a node stays registered for
 // some seconds after a crash, and during its shutdown.
 
+import type { MembershipStatus } from '@robustmq/meta-raft/client';
 import { listNodes, type NodeRecord } from '@robustmq/node-runtime';
 import { type BrokerSummary, NodeCalls } from '@robustmq/node-runtime/rpc-nodes';
 import { loadRpcTls } from '@robustmq/node-runtime/tls';
@@ -18,6 +19,8 @@ export interface ProbedNode extends NodeRecord {
 export interface ProbedCluster {
   readonly topology: ClusterTopology;
   readonly registered: readonly ProbedNode[];
+  /** Undefined with an external etcd. */
+  readonly membership: MembershipStatus | undefined;
 }
 
 export async function nodeCalls({ config }: Services<'metadata'>): Promise<NodeCalls> {
@@ -31,7 +34,8 @@ export async function nodeCalls({ config }: Services<'metadata'>): Promise<NodeC
  */
 export async function probeCluster(leaving: number, services: Services<'metadata'>): Promise<ProbedCluster> {
   const isEmbedded = services.config().meta.backend === 'embedded';
-  const metadata = isEmbedded ? metadataOf((await membershipWithLeader(services)).status) : undefined;
+  const membership = isEmbedded ? (await membershipWithLeader(services)).status : undefined;
+  const metadata = membership && metadataOf(membership);
   const members = metadata && [...metadata.voters, ...metadata.learners];
   const [meta, calls] = [await services.meta(), await nodeCalls(services)];
   const probe = async (node: NodeRecord): Promise<ProbedNode> => {
@@ -54,5 +58,5 @@ export async function probeCluster(leaving: number, services: Services<'metadata
   );
   const notReady = others(({ summary }) => summary?.state.startsWith('not ready'));
   const brokers = { ...topology.brokers, healthy: topology.brokers.healthy.filter((id) => !notReady.includes(id)) };
-  return { topology: { ...topology, metadata, brokers }, registered };
+  return { topology: { ...topology, metadata, brokers }, registered, membership };
 }

@@ -13,10 +13,12 @@ import { plural } from '../peer-queries/status-descriptions.js';
 import { nodeCalls, type ProbedNode, probeCluster } from './cluster-probe.js';
 import { assertSafe, force, type RemovalRequest, withRemovalLock } from './departure-guard.js';
 import { unregisterJournalNode } from './journal.js';
-import { removeFromMembers } from './membership.js';
+import { assertAllowed, removeFromMembers } from './membership.js';
 import { stopNode } from './node-lifecycle.js';
+import { stillRegistered } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { notFound, unavailable, unsafe } from './operation-error.js';
+import { notFound, unavailable } from './operation-error.js';
+import { checkRemoval } from './quorum-checks.js';
 
 const DECOMMISSIONED = 'decommissioned-nodes/';
 const STOP_MS_MAX = 15_000;
@@ -70,11 +72,10 @@ interface Plan {
 
 type Step = Pick<Decommission, 'phase' | 'message' | 'warnings'>;
 
-/** Errors: NOT_FOUND; CONFLICT if the node cannot leave. */
+/** Errors: NOT_FOUND; NODE_STILL_REGISTERED; CONFLICT if the node cannot leave. */
 async function planDecommission(request: RemovalRequest, context: Context<'metadata'>): Promise<Plan> {
   const { nodeId: node } = request;
-  const { topology, registered } = await probeCluster(node, context);
-  const { voters = [], learners = [] } = topology.metadata ?? {};
+  const { topology, registered, membership } = await probeCluster(node, context);
   const disk = topology.journal.disks.find(({ replica }) => replica.node === node);
   const isKnown = disk !== undefined || topology.nodes.some(({ id }) => id === node);
   const isMarked = (await (await context.meta()).get(DECOMMISSIONED + node)) !== undefined;
@@ -83,18 +84,16 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
       `Node ${node} not found; see \`brokers list\`.`,
       'A stopped broker that stores nothing has already left.',
     );
-  if (voters.length === 1 && voters[0] === node)
-    throw unsafe(
-      `Node ${node} is the only voter, and the metadata would be lost with it.`,
-      'Add another member first.',
-    );
   const running = registered.find((one) => one.nodeId === node);
+  if (running && !running.summary && !running.isStopping) throw stillRegistered(node);
+  const member = membership?.members.find(({ id }) => id === node);
+  if (membership && member) assertAllowed(checkRemoval(membership, member)); // even if forced
   return {
     request,
     topology,
     isKnown,
     hasBegun: isMarked && disk?.mode !== 'serves',
-    isMember: [...voters, ...learners].includes(node),
+    isMember: member !== undefined,
     running,
     segments: segmentsToMove(topology.journal, node),
     warnings: running?.isStopping ? [] : assertSafe(checkDecommission(topology, node), request),
@@ -121,9 +120,7 @@ const movingReplicas = (node: number, segments: number): Step => ({
 async function retire(plan: Plan, running: ProbedNode, context: Context<'metadata'>): Promise<Step> {
   const { nodeId: node, summary, isStopping } = running;
   const stopping = { phase: 'stopping', message: `Node ${node} is stopping.` } as const;
-  if (isStopping) return stopping;
-  if (summary === undefined)
-    return { phase: 'stopping', message: `Node ${node} does not respond: waiting until its registration expires.` };
+  if (isStopping || summary === undefined) return stopping;
   if (plan.segments > 0) return movingReplicas(node, plan.segments);
   // A shutdown drains the clients, but a removed member exits without doing so.
   if (plan.isMember && summary.clients > 0 && (await drainClients(running, context)))

@@ -14,7 +14,11 @@ export async function assertOffline(node: number, services: Services<'metadata'>
   if (registered === undefined && !isInJournal) return;
   const address = registered?.addresses['grpc'];
   if (address !== undefined && (await responds(address, node, services))) throw conflict(ifRunning);
-  throw new OperationError('NODE_STILL_REGISTERED', `Node ${node} does not respond, but is still registered.`, {
+  throw stillRegistered(node);
+}
+
+export function stillRegistered(node: number): OperationError {
+  return new OperationError('NODE_STILL_REGISTERED', `Node ${node} does not respond, but is still registered.`, {
     hint: 'If it is down, its registration expires within about 10 seconds. If it is running, stop it first.',
     retryAfterSeconds: 2,
   });

@@ -269,7 +269,7 @@ export class MultiRaft implements GroupHost {
       removed: (by) => {
         const message = `Node ${node} was removed from the cluster, according to node ${by}. Stop it, and keep its data until the other nodes have all of it. To rejoin, it needs a new id and a new directory.`;
         const exception =
-          'If `recover` reported that this node retains its messages, delete nothing and start it without the meta role instead.';
+          'If the cluster still needs messages from this node, delete nothing and start it without the meta role instead.';
         this.#failAll(new MetaError('REMOVED', `${message} ${exception}`));
       },
       disconnected: (peer) => {

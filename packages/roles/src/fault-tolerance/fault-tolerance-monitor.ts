@@ -95,17 +95,14 @@ export class FaultToleranceMonitor {
   }
 }
 
-/** An earlier report must not promise any tolerance while the metadata is unavailable. */
-function withoutMetadata({ components, zones, measuredAt }: FaultToleranceReport): FaultToleranceReport {
+/** An earlier report must not promise any tolerance without the metadata. The other components are unknown then. */
+function withoutMetadata({ zones, measuredAt }: FaultToleranceReport): FaultToleranceReport {
   const message = 'This node cannot reach a quorum of the metadata.';
   return {
     toleratedNodeFailures: 0,
     limitedBy: ['metadata'],
     message,
-    components: [
-      { name: 'metadata', available: false, toleratedNodeFailures: 0, message },
-      ...components.filter(({ name }) => name !== 'metadata'),
-    ],
+    components: [{ name: 'metadata', available: false, toleratedNodeFailures: 0, message }],
     zones: zones.map((zone) => ({ ...zone, survivesLoss: false })),
     recommendations: [{ message: 'Start the metadata nodes that are offline, or check the network.' }],
     measuredAt,

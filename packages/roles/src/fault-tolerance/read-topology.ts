@@ -17,7 +17,10 @@ export async function readTopology(
 ): Promise<ClusterTopology> {
   const layout = await readReplicaLayout(meta);
   const [registered, expected] = await Promise.all([listNodes(meta), readExpectedRoles(meta)]);
-  const roles = new Map([...expected, ...registered.map((node) => [node.nodeId, node.roles] as const)]);
+  const memberIds = members && [...members.voters, ...members.learners];
+  // A removed member does not return.
+  const returning = [...expected].filter(([id, had]) => !had.includes('meta') || (memberIds?.includes(id) ?? true));
+  const roles = new Map([...returning, ...registered.map((node) => [node.nodeId, node.roles] as const)]);
   const online = registered.map(({ nodeId }) => nodeId).filter((id) => !unresponsive.includes(id));
   // A standalone journal has no liveness record, and no replicated shards. Other nodes may have joined since its start.
   const isStandalone = (node: number) =>
@@ -30,7 +33,7 @@ export async function readTopology(
     return { ...disk, standing: isLive ? ('live' as const) : ('gone' as const) };
   });
   const storing = disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node);
-  const ids = [...new Set([...roles.keys(), ...storing, ...(members?.voters ?? []), ...(members?.learners ?? [])])];
+  const ids = [...new Set([...roles.keys(), ...storing, ...(memberIds ?? [])])];
   ids.sort((one, other) => one - other);
   // The roles of a stopped node are unknown, but most journal nodes are brokers too.
   const brokers = ids.filter((id) => roles.get(id)?.includes('broker') ?? storing.includes(id));

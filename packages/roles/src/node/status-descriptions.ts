@@ -48,6 +48,7 @@ function onDisk(directories: readonly string[], path: string): string {
 }
 
 function describeReplicas({ least, planned, nodes, brokers, clusterFactor }: ReplicaCount, configured: number): string {
+  if (least === 0) return 'some have no usable replica: see `journal nodes`';
   const where = `${least} ${least === 1 ? 'replica' : 'replicas'} on disk, on ${listOf(nodes)}`;
   const wanted = Math.max(plannedCopies(clusterFactor ?? configured, brokers), planned);
   const lacking = wanted - nodes.length;
