@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { maskUrl, maskUrlsIn, withBasicAuth } from './url-secrets.js';
+import { maskUrl, maskUrlsIn, maskWebhookUrl, withBasicAuth } from './url-secrets.js';
 
 it.each([
   ['postgres://ann:se#c/r@et@db:5432/plant', 'postgres://ann:********@db:5432/plant'],
@@ -37,4 +37,14 @@ it('moves the credentials of a URL into a header', () => {
   const { url, headers } = withBasicAuth(new URL('https://ann:gr\u00fcn%23100%@example.com/a'));
   expect(url.href).toBe('https://example.com/a');
   expect(headers).toEqual({ authorization: `Basic ${Buffer.from('ann:gr\u00fcn#100%').toString('base64')}` });
+});
+
+it.each([
+  ['https://hooks.example/services/T0/B0/secret', 'https://hooks.example/********'],
+  ['HTTP://ann:secret@hooks.example:81?id=secret', 'HTTP://ann:********@hooks.example:81/********'],
+  ['https://hooks.example:443/a@secret/more', 'https://********'],
+  ['https://hooks.example/', 'https://hooks.example/'],
+  ['postgres://ann:secret@db/plant', 'postgres://ann:********@db/plant'],
+])('masks the path of the webhook %s', (url, masked) => {
+  expect(maskWebhookUrl(url)).toBe(masked);
 });

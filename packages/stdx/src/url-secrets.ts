@@ -20,6 +20,15 @@ export function maskUrl(given: string): string {
   return maskParameters(colon >= 0 && colon < at ? `${url.slice(0, colon)}:${MASK}${url.slice(at)}` : url);
 }
 
+/** Also masks the path and query of an HTTP URL. Services such as Slack and Discord put a webhook's secret there. */
+export function maskWebhookUrl(url: string): string {
+  // A path may contain `:` and `@`, which maskUrl() would take for the end of a password.
+  const isAmbiguous = /^\s*https?:\/+[^/?#]+[/?#].*@/is.test(url);
+  return isAmbiguous
+    ? url.replace(/:.*/s, `://${MASK}`)
+    : maskUrl(url).replace(/^(\s*https?:\/+[^/?#]+)[/?#].+/is, `$1/${MASK}`);
+}
+
 /** grpc-js quotes a header that it cannot send. */
 const QUOTED_BEARER = /"Bearer .*"(?= contains illegal characters)/s;
 

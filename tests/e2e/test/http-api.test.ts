@@ -162,6 +162,10 @@ async function startNginx(locations: readonly string[]): Promise<string[]> {
       Promise.all(ids.map((id) => named(address, `/clients/${encodeURIComponent(id)}`)));
     const [right = '', bare = '', decoding = '', bareDecoding = ''] = proxies;
 
+    for (const path of ['/clients', '/clients?matching=p', '/brokers', '/status', '/metrics']) {
+      const statusWith = async (init: RequestInit) => (await fetch(`http://${right}${path}`, init)).status;
+      expect([path, await statusWith({}), await statusWith({ headers })]).toEqual([path, 401, 200]);
+    }
     expect(await inPath(http)).toEqual(ids);
     expect(await inPath(right)).toEqual(ids);
     expect(await inPath(decoding)).toEqual(['pump', 400, 400, 400, 404, ...ids.slice(5)]);

@@ -1,4 +1,4 @@
-import { maskUrl } from '@robustmq/stdx/url-secrets';
+import { maskUrl, maskWebhookUrl } from '@robustmq/stdx/url-secrets';
 import { formatAddress } from './address.js';
 import { type LoadedConfig, originOf } from './load-config.js';
 import { type Setting, settingsIn } from './schema-key-tree.js';
@@ -76,7 +76,8 @@ function printable(
 
 function withMaskedUrls({ path }: Setting, value: unknown): unknown {
   if (!/(?:url|endpoint)s?$/.test(path.at(-1) ?? '')) return value;
-  return Array.isArray(value) ? value.map((url) => maskUrl(String(url))) : maskUrl(String(value));
+  const mask = path[0] === 'bridges' ? maskWebhookUrl : maskUrl;
+  return Array.isArray(value) ? value.map((url) => mask(String(url))) : mask(String(value));
 }
 
 function masked(value: unknown): unknown {
