@@ -55,7 +55,21 @@ export async function startKafkaNode(options: KafkaNodeOptions, deps: KafkaNodeD
   };
   const nodes = new NodeDirectory(options, { meta, lease, broker, clock, logger, onPartitionsChanged: disconnectAll });
   const topics = new TopicDirectory({ streams, nodes, clock, logger });
-  const parts = { clock, logger, limits, stats, budget, streams, nodes, topics, meta, forward, randomId, restoredMs };
+  const parts = {
+    clock,
+    logger,
+    limits,
+    stats,
+    budget,
+    streams,
+    nodes,
+    topics,
+    rules: broker.readers,
+    meta,
+    forward,
+    randomId,
+    restoredMs,
+  };
   const accept = (transport: ClientTransport): void => {
     // Until the partition counts are loaded, a client would see every topic with one partition.
     if (!nodes.isLoaded || nodes.isDrained) {

@@ -8,6 +8,7 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { SignJWT } from 'jose';
 import { JwtAuthenticator } from '../src/access/jwt-authenticator.js';
+import { TestBroker } from '../src/testing/index.js';
 import { serve } from './http-service.js';
 
 const directory = await mkdtemp(join(tmpdir(), 'jwt-keys-'));
@@ -126,3 +127,24 @@ describe('The keys of an issuer', () => {
     expect([await logIn(jwt, token), jwt.problem]).toMatchObject([ACCEPTED, undefined]);
   });
 });
+
+it.each(['file', 'URL'])(
+  'Removing a key from its %s closes the connections of its tokens [alone: minutes pass]',
+  async (source) => {
+    let keys = keySet(first.jwk, second.jwk);
+    await writeFile(keyFile, keys);
+    await using served = await serve((_request, response) => response.end(keys));
+    const jwt = { algorithms: ['ES256'], ...(source === 'file' ? { keyFile } : { jwksUrl: served.url }) };
+    await using broker = await TestBroker.start({ auth: { jwt } });
+    const password = await sign(first.privateKey);
+    const revoked = await broker.connect({ username: 'ann', password });
+    const other = await broker.connect({ username: 'ann', password: await sign(second.privateKey) });
+    const reader = broker.broker.readers.open(peer);
+    await reader.logIn({ clientId: 'reader', username: 'ann', password: Buffer.from(password) });
+    keys = keySet(second.jwk);
+    await writeFile(keyFile, keys);
+    await broker.advance('5m');
+    await revoked.closed;
+    expect([reader.signal.aborted, other.isOpen]).toEqual([true, true]);
+  },
+);

@@ -5,7 +5,7 @@ import { describe, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { AccessStore, usersPrefix } from '../src/access/access-store.js';
 import { hashPassword } from '../src/access/password-hash.js';
-import { encodeUser } from '../src/access/user-record.js';
+import { encodeUser, withNewHash } from '../src/access/user-record.js';
 import { ReasonCode } from '../src/protocol/reason-codes.js';
 import { TestBroker } from '../src/testing/index.js';
 
@@ -102,6 +102,53 @@ describe('Removing a user', () => {
     await using broker = await TestBroker.start({ meta, auth: { passwordFile } });
     const [ann, bob] = [await broker.connect(login('ann')), await broker.connect(login('bob'))];
     await writeFile(passwordFile, `eve:${hash}\n`);
+    await broker.broker.reconfigure({ rules: [], limits: {} });
+    await broker.idle();
+    await rm(folder, { recursive: true });
+    expect([ann.isOpen, bob.isOpen]).toEqual([false, true]);
+  });
+});
+
+describe('Changing a password', () => {
+  it('closes the connections of that user, unless it is the same password or they are to be kept', async () => {
+    const { meta, store } = await withUsers('ann', 'bob');
+    await using broker = await TestBroker.start({ meta });
+    const [ann, bob] = [await broker.connect(login('ann')), await broker.connect(login('bob'))];
+    await store.setUser('ann', 'secret');
+    await store.setRole('ann', 'view');
+    await store.setUser('ann', 'second', { connections: 'keep' });
+    await broker.idle();
+    expect(ann.isOpen).toBe(true);
+    await store.setUser('ann', 'third');
+    await broker.idle();
+    expect([ann.isOpen, bob.isOpen]).toEqual([false, true]);
+  });
+
+  it('is told apart from a rehash in a record without a password id', async () => {
+    const { meta } = await withUsers();
+    const key = `${usersPrefix('default')}ann`;
+    const record = Buffer.from(JSON.stringify({ ...JSON.parse(String(SECRET)), passwordId: undefined }));
+    await meta.put(key, record);
+    await using broker = await TestBroker.start({ meta });
+    const ann = await broker.connect(login('ann'));
+    await meta.put(key, await withNewHash(record, 'secret'));
+    await broker.idle();
+    expect(ann.isOpen).toBe(true);
+    await meta.put(key, Buffer.from('{"hash":"another"}'));
+    await broker.idle();
+    expect(ann.isOpen).toBe(false);
+  });
+
+  it('in the password file closes the connections of that user, but a shadowed change does not', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'removed-users-'));
+    const passwordFile = join(folder, 'passwords');
+    const { hash } = JSON.parse(String(SECRET));
+    await writeFile(passwordFile, `ann:${hash}\nbob:${hash}\n`);
+    const { meta } = await withUsers('bob');
+    await using broker = await TestBroker.start({ meta, auth: { passwordFile } });
+    const [ann, bob] = [await broker.connect(login('ann')), await broker.connect(login('bob'))];
+    await writeFile(passwordFile, `ann:${await hashPassword('new', Buffer.alloc(16))}\nbob:${hash}\n`);
+    await meta.put(`${usersPrefix('default')}bob`, Buffer.from('{"hash":"another"}'));
     await broker.broker.reconfigure({ rules: [], limits: {} });
     await broker.idle();
     await rm(folder, { recursive: true });

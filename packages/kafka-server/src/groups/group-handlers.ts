@@ -12,7 +12,14 @@ import * as api from '@robustmq/kafka-wire/apis';
 import { nextTurn } from '@robustmq/stdx/pause';
 import { type ApiHandler, byTopic, handlerOf, type RequestContext } from '../api/handler.js';
 import type { GroupDeps } from './group.js';
-import { deniedTopics, type GroupInput, type GroupResult, maySee, type RequestKind } from './group-requests.js';
+import {
+  deniedTopics,
+  type GroupAccess,
+  type GroupInput,
+  type GroupResult,
+  maySee,
+  type RequestKind,
+} from './group-requests.js';
 import type { GroupRouter } from './group-router.js';
 import { listGroups } from './group-store.js';
 import type { Member, MemberInGeneration } from './membership.js';
@@ -20,6 +27,8 @@ import type { Member, MemberInGeneration } from './membership.js';
 /** The number of groups or members in one request. */
 const BATCH_MAX = 1_000;
 const PROTOCOLS_MAX = 32;
+/** Bounds the client ids that a group stores with its readers. */
+const CLIENT_ID_CHARACTERS_MAX = 256;
 const PROTOCOL_TYPE = 'consumer';
 const GROUP_KEY_TYPE = 0;
 const NO_BROKER = { nodeId: -1, host: '', port: -1 };
@@ -52,17 +61,25 @@ class Caller {
   }
 
   /** Returns the streams that the client may read as this group. A client that may read none has no use for a group. */
-  async allowedStreams(group: string): Promise<string[] | ErrorName> {
+  async accessTo(group: string): Promise<GroupAccess | ErrorName> {
+    const { reader } = this.context;
     const streams = this.deps.streams.streams();
-    const decisions = await Promise.all(streams.map((stream) => this.context.reader.mayJoin(group, stream)));
+    const decisions = await Promise.all(streams.map((stream) => reader.mayJoin(group, stream)));
     if (decisions.includes('undecided')) return 'COORDINATOR_NOT_AVAILABLE';
-    const allowed = streams.filter((_, index) => decisions[index] === 'allow').map(({ name }) => name);
-    return allowed.length === 0 && streams.length > 0 ? 'GROUP_AUTHORIZATION_FAILED' : allowed;
+    const allowed = streams.filter((_, index) => decisions[index] === 'allow');
+    if (allowed.length === 0 && streams.length > 0) return 'GROUP_AUTHORIZATION_FAILED';
+    const readers = allowed.map((stream) => ({
+      stream: stream.name,
+      username: reader.username,
+      clientId: reader.clientId.slice(0, CLIENT_ID_CHARACTERS_MAX),
+      topicFilters: reader.replacedFilters(stream),
+    }));
+    return { allowed: allowed.map(({ name }) => name), readers };
   }
 
   async send<Kind extends RequestKind>(group: string, kind: Kind, input: GroupInput<Kind>): Promise<GroupResult<Kind>> {
-    const allowed = await this.allowedStreams(group);
-    return typeof allowed === 'string' ? failure<Kind>(allowed) : await this.#route({ group, allowed, kind, input });
+    const access = await this.accessTo(group);
+    return typeof access === 'string' ? failure<Kind>(access) : await this.#route({ group, ...access, kind, input });
   }
 
   /** Sends a request for each distinct group. After an outage, the remaining groups fail without waiting. */
@@ -142,7 +159,9 @@ const joinGroup: Serve<typeof api.JoinGroup> = async (request, caller) => {
     ? failure<'join'>('INCONSISTENT_GROUP_PROTOCOL')
     : await caller.send(groupId, 'join', { member, isIdRequired: version >= 4 });
   if (result.error === 'GROUP_AUTHORIZATION_FAILED')
-    reader.reportRefused(`the access rules deny joining the consumer group ${JSON.stringify(groupId.slice(0, 100))}`);
+    reader.reportRefused(
+      `the access rules deny joining the consumer group ${JSON.stringify(groupId.slice(0, 100))}: a member must be allowed to read everything that the group reads`,
+    );
   const { generation = -1, protocol = '', leader = '', members = [] } = result.joined ?? {};
   return {
     errorCode: codeOf(result.error),
@@ -228,20 +247,20 @@ const describeGroups: Serve<typeof api.DescribeGroups> = async (request, caller)
 
 /** Clients ask every broker and concatenate the results, so each broker lists only its own groups. */
 const listOwnGroups: Serve<typeof api.ListGroups> = async ({ statesFilter }, caller) => {
-  const { meta, nodes, topics, clock } = caller.deps;
+  const { meta, nodes, clock } = caller.deps;
   const { endpoint } = caller.context;
   const unavailable = { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, groups: [] };
   const states = new Set(statesFilter.map((state) => state.toLowerCase()));
   const groups = [];
   try {
-    for await (const { id, members, offsets } of listGroups(meta)) {
+    for await (const { id, members, offsets, readers = [] } of listGroups(meta)) {
       const groupState = members.length === 0 ? 'Empty' : 'Stable';
       if (states.size > 0 && !states.has(groupState.toLowerCase())) continue;
       if (nodes.brokerFor(id, endpoint).nodeId !== nodes.brokerOf(endpoint).nodeId) continue;
       await nextTurn(clock);
-      const allowed = await caller.allowedStreams(id);
-      if (allowed === 'COORDINATOR_NOT_AVAILABLE') return unavailable;
-      if (typeof allowed !== 'string' && maySee(deniedTopics(topics.list(), allowed), members, offsets))
+      const access = await caller.accessTo(id);
+      if (access === 'COORDINATOR_NOT_AVAILABLE') return unavailable;
+      if (typeof access !== 'string' && maySee(deniedTopics(access, readers, caller.deps), members, offsets))
         groups.push({ groupId: id, protocolType: PROTOCOL_TYPE, groupState });
     }
   } catch {

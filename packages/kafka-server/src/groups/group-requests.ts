@@ -7,6 +7,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Topic } from '../topics/topic-directory.js';
 import { currentOffsets, offsetsIn, type TopicOffsets } from './committed-offsets.js';
 import type { Group, GroupDeps } from './group.js';
+import { type GroupReader, readsLess, withReader } from './group-readers.js';
 import type * as members from './membership.js';
 import { topicsOf } from './membership.js';
 
@@ -24,19 +25,33 @@ export type RequestKind = keyof GroupRequests;
 export type GroupInput<Kind extends RequestKind> = Parameters<GroupRequests[Kind]>[0];
 export type GroupResult<Kind extends RequestKind = RequestKind> = Awaited<ReturnType<GroupRequests[Kind]>>;
 
-export interface GroupRequest<Kind extends RequestKind = RequestKind> {
-  readonly group: string;
+export interface GroupAccess {
   /**
    * The streams that the client may read as this group. The node that authenticated the client decides this, because
    * tokens, certificates and plug-ins can grant permissions that only its connection knows.
    */
   readonly allowed: readonly string[];
+  /** The client as a reader of each of those streams. Absent for an operator, and from nodes of earlier releases. */
+  readonly readers?: readonly GroupReader[] | undefined;
+}
+
+export interface GroupRequest<Kind extends RequestKind = RequestKind> extends GroupAccess {
+  readonly group: string;
   readonly kind: Kind;
   readonly input: GroupInput<Kind>;
 }
 
-export const deniedTopics = (topics: readonly Topic[], allowed: readonly string[]): Topic[] =>
-  topics.filter(({ name }) => !allowed.includes(name));
+/** Returns the topics that the client may not read, or of which it may read less than the group's `readers`. */
+export function deniedTopics(
+  access: GroupAccess,
+  readers: readonly GroupReader[],
+  { topics, rules }: GroupDeps,
+): Topic[] {
+  return topics.list().filter((topic) => {
+    const client = access.readers?.find(({ stream }) => stream === topic.name);
+    return !access.allowed.includes(topic.name) || (client !== undefined && readsLess(client, readers, topic, rules));
+  });
+}
 
 /** A topic that does not exist is not denied: consumers may start before their stream. */
 const mayRead = (denied: readonly Topic[], topics: readonly string[]): boolean =>
@@ -50,20 +65,23 @@ export function maySee(denied: readonly Topic[], all: readonly members.Member[],
 /** What one client may do with one group. Each method changes the membership synchronously. */
 export class GroupRequests {
   readonly #group: Group;
+  readonly #access: GroupAccess;
   readonly #membership: members.Membership;
   readonly #denied: readonly Topic[];
   readonly #deps: GroupDeps;
 
-  constructor(group: Group, allowed: readonly string[], deps: GroupDeps) {
+  constructor(group: Group, access: GroupAccess, deps: GroupDeps) {
     this.#group = group;
     this.#membership = group.membership;
-    this.#denied = deniedTopics(deps.topics.list(), allowed);
+    this.#denied = deniedTopics(access, group.readers, deps);
+    this.#access = access;
     this.#deps = deps;
   }
 
   async join(input: { member: members.JoiningMember; isIdRequired: boolean }): Promise<members.JoinResult> {
     const { member, isIdRequired } = input;
     if (!mayRead(this.#denied, member.topics) || !this.#mayActAs([member])) return DENIED;
+    this.#recordReader(member.topics);
     const newMemberId = `${(member.instanceId ?? member.clientId).slice(0, 100).toWellFormed()}-${this.#deps.randomId()}`;
     return await this.#membership.join(member, { newMemberId, isIdRequired }, this.#deps.clock.now());
   }
@@ -77,7 +95,11 @@ export class GroupRequests {
   }
 
   heartbeat(member: members.MemberInGeneration): Result {
-    return this.#mayActAs([member]) ? { error: this.#membership.heartbeat(member, this.#deps.clock.now()) } : DENIED;
+    if (!this.#mayActAs([member])) return DENIED;
+    // The member may have joined before its stream existed, or under an earlier release.
+    const own = this.#membership.current.members.filter(({ memberId }) => memberId === member.memberId);
+    if (this.#recordReader(topicsOf(own))) void this.#group.save();
+    return { error: this.#membership.heartbeat(member, this.#deps.clock.now()) };
   }
 
   leave(leaving: readonly members.MemberName[]): Errors {
@@ -137,6 +159,19 @@ export class GroupRequests {
     return mayRead(this.#denied, topicsOf(own.length > 0 && own.length === named.length ? own : all));
   }
 
+  /** Returns whether the group's readers have changed. */
+  #recordReader(streams: readonly string[]): boolean {
+    const { topics, rules } = this.#deps;
+    const before = this.#group.readers;
+    let readers = before;
+    for (const client of this.#access.readers ?? []) {
+      const topic = streams.includes(client.stream) && topics.by('name').get(client.stream);
+      if (topic) readers = withReader(client, readers, topic, rules);
+    }
+    this.#group.readers = readers;
+    return readers !== before;
+  }
+
   /** A negative offset clears the commit: KafkaJS sends −2 after OFFSET_OUT_OF_RANGE, and expects that. */
   #commit(requested: Commits): ErrorName[] {
     const topics = this.#deps.topics.by('name');
@@ -155,6 +190,7 @@ export class GroupRequests {
       return 'NONE';
     };
     const errors = requested.flatMap(({ name, partitions }) => partitions.map((one) => commit(name, one)));
+    this.#recordReader([...changed.keys()]);
     if (changed.size === 0 || this.#group.setOffsets([...changed.values()])) return errors;
     return errors.map((error) => (error === 'NONE' ? 'INVALID_COMMIT_OFFSET_SIZE' : error));
   }

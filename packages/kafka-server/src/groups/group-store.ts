@@ -9,6 +9,7 @@
 import { type Compare, type MetaClient, type Operation, unchanged } from '@robustmq/meta-raft/client';
 import { METADATA_PREFIX } from '../api/runtime.js';
 import type { TopicOffsets } from './committed-offsets.js';
+import type { GroupReader } from './group-readers.js';
 import { type Generation, NO_GENERATION } from './membership.js';
 
 export interface StoredMembers extends Generation {
@@ -16,6 +17,8 @@ export interface StoredMembers extends Generation {
   readonly layouts: readonly (readonly [topic: string, layout: string])[];
   /** When the group last had members or committed. Not updated more often than hourly while nothing else changes. */
   readonly usedMs: number;
+  /** Absent if no reader is known, as in a group that an earlier release has written. */
+  readonly readers?: readonly GroupReader[] | undefined;
 }
 
 export interface StoredGroup extends StoredMembers {
@@ -57,8 +60,8 @@ export async function writeGroup(
     if (json === undefined) return [{ delete: { key } }];
     return json === encode(before) ? [] : [{ put: { key, value: Buffer.from(json) } }];
   };
-  const members = operation(MEMBERS, ({ generation, protocol, leader, members, layouts, usedMs }) =>
-    JSON.stringify({ generation, protocol, leader, members, layouts, usedMs }),
+  const members = operation(MEMBERS, ({ generation, protocol, leader, members, layouts, usedMs, readers }) =>
+    JSON.stringify({ generation, protocol, leader, members, layouts, usedMs, readers }),
   );
   const { succeeded, revision } = await meta.transact({
     when: [unchanged(MEMBERS + before.id, { modRevision: before.revision }), condition],

@@ -7,12 +7,14 @@
 //   - Members never outlive a restore, because they are connected to the original cluster.
 
 import type { Compare, MetaClient } from '@robustmq/meta-raft/client';
+import type { Readers } from '@robustmq/mqtt-broker';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Timer } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { TopicDeps } from '../topics/topic-directory.js';
-import type { TopicOffsets } from './committed-offsets.js';
+import { offsetsIn, type TopicOffsets } from './committed-offsets.js';
+import type { GroupReader } from './group-readers.js';
 import { type StoredGroup, writeGroup } from './group-store.js';
 import { Membership, topicsOf } from './membership.js';
 
@@ -23,6 +25,7 @@ const USED_RESOLUTION_MS = 3_600_000;
 
 export interface GroupDeps extends TopicDeps {
   readonly meta: MetaClient;
+  readonly rules: Pick<Readers, 'readsAllOf'>;
   /** Sends JSON to another node, and resolves with its JSON response. */
   readonly forward: (to: { node: number; rpc: string }, request: string, signal: AbortSignal) => Promise<string>;
   /** Returns an id that cannot be guessed. */
@@ -72,6 +75,14 @@ export class Group {
     return this.#draft.offsets;
   }
 
+  get readers(): readonly GroupReader[] {
+    return this.#draft.readers ?? [];
+  }
+
+  set readers(readers: readonly GroupReader[]) {
+    this.#draft = { ...this.#draft, readers: readers.length === 0 ? undefined : readers };
+  }
+
   get usedMs(): number {
     return this.#draft.usedMs;
   }
@@ -104,6 +115,8 @@ export class Group {
     const isRebalanced = generation !== this.#draft.generation;
     const usedMs = isRebalanced || (this.exists && this.usedMs === 0) ? clock.wallTime() : this.usedMs;
     this.#draft = { ...this.#draft, generation, protocol, leader, members, layouts, usedMs };
+    const unread = topics.list().filter((topic) => !subscribed.has(topic.name) && !offsetsIn(this.offsets, topic));
+    this.readers = this.readers.filter(({ stream }) => !unread.some(({ name }) => name === stream));
     if (isRebalanced) {
       stats.rebalances++;
       void this.save();

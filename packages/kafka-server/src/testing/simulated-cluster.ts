@@ -113,6 +113,7 @@ export class SimulatedCluster {
         this.paused.has(to.node)
           ? new Promise((_, reject) => signal.addEventListener('abort', reject))
           : this.node(to.node).groups.onForwarded(request),
+      rules: { readsAllOf: () => true },
       randomId: () => String(this.#ids++),
       restoredMs,
       clock,
@@ -160,6 +161,8 @@ export class SimulatedCluster {
     const reader: Partial<ClientReader> = {
       peer: { address: '192.0.2.1', port: 1, scope: 'remote' },
       mayJoin: async (_, { name }) => (allowed === undefined || allowed.includes(name) ? 'allow' : 'deny'),
+      clientId: 'app',
+      replacedFilters: () => undefined,
       reportRefused: () => {},
       signal: new AbortController().signal,
     };

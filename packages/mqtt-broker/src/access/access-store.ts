@@ -3,7 +3,7 @@
 //   mqtt/<tenant>/users/<name>   →   user-record.ts
 //   mqtt/<tenant>/acl/<name>     →   {"rules": ["allow all …", …]}      evaluated by name, after the configured rules
 
-import { DEFAULT_REQUEST_LIMITS, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { DEFAULT_REQUEST_LIMITS, type MetaClient, type RangeOptions, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -16,9 +16,17 @@ import { type AclRule, DENY_ALL, parseAclRule, parseStoredRule } from './acl-rul
 import { ruleWarnings } from './acl-rule-warnings.js';
 import { PasswordCache } from './password-cache.js';
 import { DUMMY_HASH, verifyPassword } from './password-hash.js';
-import { PasswordHashQueue } from './password-hash-queue.js';
+import { newPasswords, PasswordHashQueue } from './password-hash-queue.js';
 import type { UserRole } from './user-record.js';
-import { decodeUser, encodeUser, KEEP_CONNECTIONS, USER_ROLES, type UserRecord, withRole } from './user-record.js';
+import {
+  DERIVED_ID_PREFIX,
+  decodeUser,
+  encodeUser,
+  KEEP_CONNECTIONS,
+  USER_ROLES,
+  type UserRecord,
+  withRole,
+} from './user-record.js';
 
 export const usersPrefix = (tenant: string): string => `mqtt/${tenant}/users/`;
 const aclPrefix = (tenant: string): string => `mqtt/${tenant}/acl/`;
@@ -38,6 +46,8 @@ export interface SetUserOptions {
   readonly scram?: 'kept' | 'none';
   /** The user's dashboard role. Default: unchanged, or `none` for a new user. */
   readonly role?: UserRole | 'none';
+  /** Whether a different password closes the user's open connections. Default: `close`. */
+  readonly connections?: 'close' | 'keep';
 }
 
 export interface RemoveUserOptions {
@@ -76,15 +86,40 @@ export class AccessStore {
    * an attacker who steals the metadata can brute-force only the slower hash. Errors: INVALID_OPTION; MetaError.
    */
   async setUser(name: string, password: string, options: SetUserOptions = {}): Promise<void> {
-    const { scram = 'kept', role } = check.object('options', options);
+    await this.saveUser(name, password, options);
+  }
+
+  /** @internal Like setUser(), and resolves with what has happened to the password. */
+  async saveUser(
+    name: string,
+    password: string,
+    options: SetUserOptions = {},
+  ): Promise<'created' | 'changed' | 'unchanged'> {
+    const { scram = 'kept', role, connections = 'close' } = check.object('options', options);
     if (!Buffer.isBuffer(password)) check.string('password', password);
+    check.oneOf('connections', connections, ['close', 'keep']);
     check.oneOf('scram', scram, ['kept', 'none']);
     check.oneOf('role', role ?? 'none', [...USER_ROLES, 'none']);
     checkName(name);
     if (password === '') throw new MqttError('INVALID_OPTION', 'the password is empty');
-    const stored = role ?? (await this.#user(name))?.role ?? 'none';
-    const record = await encodeUser({ password, scram, role: stored === 'none' ? undefined : stored });
-    await this.#meta.put(usersPrefix(this.#tenant) + name, record);
+    const key = usersPrefix(this.#tenant) + name;
+    const found = await this.#meta.get(key);
+    const before = found && decodeUser(found.value);
+    const hash = before?.hash;
+    // Provisioning scripts set the same password repeatedly, which must end no connection or login.
+    const isSame =
+      hash !== undefined && (await newPasswords.run(() => verifyPassword(Buffer.from(password), hash))) === 'equal';
+    const value = await encodeUser({
+      password,
+      scram,
+      role: role === 'none' ? undefined : (role ?? before?.role),
+      passwordId: isSame ? before?.passwordId : undefined,
+      keepConnections: connections === 'keep' || undefined,
+    });
+    const { succeeded } = await this.#meta.transact({ when: [unchanged(key, found)], then: [{ put: { key, value } }] });
+    if (!succeeded) return await this.saveUser(name, password, options); // retry after a concurrent update
+    if (found === undefined) return 'created';
+    return isSame ? 'unchanged' : 'changed';
   }
 
   /** Sets the user's dashboard role. Returns false if the user does not exist. Errors: MetaError. */
@@ -102,6 +137,21 @@ export class AccessStore {
   /** Returns the user's dashboard role, or undefined if the user has no role or does not exist. Errors: MetaError. */
   async roleOf(name: string): Promise<UserRole | undefined> {
     return (await this.#user(name))?.role;
+  }
+
+  /**
+   * Returns what a login depends on, or undefined if the user does not exist. `isLegacy` marks a password that was set
+   * by a release without password ids. Errors: MetaError.
+   * @internal
+   */
+  async loginOf(
+    name: string,
+    options?: RangeOptions,
+  ): Promise<{ role: UserRole | undefined; passwordId: string; isLegacy: boolean } | undefined> {
+    const user = await this.#user(name, options);
+    return (
+      user && { role: user.role, passwordId: user.passwordId, isLegacy: user.passwordId.startsWith(DERIVED_ID_PREFIX) }
+    );
   }
 
   /**
@@ -197,9 +247,9 @@ export class AccessStore {
     return Array.from(entries, ([name, value]) => ({ name, rules: rulesIn(value) ?? [] }));
   }
 
-  async #user(name: string): Promise<UserRecord | undefined> {
+  async #user(name: string, options?: RangeOptions): Promise<UserRecord | undefined> {
     check.string('name', name);
-    const record = await this.#meta.get(usersPrefix(this.#tenant) + name);
+    const record = await this.#meta.get(usersPrefix(this.#tenant) + name, options);
     return record && decodeUser(record.value);
   }
 

@@ -151,6 +151,16 @@ export class Acl implements Authorizer {
     return this.#mayReadAll(client, topicName);
   }
 
+  /** Returns the client's rules that may decide about reading a topic of this filter, in order. */
+  readRules(client: ClientIdentity, topicFilter: string): readonly ClientRule[] {
+    const rules: ClientRule[] = [];
+    this.#decidingRule(client, 'subscribe', topicFilter, (filter, verdict) => {
+      rules.push([verdict, filter]);
+      return false;
+    });
+    return rules;
+  }
+
   #mayReadAll(client: ClientIdentity, topicFilter: string): Verdict {
     return this.#decidingRule(client, 'subscribe', topicFilter, concernsFilter)?.[0] ?? this.#byDefault;
   }

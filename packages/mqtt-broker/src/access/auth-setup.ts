@@ -22,7 +22,7 @@ import { HttpAuthorizer } from './http-authorizer.js';
 import { JwtAuthenticator, type JwtOptions } from './jwt-authenticator.js';
 import { configuredUsers, PasswordAuthenticator, type UserSource } from './password-authenticator.js';
 import { PasswordFile } from './password-file.js';
-import { RemovedUserTracker } from './removed-user-tracker.js';
+import { RevocationTracker } from './revocation-tracker.js';
 import { ScramAuthenticator } from './scram-authenticator.js';
 import { StoredUserAuthenticator } from './stored-user-authenticator.js';
 
@@ -52,7 +52,7 @@ export interface Access extends AuthMethods {
   readonly byListener?: ReadonlyMap<string, AuthMethods>;
   /** The password files and the JWT key file. */
   readonly files?: readonly FileStatus[];
-  readonly removedUsers?: RemovedUserTracker;
+  readonly revocations?: RevocationTracker;
   readonly acl: Acl;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
@@ -77,7 +77,7 @@ export interface Access extends AuthMethods {
 }
 
 /**
- * Extra time for which a removed user is remembered. It covers the scan of all connections that follows the removal.
+ * Extra time for which a revocation is remembered. It covers the scan of all connections that follows.
  */
 const REMOVAL_MARGIN_MS = 60_000;
 
@@ -139,15 +139,15 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
         rulesChanged();
       }),
     );
-    const removedUsers = new RemovedUserTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
-    const opening: Opening = { options, deps, closers, files, services, removedUsers, opened: new Map() };
+    const revocations = new RevocationTracker(clock, deps.admissionTimeoutMs + REMOVAL_MARGIN_MS);
+    const opening: Opening = { options, deps, closers, files, services, revocations, opened: new Map() };
     const { authenticators, enhanced } = await openMethods(orderOf(order, options), options, opening);
     return {
       authenticators,
       enhanced,
       byListener: await openListenerMethods(opening),
       files,
-      removedUsers,
+      revocations,
       acl,
       authorizer: httpAuthorizer ? both(acl, httpAuthorizer) : acl,
       httpAuthorizer,
@@ -249,7 +249,7 @@ interface Opening {
   readonly closers: { close(): void }[];
   readonly files: (FileStatus & { reload(): Promise<unknown> })[];
   readonly services: { readonly problem: string | undefined }[];
-  readonly removedUsers: RemovedUserTracker;
+  readonly revocations: RevocationTracker;
   /** The methods that listeners share, with their caches and queues. */
   readonly opened: Map<string, OpenedMethod>;
 }
@@ -282,7 +282,7 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   const {
     options: { jwt, http },
     deps,
-    removedUsers,
+    revocations,
   } = opening;
   const { admissionTimeoutMs: timeoutMsMax, logger, clock } = deps;
   if (method === 'certificate') return { authenticator: new CertificateAuthenticator(policy.certificate, policy.psk) };
@@ -298,12 +298,15 @@ async function open(method: AuthMethod, policy: Policy, opening: Opening): Promi
   if (policy.listenerFile === undefined) return await openUsers(opening);
   const file = await openPasswordFile(policy.listenerFile, opening);
   file.hasHadUsers = true; // unknown names are refused even while the file is empty
-  file.onRemoved = (usernames) => removedUsers.add(usernames);
+  file.onRevoked = (kind, usernames) => revocations.add(kind, usernames);
   return { authenticator: new PasswordAuthenticator([file]) };
 }
 
-async function openJwt(jwt: JwtOptions, { deps, closers, files, services }: Opening): Promise<Authenticator> {
-  const authenticator = await JwtAuthenticator.open(jwt, deps.clock, deps.logger);
+async function openJwt(
+  jwt: JwtOptions,
+  { deps, closers, files, services, revocations }: Opening,
+): Promise<Authenticator> {
+  const authenticator = await JwtAuthenticator.open(jwt, deps.clock, deps.logger, (ids) => revocations.add('key', ids));
   closers.push(authenticator);
   services.push(authenticator);
   const { keyFile } = authenticator;
@@ -326,7 +329,7 @@ async function openUsers(opening: Opening): Promise<OpenedMethod> {
     options: { users = {}, passwordFile },
     deps,
     closers,
-    removedUsers,
+    revocations,
   } = opening;
   const files = passwordFile === undefined ? [] : [await openPasswordFile(passwordFile, opening)];
   const sources: UserSource[] = [configuredUsers(users), ...files];
@@ -335,9 +338,14 @@ async function openUsers(opening: Opening): Promise<OpenedMethod> {
   closers.push(kept);
   // Users in the configuration or the password file take precedence over users in the metadata.
   const isExternal = (username: string): boolean => sources.some((source) => source.hashOf(username) !== undefined);
+  const sourceOf = (username: string) => [...sources, kept].find((source) => source.hashOf(username) !== undefined);
+  // A change has no effect if another source decides about the user.
   for (const source of [...files, kept])
-    source.onRemoved = (usernames) =>
-      removedUsers.add(usernames.filter((name) => !isExternal(name) && kept.hashOf(name) === undefined));
+    source.onRevoked = (kind, usernames) =>
+      revocations.add(
+        kind,
+        usernames.filter((name) => (sourceOf(name) ?? source) === source),
+      );
   const scramOf = (username: string) => (isExternal(username) ? undefined : kept.scramOf(username));
   const enhanced = new ScramAuthenticator({
     get scramSize() {

@@ -25,20 +25,27 @@ export class BanStore {
 
   /** Adds a ban, replacing any ban of the same kind and value. Errors: INVALID_ARGUMENT, INVALID_OPTION, MetaError. */
   async add(ban: Ban): Promise<void> {
+    await this.replace(ban);
+  }
+
+  /** @internal Like add(), and resolves with the active ban that it has replaced. */
+  async replace(ban: Ban): Promise<Ban | undefined> {
     checkSubject(ban);
     check.string('ban.reason', ban.reason);
     if (ban.untilMs !== undefined && !Number.isFinite(ban.untilMs))
       throw check.error('ban.untilMs', ban.untilMs, 'a Unix time in milliseconds');
     checkBan(ban);
     const key = this.#prefix + banKey(ban);
-    if (ban.untilMs === undefined) {
-      await this.#meta.put(key, encodeBan({ ...ban, forMs: undefined }));
-      return;
-    }
-    const forMs = ban.untilMs - this.#clock.wallTime();
-    if (!(forMs > 0)) throw new MqttError('INVALID_OPTION', 'the ban would expire before it starts');
-    const { id } = await this.#meta.grantLease(forMs + RETAIN_EXPIRED_MS);
-    await this.#meta.put(key, encodeBan({ ...ban, forMs }), { lease: id });
+    const nowMs = this.#clock.wallTime();
+    const forMs = ban.untilMs === undefined ? undefined : ban.untilMs - nowMs;
+    if (forMs !== undefined && !(forMs > 0))
+      throw new MqttError('INVALID_OPTION', 'the ban would expire before it starts');
+    const lease = forMs === undefined ? {} : { lease: (await this.#meta.grantLease(forMs + RETAIN_EXPIRED_MS)).id };
+    const put = { key, value: encodeBan({ ...ban, forMs }), ...lease };
+    const { results } = await this.#meta.transact({ when: [], then: [{ get: { key } }, { put }] });
+    const [found] = results.flatMap((result) => ('get' in result ? result.get.kvs : []));
+    const replaced = found && this.#decode(banKey(ban), found.value);
+    return (replaced?.untilMs ?? Number.POSITIVE_INFINITY) > nowMs ? replaced : undefined;
   }
 
   /** Removes a ban. Errors: INVALID_ARGUMENT, MetaError. */
@@ -60,11 +67,13 @@ export class BanStore {
    */
   async listIncludingExpired(): Promise<readonly Ban[]> {
     const { entries } = await readPrefix(this.#meta, this.#prefix);
-    return [...entries].flatMap(([key, value]) => {
-      const ban = decodeBan(key, value);
-      if (ban?.untilMs === undefined || ban.forMs === undefined) return ban ?? [];
-      return { ...ban, untilMs: rebased(this.#clock, ban.untilMs - ban.forMs) + ban.forMs };
-    });
+    return [...entries].flatMap(([key, value]) => this.#decode(key, value) ?? []);
+  }
+
+  #decode(key: string, value: Buffer): Ban | undefined {
+    const ban = decodeBan(key, value);
+    if (ban?.untilMs === undefined || ban.forMs === undefined) return ban;
+    return { ...ban, untilMs: rebased(this.#clock, ban.untilMs - ban.forMs) + ban.forMs };
   }
 
   /** @deprecated Use `listIncludingExpired()`. */

@@ -14,6 +14,7 @@ import { WatchedFiles } from '@robustmq/stdx/watched-files';
 import { MqttError } from '../protocol/errors.js';
 import type { UserSource } from './password-authenticator.js';
 import { type PasswordHash, parsePasswordHash } from './password-hash.js';
+import type { OnUsersRevoked } from './revocation-tracker.js';
 
 export interface PasswordFileDeps {
   readonly clock: Clock;
@@ -25,7 +26,7 @@ type Hashes = ReadonlyMap<string, PasswordHash>;
 export class PasswordFile implements UserSource {
   readonly watched: WatchedFiles<Hashes>;
   hasHadUsers = false;
-  onRemoved: ((usernames: readonly string[]) => void) | undefined;
+  onRevoked: OnUsersRevoked | undefined;
 
   private constructor(watched: WatchedFiles<Hashes>, logger: Logger, path: string) {
     this.watched = watched;
@@ -33,7 +34,15 @@ export class PasswordFile implements UserSource {
       if (outcome !== 'replaced') return;
       this.hasHadUsers ||= before.size > 0;
       logger.info({ file: path, users: this.size }, 'the password file was reloaded');
-      this.onRemoved?.([...before.keys()].filter((username) => !watched.value.has(username)));
+      const changed = [...before].filter(([name, { key }]) => this.hashOf(name)?.key.equals(key) === false);
+      this.onRevoked?.(
+        'user',
+        [...before.keys()].filter((name) => !watched.value.has(name)),
+      );
+      this.onRevoked?.(
+        'password',
+        changed.map(([name]) => name),
+      );
     };
     watched.watch();
   }

@@ -110,6 +110,10 @@ export class PolicyPermissions implements CurrentPermissions {
     return this.#acl.publishedBy(client);
   }
 
+  get acl(): Acl {
+    return this.#acl;
+  }
+
   get changes(): number {
     return this.#changes;
   }

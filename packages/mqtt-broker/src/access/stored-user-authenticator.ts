@@ -6,9 +6,17 @@ import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { usersPrefix, type WatchDeps } from './access-store.js';
 import type { UserSource } from './password-authenticator.js';
 import { isOutdated, type PasswordHash } from './password-hash.js';
+import type { OnUsersRevoked } from './revocation-tracker.js';
 import type { ScramSource } from './scram-authenticator.js';
 import type { ScramVerifier } from './scram-verifier.js';
-import { decodeUser, KEEP_CONNECTIONS, type UserRecord, withNewHash, withScram } from './user-record.js';
+import {
+  closesConnections,
+  decodeUser,
+  KEEP_CONNECTIONS,
+  type UserRecord,
+  withNewHash,
+  withScram,
+} from './user-record.js';
 
 interface Replacement {
   readonly record: Buffer;
@@ -31,7 +39,7 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   #renewing: 'yes' | 'no' = 'no';
   scramSize = 0;
   hasHadUsers = false;
-  onRemoved: ((usernames: readonly string[]) => void) | undefined;
+  onRevoked: OnUsersRevoked | undefined;
 
   private constructor(deps: WatchDeps) {
     this.#deps = deps;
@@ -113,10 +121,12 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
 
   #change(changes: Changes): void {
     const removed: string[] = [];
+    const changed: string[] = [];
     for (const [username, record] of changes) {
-      if (record === undefined && this.#records.get(username)?.equals(KEEP_CONNECTIONS) === false)
-        removed.push(username);
-      if (hasScram(this.#records.get(username))) this.scramSize--;
+      const before = this.#records.get(username);
+      if (record === undefined && before?.equals(KEEP_CONNECTIONS) === false) removed.push(username);
+      if (record !== undefined && before !== undefined && closesConnections(before, record)) changed.push(username);
+      if (hasScram(before)) this.scramSize--;
       if (hasScram(record)) this.scramSize++;
       assert(this.scramSize >= 0, 'the SCRAM user count must not be negative');
       if (record === undefined) this.#records.delete(username);
@@ -124,7 +134,8 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
       assert(this.scramSize <= this.#records.size, 'SCRAM users must be a subset of all users');
     }
     this.hasHadUsers ||= this.#records.size > 0;
-    this.onRemoved?.(removed);
+    this.onRevoked?.('user', removed);
+    this.onRevoked?.('password', changed);
   }
 }
 

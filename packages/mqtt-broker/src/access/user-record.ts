@@ -1,12 +1,15 @@
 // The format of a user in the metadata:
 //
-//   {"hash": "scrypt$…", "scram": "SCRAM-SHA-256$…", "role": "operate"}
+//   {"hash": "scrypt$…", "scram": "SCRAM-SHA-256$…", "role": "operate", "passwordId": "…", "keepConnections": true}
 //
 // `role` is the dashboard role. A user without a role can connect only over MQTT. `scram` is "none" if only the slower
 // hash may be stored. It is absent if the password predates SCRAM support, and the next password login then adds it
 // (stored-user-authenticator.ts).
+//
+// `passwordId` changes with the password, but not when the same password is hashed again. In a record without one, it
+// is derived from the hash. Brokers close the user's connections when it changes, unless `keepConnections` is set.
 
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { hashPassword, type PasswordHash, parsePasswordHash } from './password-hash.js';
 import { newPasswords } from './password-hash-queue.js';
 import { saslPrep } from './sasl-prep.js';
@@ -23,20 +26,27 @@ export interface UserRecord {
   /** Undefined if the hash is unparsable, in which case no password matches. */
   readonly hash: PasswordHash | undefined;
   readonly scram: ScramVerifier | 'none' | 'not yet';
+  readonly passwordId: string;
   readonly role: UserRole | undefined;
 }
+
+type Fields = { readonly [Name in keyof UserRecord | 'keepConnections']?: unknown };
 
 export interface NewUser {
   readonly password: string;
   readonly scram: 'kept' | 'none';
+  /** Default: a new id. */
+  readonly passwordId?: string | undefined;
+  readonly keepConnections?: true | undefined;
   readonly role: UserRole | undefined;
 }
 
 /** Errors: INVALID_OPTION. */
-export async function encodeUser({ password, scram, role }: NewUser): Promise<Buffer> {
+export async function encodeUser(user: NewUser): Promise<Buffer> {
+  const { password, scram, role, passwordId = randomBytes(9).toString('base64url'), keepConnections } = user;
   const hash = await hashPassword(password, randomBytes(16));
   const verifier = scram === 'kept' ? await verifierFor(password) : 'none';
-  return Buffer.from(JSON.stringify({ hash, scram: verifier, role }));
+  return Buffer.from(JSON.stringify({ hash, scram: verifier, role, passwordId, keepConnections }));
 }
 
 /** Returns the record with a SCRAM verifier added. The password must already be verified. */
@@ -46,7 +56,9 @@ export async function withScram(record: Buffer, password: string): Promise<Buffe
 
 /** Returns the record with the verified password rehashed at the current cost. */
 export async function withNewHash(record: Buffer, password: string): Promise<Buffer> {
-  return Buffer.from(JSON.stringify({ ...fieldsOf(record), hash: await hashPassword(password, randomBytes(16)) }));
+  const fields = fieldsOf(record);
+  const hash = await hashPassword(password, randomBytes(16));
+  return Buffer.from(JSON.stringify({ ...fields, hash, passwordId: passwordIdOf(fields) }));
 }
 
 /** Returns the record with the role replaced. */
@@ -60,12 +72,34 @@ export function withRole(record: Buffer, role: UserRole | undefined): Buffer {
  */
 export const KEEP_CONNECTIONS = Buffer.from('{"scram":"none","keepConnections":true}');
 
+/** Returns whether replacing a user's record must close the user's connections. */
+export function closesConnections(before: Buffer, after: Buffer): boolean {
+  if (before.equals(after)) return false;
+  const fields = fieldsOf(after);
+  return fields.keepConnections !== true && passwordIdOf(fields) !== passwordIdOf(fieldsOf(before));
+}
+
+export const DERIVED_ID_PREFIX = 'hash:';
+
+function passwordIdOf({ passwordId, hash }: Fields): string {
+  if (typeof passwordId === 'string') return passwordId;
+  return (
+    DERIVED_ID_PREFIX +
+    createHash('sha256')
+      .update(JSON.stringify([hash]))
+      .digest('base64url')
+      .slice(0, 12)
+  );
+}
+
 export function decodeUser(record: Buffer): UserRecord {
-  const { hash, scram, role } = fieldsOf(record);
+  const fields = fieldsOf(record);
+  const { hash, scram, role } = fields;
   const verifier = typeof scram === 'string' ? (parseScramVerifier(scram) ?? 'none') : 'not yet';
   return {
     hash: typeof hash === 'string' ? parsePasswordHash(hash) : undefined,
     scram: verifier,
+    passwordId: passwordIdOf(fields),
     role: USER_ROLES.find((known) => known === role),
   };
 }
@@ -79,7 +113,7 @@ async function verifierFor(password: string): Promise<string> {
   return formatScramVerifier(await newPasswords.run(() => scramVerifierOf(password, { salt: randomBytes(16) })));
 }
 
-function fieldsOf(record: Buffer): { readonly hash?: unknown; readonly scram?: unknown; readonly role?: unknown } {
+function fieldsOf(record: Buffer): Fields {
   try {
     const fields: unknown = JSON.parse(record.toString('utf8'));
     return typeof fields === 'object' && fields !== null ? fields : {};

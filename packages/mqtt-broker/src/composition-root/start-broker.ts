@@ -360,7 +360,7 @@ async function openBroker(
     denials,
     denialCause,
     bans,
-    removedUsers: access.removedUsers,
+    revocations: access.revocations,
     ownership,
     limitReporter,
     checks,

@@ -14,6 +14,8 @@ export interface AuthenticatedIdentity {
   readonly username: string | undefined;
   /** When the credentials expire, in Unix milliseconds. */
   readonly expiresAtMs?: number | undefined;
+  /** @internal See Authentication. */
+  readonly keyId?: string | undefined;
 }
 
 /** The approved request, or the reason why it may not proceed. The promise never rejects. */

@@ -32,6 +32,8 @@ export class ClientAuthState implements AuthExchangeOwner {
   /** The server's final data from the initial exchange, sent in CONNACK. */
   #data: Buffer | undefined;
   #expiry: Timer | undefined;
+  /** The key that signed the client's token. */
+  keyId: string | undefined;
 
   constructor(owner: AuthStateOwner, deps: ConnectionDeps) {
     this.#owner = owner;

@@ -9,7 +9,6 @@ import { credentialsOf, hasNoUsers } from '../access/authenticator.js';
 import type { ClientIdentity, Decision } from '../access/authorizer.js';
 import { bannedBecause } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
-import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import type { DeliveredMessage } from '../delivery/in-process-message-types.js';
 import { MqttError } from '../protocol/errors.js';
 import type { ConnectPacket } from '../protocol/packets.js';
@@ -74,21 +73,22 @@ export class ClientReader implements ClientIdentity {
   claimedName: string | undefined;
   readonly #deps: ClientReaderDeps;
   readonly #closed = new AbortController();
-  readonly #usersGeneration: number;
+  readonly #revocationGeneration: number;
   readonly #grants = new Map<string, Grant>();
   #isAdmitted = false;
+  #keyId: string | undefined;
   #tracked: TrackedClient | undefined;
   #expiry: Timer | undefined;
 
   constructor(peer: PeerAddress, deps: ClientReaderDeps) {
     this.peer = peer;
     this.#deps = deps;
-    this.#usersGeneration = deps.connections.removedUsers?.generation ?? 0;
+    this.#revocationGeneration = deps.connections.revocations?.generation ?? 0;
     deps.open.add(this);
     if (deps.isClosed()) this.close();
   }
 
-  /** Aborts when the connection must close: after a ban, a user's removal, expiry, or the broker's shutdown. */
+  /** Aborts when the connection must close: after a ban, a revocation, expiry, or the broker's shutdown. */
   get signal(): AbortSignal {
     return this.#closed.signal;
   }
@@ -115,6 +115,7 @@ export class ClientReader implements ClientIdentity {
     const connect = { ...SESSION, clientId: this.clientId, username: name, password, properties: undefined };
     const identity = await this.#authenticate({ ...connect, protocolVersion: 5, bridge: false }, proved);
     this.username = identity.username;
+    this.#keyId = identity.keyId;
     if (identity.username === undefined) this.claimedName = username;
     const required = identity.username === undefined ? undefined : clientIds.get(identity.username);
     if (required !== undefined && required !== this.clientId)
@@ -148,10 +149,9 @@ export class ClientReader implements ClientIdentity {
   }
 
   #whyExcluded(username: string | undefined): string | undefined {
-    const { bans, removedUsers } = this.#deps.connections;
+    const { bans, revocations } = this.#deps.connections;
     const ban = bans?.find({ clientId: this.clientId, username, address: this.peer.address });
-    if (ban === undefined)
-      return removedUsers?.isRemovedSince(this.#usersGeneration, username) ? USER_REMOVED : undefined;
+    if (ban === undefined) return revocations?.reasonSince(this.#revocationGeneration, username, this.#keyId);
     bans?.count(ban);
     return bannedBecause(ban);
   }
@@ -206,6 +206,12 @@ export class ClientReader implements ClientIdentity {
     if (typeof filter === 'string') return filter;
     const level = group.replace(/[/+#%]/g, encodeURIComponent); // a group is one topic level
     return this.#deps.mayShare(this, `$share/${level}/${stream.topicFilters[0]}`) ? 'allow' : 'deny';
+  }
+
+  /** Returns the filters that authorize() has granted, if a hook or plug-in has replaced one of the stream's own. */
+  replacedFilters({ id, topicFilters }: StreamInfo): readonly string[] | undefined {
+    const granted = this.#grants.get(id)?.filters ?? 'deny';
+    return granted === 'deny' || granted.every((one) => topicFilters.includes(one)) ? undefined : granted;
   }
 
   /** Logs that the client has asked for a stream that authorize() denied. */

@@ -8,7 +8,6 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { credentialsOf } from '../access/authenticator.js';
 import { type Ban, bannedBecause } from '../access/ban-record-codec.js';
 import { isBridge } from '../access/bridge-client-id.js';
-import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { isOwnState } from '../access/reserved-topics.js';
 import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
@@ -45,8 +44,8 @@ export interface ConnectingOwner extends ExtendedConnection {
   /** Returns whether the connection is still waiting for these steps to finish. */
   isAt(steps: ConnectSteps): boolean;
   banFor(username: string | undefined): Ban | undefined;
-  /** Whether the client's user was removed after CONNECT arrived. */
-  readonly isUserRemoved: boolean;
+  /** The reason, if the client's credentials were revoked after CONNECT arrived. */
+  readonly revocation: string | undefined;
   /** Pauses reading until CONNACK, and starts the admission timeout. */
   awaitConnack(negotiated: NegotiatedConnack): void;
   /**
@@ -54,7 +53,7 @@ export interface ConnectingOwner extends ExtendedConnection {
    * method.
    */
   beginEnhancedAuth(connect: ConnectPacket, method: string): void;
-  expireAt(expiresAtMs: number): void;
+  expireAt(expiresAtMs: number, keyId: string | undefined): void;
   recordRedirect(redirect: Redirect): void;
   /** Called when the client is admitted. The connection owns the session link from then on. */
   onAttached(steps: ConnectSteps, link: LinkToSession): void;
@@ -199,17 +198,17 @@ export class ConnectSteps {
     this.#owner.clientId = clientId;
   }
 
-  #admitAs({ username, expiresAtMs }: AuthenticatedIdentity): void {
+  #admitAs({ username, expiresAtMs, keyId }: AuthenticatedIdentity): void {
     const owner = this.#owner;
     owner.username = username;
     if (username === undefined) owner.claimedName = this.#connect.username;
     const ban = owner.banFor(username);
     if (ban !== undefined) throw notAuthorized(bannedBecause(ban), ReasonCode.banned);
-    if (owner.isUserRemoved) throw notAuthorized(USER_REMOVED);
     const required = username === undefined ? undefined : this.#deps.clientIds.get(username);
     if (required !== undefined && required !== owner.clientId)
       throw notAuthorized(`this user must connect with the client id ${quoted(required)}`);
-    if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs);
+    if (expiresAtMs !== undefined) owner.expireAt(expiresAtMs, keyId);
+    if (owner.revocation !== undefined) throw notAuthorized(owner.revocation);
   }
 
   async #callRedirectHook(): Promise<void> {

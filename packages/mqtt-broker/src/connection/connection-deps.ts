@@ -9,7 +9,7 @@ import type { DenialCause } from '../access/denial-cause.js';
 import type { EnhancedAuthenticator } from '../access/enhanced-authenticator.js';
 import type { FailClosedAuthorizer } from '../access/fail-closed-authorizer.js';
 import type { PolicyPermissions } from '../access/policy-permissions.js';
-import type { RemovedUserTracker } from '../access/removed-user-tracker.js';
+import type { RevocationTracker } from '../access/revocation-tracker.js';
 import type { WriteBufferLimits } from '../delivery/connection-write-buffer.js';
 import type { FlushScheduler } from '../delivery/flush-scheduler.js';
 import type { InboundMemoryBudget } from '../delivery/inbound-memory-budget.js';
@@ -127,7 +127,7 @@ export interface ConnectionDeps {
   readonly checks: ProtocolChecks;
   /** Undefined if bans do not apply. */
   readonly bans: BanEnforcer | undefined;
-  readonly removedUsers?: RemovedUserTracker | undefined;
+  readonly revocations?: RevocationTracker | undefined;
   readonly ownership: ReplacedBrokerCheck;
   readonly limits: ConnectionLimits;
   readonly counters: ConnectionCounters;

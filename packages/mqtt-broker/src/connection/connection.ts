@@ -96,7 +96,7 @@ export class Connection
   /** The session expiry interval requested in CONNECT. The server may have granted a shorter one. */
   requestedSessionExpiry = 0;
   cleanStart = true;
-  #usersGeneration = 0;
+  #revocationGeneration = 0;
   /** Set if the listener has its own authentication options. */
   readonly #peer: PeerAddress | undefined;
   /** Set if the client uses enhanced authentication or its credentials expire. */
@@ -394,7 +394,7 @@ export class Connection
     this.profile = wireProfile(packet);
     this.requestedSessionExpiry = requestedExpiry(packet);
     this.cleanStart = packet.cleanStart;
-    this.#usersGeneration = this.#deps.removedUsers?.generation ?? 0;
+    this.#revocationGeneration = this.#deps.revocations?.generation ?? 0;
     this.clientId = packet.clientId === '' ? this.#deps.newClientId() : packet.clientId;
     const steps = new ConnectSteps(this, packet, this.#deps);
     this.#state = steps;
@@ -524,8 +524,9 @@ export class Connection
     this.#endWithPacket(reason, { kind: 'client-fault', detach, error, log: 'said' }, error.message);
   }
 
-  expireAt(expiresAtMs: number): void {
+  expireAt(expiresAtMs: number, keyId: string | undefined): void {
     this.#auth ??= new ClientAuthState(this, this.#deps);
+    this.#auth.keyId = keyId;
     this.#auth.expireAt(expiresAtMs);
   }
 
@@ -561,8 +562,8 @@ export class Connection
     return ban;
   }
 
-  get isUserRemoved(): boolean {
-    return this.#deps.removedUsers?.isRemovedSince(this.#usersGeneration, this.username) === true;
+  get revocation(): string | undefined {
+    return this.#deps.revocations?.reasonSince(this.#revocationGeneration, this.username, this.#auth?.keyId);
   }
 
   #setKeepAlive(seconds: number): void {

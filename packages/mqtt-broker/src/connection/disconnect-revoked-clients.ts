@@ -1,14 +1,13 @@
-// Disconnects connected clients when they are banned or their user is removed.
+// Disconnects connected clients when they are banned or their credentials are revoked.
 
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import { bannedBecause } from '../access/ban-record-codec.js';
-import { USER_REMOVED } from '../access/removed-user-tracker.js';
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { ClientReader } from './client-reader.js';
 import type { Connection } from './connection.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
-/** Scans all connections after each ban change and each user removal. */
+/** Scans all connections after each ban change and each revocation. */
 export function excludeOnChange(
   connections: Iterable<Connection>,
   readers: Iterable<ClientReader>,
@@ -23,15 +22,15 @@ export function excludeOnChange(
     pass.begin();
   };
   deps.bans?.onChange(onChange);
-  deps.removedUsers?.onChange(onChange);
+  deps.revocations?.onChange(onChange);
 }
 
 function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): void {
   const { phase, clientId, username, peer } = connection;
   if (phase !== 'attached' && phase !== 'connecting') return;
   const ban = connection.banFor(username);
-  if (ban === undefined && !connection.isUserRemoved) return;
-  const why = ban === undefined ? USER_REMOVED : bannedBecause(ban);
+  const why = ban === undefined ? connection.revocation : bannedBecause(ban);
+  if (why === undefined) return;
   if (phase === 'connecting') {
     connection.onRefused(ban === undefined ? ReasonCode.notAuthorized : ReasonCode.banned, why);
     return;

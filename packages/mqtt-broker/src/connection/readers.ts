@@ -1,5 +1,6 @@
 // The broker's interface for a server that lets clients read streams over another protocol than MQTT.
 
+import { type ReadScope, readsAllOf } from '../access/read-scope.js';
 import { OpenSocketLimiter } from '../limits/open-socket-limiter.js';
 import { refusalLog } from '../limits/refused-connection-log.js';
 import type { StreamReader } from '../streams/stream-reader.js';
@@ -14,6 +15,8 @@ export interface Readers {
   readonly streams: StreamReader;
   /** Authenticates and authorizes one client, like an MQTT client from that address. Close it with its connection. */
   open(peer: PeerAddress): ClientReader;
+  /** @internal Returns whether the current access rules let `one` read every topic that `other` may read. */
+  readsAllOf(one: ReadScope, other: ReadScope): boolean;
   /** Opens listeners in this process, with TLS and the PROXY protocol. Errors: ADDRESS_IN_USE, INVALID_OPTION. */
   listen(options: ListenOptions): Promise<{ readonly all: readonly Omit<Listener, 'url'>[]; close(): Promise<void> }>;
 }
@@ -30,6 +33,10 @@ interface ListenOptions {
 export const createReaders = (streams: StreamReader, deps: ClientReaderDeps): Readers => ({
   streams,
   open: (peer) => new ClientReader(peer, deps),
+  readsAllOf: (one, other) => {
+    const acl = deps.connections.permissions?.acl;
+    return acl === undefined || readsAllOf(acl, one, other);
+  },
   async listen({ listeners, connectionsMax, onRefused, accept }) {
     const { clock, logger, limits, refusals, limitReporter } = deps.connections;
     const sockets = new OpenSocketLimiter(connectionsMax, onRefused);

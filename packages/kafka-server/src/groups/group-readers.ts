@@ -1,0 +1,49 @@
+// A member skips the records that it may not read, for its whole group. So a group remembers who has read each stream,
+// and refuses a client that may read less than one of them. It stores identities, so that rule changes apply. Pure.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Readers } from '@robustmq/mqtt-broker';
+import type { Topic } from '../topics/topic-directory.js';
+
+/** Per stream. A reader may be forgotten, because each later one has read at least as much. */
+const READERS_MAX = 8;
+
+export interface GroupReader {
+  readonly stream: string;
+  readonly username?: string | undefined;
+  readonly clientId: string;
+  /** Set if a hook or plug-in has replaced the filters of the stream. */
+  readonly topicFilters?: readonly string[] | undefined;
+}
+
+type Rules = Pick<Readers, 'readsAllOf'>;
+
+const isSameClient = (one: GroupReader, other: GroupReader): boolean =>
+  one.username === other.username && one.clientId === other.clientId;
+
+const scopeOf = (reader: GroupReader, topic: Topic) => ({
+  ...reader,
+  topicFilters: reader.topicFilters ?? topic.topicFilters,
+});
+
+/** Returns whether the client would skip records that one of the group's readers may read. */
+export function readsLess(client: GroupReader, readers: readonly GroupReader[], topic: Topic, rules: Rules): boolean {
+  const others = readers.filter((one) => one.stream === topic.name && !isSameClient(one, client));
+  return others.some((other) => !rules.readsAllOf(scopeOf(client, topic), scopeOf(other, topic)));
+}
+
+/** Returns `readers` itself if they represent the client already, so that equal members cause no writes. */
+export function withReader(
+  client: GroupReader,
+  readers: readonly GroupReader[],
+  topic: Topic,
+  rules: Rules,
+): readonly GroupReader[] {
+  const known = readers.filter(({ stream }) => stream === topic.name);
+  const replaced = known.find(({ username }) => username === client.username) ?? known.at(-READERS_MAX);
+  if (replaced === undefined) return [...readers, client];
+  const isRepresented = isSameClient(replaced, client)
+    ? isDeepStrictEqual(replaced.topicFilters, client.topicFilters)
+    : rules.readsAllOf(scopeOf(replaced, topic), scopeOf(client, topic));
+  return isRepresented ? readers : [...readers.filter((one) => one !== replaced), client];
+}

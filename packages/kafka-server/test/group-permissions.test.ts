@@ -1,0 +1,117 @@
+/** @cached-scrypt */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
+
+import { expect, test } from '@jest/globals';
+import { ErrorCode } from '@robustmq/kafka-wire';
+import { DeleteGroups, JoinGroup, ListGroups, OffsetCommit } from '@robustmq/kafka-wire/apis';
+import { createMemoryMeta } from '@robustmq/meta-raft/memory';
+import { AccessStore, type BrokerHooks } from '@robustmq/mqtt-broker';
+import { startMemoryServer } from './memory-server.js';
+
+const RULES = [
+  'user=lake sensors/#',
+  'user=ann sensors/7/#',
+  'user=amy sensors/7/#',
+  'user=bob sensors/8/#',
+  'user=fleet sensors/${clientid}/#',
+  'user=tenant sensors/#',
+].map((rule) => `allow subscribe ${rule}`);
+const { GROUP_AUTHORIZATION_FAILED: GROUP_DENIED, TOPIC_AUTHORIZATION_FAILED: TOPIC_DENIED } = ErrorCode;
+/** Version 0 of a subscription to `sensors`. */
+const SUBSCRIPTION = Buffer.from('000000000001000773656e736f7273ffffffff', 'hex');
+
+async function start() {
+  const hooks: BrokerHooks = {
+    authenticators: [{ authenticate: ({ username }) => ({ kind: 'accepted', username }) }],
+    onSubscribe: (_, { username }) => (username === 'tenant' ? { topicFilter: 'sensors/9/#' } : 'allow'),
+  };
+  const server = await startMemoryServer({ auth: { acl: { rules: RULES } }, hooks });
+  const finish = async <Result>(work: Promise<Result>): Promise<Result> => {
+    while ((await Promise.race([work, server.mqtt.advance('100ms').then(() => 'pending')])) === 'pending');
+    return await work;
+  };
+  /** `who` is a user name, and optionally `@` and a client id. */
+  const as = async (who: string) => {
+    const [username = '', clientId = 'app'] = who.split('@');
+    const client = Object.assign(server.connect(), { clientId });
+    await client.logIn(username, 'secret');
+    const member = { groupId: 'g', generationId: -1, memberId: '', groupInstanceId: null };
+    const topics = [
+      { name: 'sensors', partitions: [{ partitionIndex: 0, committedOffset: 0, committedMetadata: '' }] },
+    ];
+    const protocols = [{ name: 'range', metadata: SUBSCRIPTION }];
+    const join = {
+      ...member,
+      sessionTimeoutMs: 30_000,
+      rebalanceTimeoutMs: 30_000,
+      protocolType: 'consumer',
+      protocols,
+    };
+    return {
+      commit: async () =>
+        (await finish(client.request(OffsetCommit, { ...member, topics }))).topics[0]?.partitions[0]?.errorCode,
+      join: async () => (await finish(client.request(JoinGroup, join, 3))).errorCode,
+      delete: async () => (await finish(client.request(DeleteGroups, { groupsNames: ['g'] }))).results[0]?.errorCode,
+      count: async () => (await finish(client.request(ListGroups, {}))).groups.length,
+    };
+  };
+  return { ...server, as };
+}
+
+test.each([
+  ['ann', 'lake'],
+  ['ann', 'bob'],
+  ['fleet@7', 'fleet@8'],
+  ['tenant', 'lake'],
+])('%s cannot advance, join, delete or list the group of %s', async (user, owner) => {
+  await using server = await start();
+  expect(await (await server.as(owner)).commit()).toBe(0);
+  await server.mqtt.advance('2m'); // the coordinator releases the group, and must load it again
+  const other = await server.as(user);
+  expect([await other.commit(), await other.join(), await other.delete(), await other.count()]).toEqual([
+    TOPIC_DENIED,
+    GROUP_DENIED,
+    GROUP_DENIED,
+    0,
+  ]);
+});
+
+test.each([
+  ['ann@other', 'ann'],
+  ['amy', 'ann'],
+  ['lake', 'ann'],
+  ['tenant@other', 'tenant'],
+])('%s can use the group of %s', async (user, owner) => {
+  await using server = await start();
+  await (await server.as(owner)).commit();
+  const other = await server.as(user);
+  expect([await other.commit(), await other.count(), await other.delete(), await other.join()]).toEqual([0, 1, 0, 0]);
+});
+
+test('a group is protected before its first commit', async () => {
+  await using server = await start();
+  expect([await (await server.as('lake')).join(), await (await server.as('ann')).join()]).toEqual([0, GROUP_DENIED]);
+});
+
+test('readers are compared under the current rules', async () => {
+  await using server = await start();
+  const [ann, amy] = [await server.as('ann'), await server.as('amy')];
+  expect([await ann.commit(), await amy.commit()]).toEqual([0, 0]);
+  const deny = (who: string) =>
+    server.mqtt.broker.reconfigure({ rules: [`deny subscribe ${who}sensors/7/x`, ...RULES], limits: {} });
+  await deny('');
+  expect([await ann.commit(), await amy.commit()]).toEqual([0, 0]);
+  await deny('user=amy ');
+  expect([await amy.commit(), await ann.commit()]).toEqual([TOPIC_DENIED, 0]);
+});
+
+test('a password change closes the connection', async () => {
+  const meta = createMemoryMeta();
+  await new AccessStore(meta).setUser('ann', 'old');
+  await using server = await startMemoryServer({ meta });
+  const client = server.connect();
+  expect(await client.logIn('ann', 'old')).toBe(0);
+  await new AccessStore(meta).setUser('ann', 'new');
+  await server.mqtt.idle();
+  expect(client.isClosed).toBe(true);
+});

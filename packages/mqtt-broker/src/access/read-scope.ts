@@ -1,0 +1,58 @@
+// Compares what two clients may read. Pure.
+//
+// Suppose that only the second client may read some topic. That topic matches one of the second client's allow rules
+// and one of the first client's deny rules, where the default counts as `#`. The most general topic of the same length
+// that matches both rules matches no additional filter, so it gets the same verdicts. It is enough to try those topics.
+
+import { isDeepStrictEqual } from 'node:util';
+import { covers, levelsMeet } from '../protocol/topic-filter.js';
+import type { Acl } from './acl.js';
+import type { Verdict } from './authorizer.js';
+import { OFFLINE_CLIENT } from './policy-permissions.js';
+
+/** A client, which need not be connected, and the filters that it reads. */
+export interface ReadScope {
+  readonly clientId: string;
+  readonly username?: string | undefined;
+  readonly topicFilters: readonly string[];
+}
+
+/** A level that no rule can name. */
+const ANY_LEVEL = '\0';
+
+/** Returns whether the access rules let `one` read every topic that `other` may read. */
+export function readsAllOf(acl: Acl, one: ReadScope, other: ReadScope): boolean {
+  const [first, second] = [permissionsOf(acl, one), permissionsOf(acl, other)];
+  return other.topicFilters.every((filter) => {
+    if (first.mayRead(filter)) return true;
+    const [own, others] = [acl.readRules(first.client, filter), acl.readRules(second.client, filter)];
+    if (one.topicFilters.includes(filter) && isDeepStrictEqual(own, others)) return true;
+    const all = [...[...own, ...others].map(([, rule]) => rule), ...one.topicFilters, filter];
+    const levelsMax = 1 + all.reduce((most, rule) => Math.max(most, rule.split('/').length), 0);
+    const denied = filtersOf(own, 'deny');
+    const isMissed = (topic: string): boolean => second.mayRead(topic) && !first.mayRead(topic);
+    return !filtersOf(others, 'allow').some((allow) =>
+      denied.some((deny) => levelsMeet(allow, deny) && generalTopics([filter, allow, deny], levelsMax).some(isMissed)),
+    );
+  });
+}
+
+function permissionsOf(acl: Acl, { clientId, username, topicFilters }: ReadScope) {
+  const client = { ...OFFLINE_CLIENT, clientId, username };
+  const mayRead = (topic: string): boolean =>
+    topicFilters.some((filter) => covers(filter, topic)) && acl.mayRead(client, topic) === 'allow';
+  return { client, mayRead };
+}
+
+const filtersOf = (rules: ReturnType<Acl['readRules']>, wanted: Verdict): string[] => [
+  '#',
+  ...rules.filter(([verdict]) => verdict === wanted).map(([, filter]) => filter),
+];
+
+/** Returns one topic of each length, whose only named levels are those of the filters. */
+function generalTopics(filters: readonly string[], levelsMax: number): string[] {
+  const levels = Array<string>(levelsMax).fill(ANY_LEVEL);
+  for (const filter of filters)
+    for (const [index, level] of filter.split('/').entries()) if (level !== '+' && level !== '#') levels[index] = level;
+  return levels.map((_, index) => levels.slice(0, index + 1).join('/'));
+}

@@ -1,0 +1,61 @@
+// Tracks recently revoked credentials, so that their connections can be closed.
+//
+// A client whose authentication was in progress during a revocation must not be admitted afterwards. So each revocation
+// is remembered for as long as authentication can take. It applies to all connections that were opened before it.
+
+import type { Clock } from '@robustmq/stdx/clock';
+
+const REASONS = {
+  user: 'its user was removed',
+  password: 'the password of its user was changed',
+  key: 'the key that signed its token was removed',
+} as const;
+
+type Kind = keyof typeof REASONS;
+
+/** Called with the users that were removed, or whose password was changed. */
+export type OnUsersRevoked = (kind: 'user' | 'password', usernames: readonly string[]) => void;
+
+export class RevocationTracker {
+  readonly #clock: Clock;
+  readonly #rememberMs: number;
+  readonly #revocations = new Map<string, { readonly generation: number; readonly atMs: number }>();
+  /** Incremented by each revocation. A connection records the value when it opens. */
+  generation = 0;
+  #onChange: (() => void) | undefined;
+
+  constructor(clock: Clock, rememberMs: number) {
+    this.#clock = clock;
+    this.#rememberMs = rememberMs;
+  }
+
+  /** `names` are user names or key ids. */
+  add(kind: Kind, names: readonly string[]): void {
+    if (names.length === 0) return;
+    const atMs = this.#clock.now();
+    for (const [key, revocation] of this.#revocations) {
+      if (revocation.atMs > atMs - this.#rememberMs) break; // entries are ordered by time
+      this.#revocations.delete(key);
+    }
+    this.generation++;
+    for (const name of names) {
+      this.#revocations.delete(`${kind} ${name}`);
+      this.#revocations.set(`${kind} ${name}`, { generation: this.generation, atMs });
+    }
+    this.#onChange?.();
+  }
+
+  onChange(listener: () => void): void {
+    this.#onChange = listener;
+  }
+
+  /** Returns why a connection that was opened at `generation` must close, if it must. */
+  reasonSince(generation: number, username: string | undefined, keyId: string | undefined): string | undefined {
+    if (generation === this.generation || username === undefined) return undefined;
+    const reasonFor = (kind: Kind, name: string) =>
+      (this.#revocations.get(`${kind} ${name}`)?.generation ?? 0) > generation ? REASONS[kind] : undefined;
+    return (
+      reasonFor('user', username) ?? (keyId === undefined ? reasonFor('password', username) : reasonFor('key', keyId))
+    );
+  }
+}
