@@ -5,7 +5,7 @@ import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
 import { change, dryRun } from '../data/api-client.js';
-import type { Role, User, UserList } from '../data/api-types.js';
+import type { Preview, Role, User, UserList } from '../data/api-types.js';
 import { login, ROLES } from '../data/login-state.js';
 import { useWholeList } from '../data/use-polling.js';
 
@@ -52,6 +52,15 @@ export function Users(): JSX.Element {
 function UserActions({ user: { username, role }, onChange }: { user: User; onChange: () => void }): JSX.Element {
   const set = (field: 'password' | 'role') => (form: FormData) =>
     change('PUT', USER, { username, [field]: form.get(field) }).finally(onChange);
+  const [tokens, setTokens] = useState<readonly string[]>([]);
+  const previewRemoval = async (): Promise<Preview> => {
+    const preview = await dryRun<Preview & { apiTokens?: string[] }>('DELETE', USER, { username });
+    setTokens(preview.apiTokens ?? []);
+    // The checkbox replaces the advice to use a flag.
+    return { ...preview, warnings: preview.warnings?.filter((warning) => !warning.includes('--revoke-tokens')) };
+  };
+  const remove = (form: FormData) =>
+    change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }).finally(onChange);
   const own =
     username === login.value?.username
       ? ' This is your own account. Without the admin role, you cannot undo the change.'
@@ -61,7 +70,7 @@ function UserActions({ user: { username, role }, onChange }: { user: User; onCha
       <Confirm
         label="Set a password…"
         isPlain
-        question={`Set a new password for ${username}. The role does not change.`}
+        question={`Set a new password for ${username}. This ends the user's logins and connections. The role does not change.`}
         more={<PasswordField />}
         verb="Set the password"
         act={set('password')}
@@ -77,15 +86,23 @@ function UserActions({ user: { username, role }, onChange }: { user: User; onCha
       <Confirm
         label="Remove…"
         isPlain
-        preview={() => dryRun('DELETE', USER, { username })}
+        preview={previewRemoval}
+        more={<RevokeTokensField tokens={tokens} />}
         question={own}
         verb="Remove the user"
-        act={() => change('DELETE', USER, { username }).finally(onChange)}
+        act={remove}
         isDestructive
       />
     </div>
   );
 }
+
+const RevokeTokensField = ({ tokens }: { tokens: readonly string[] }): JSX.Element | null =>
+  tokens.length === 0 ? null : (
+    <label class="tick">
+      <input type="checkbox" name="revoke" /> Also revoke the API tokens that this user created: {tokens.join(', ')}
+    </label>
+  );
 
 const PasswordField = (): JSX.Element => (
   <Input label="Password" name="password" type="password" autocomplete="new-password" required />

@@ -51,6 +51,10 @@ export const accessCommands: readonly AdminCommand[] = [
         type: 'boolean',
         describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',
       },
+      'keep-connections': {
+        type: 'boolean',
+        describe: 'do not close the connections of the user if the password changes',
+      },
       role: {
         type: 'string',
         choices: ROLES,
@@ -64,8 +68,14 @@ export const accessCommands: readonly AdminCommand[] = [
     ],
     run: async (given, { client, input, result, warn }) => {
       const { setUser } = await import('../operations/users.js');
-      const { name: username, role, withoutScram } = given;
-      const user = { username, password: await readPassword(input), role, scram: !withoutScram };
+      const { name: username, role, withoutScram, keepConnections } = given;
+      const user = {
+        username,
+        password: await readPassword(input),
+        role,
+        scram: !withoutScram,
+        ...(keepConnections && { keepConnections }),
+      };
       const output = await client.call(setUser, user).catch(asInvalidSetting);
       result(output, `user ${username} saved on all nodes`);
       return warn(output);
@@ -78,15 +88,17 @@ export const accessCommands: readonly AdminCommand[] = [
     flags: {
       ...PREVIEW_FLAGS,
       'keep-connections': { type: 'boolean', describe: 'do not close the connections of the user' },
+      'revoke-tokens': { type: 'boolean', describe: 'also revoke the API tokens that the user created' },
     },
     examples: [{ typed: 'users remove ann', does: 'remove and disconnect ann' }],
     run: async (given, context) => {
       const { deleteUser } = await import('../operations/users.js');
-      const { name: username, keepConnections } = given;
-      return context.client.call(deleteUser, { username, keepConnections }).then(
+      const { name: username, keepConnections, revokeTokens } = given;
+      return context.client.call(deleteUser, { username, keepConnections, ...(revokeTokens && { revokeTokens }) }).then(
         (output) => {
           const connections = output.connectionsClosed ? 'are closed on all nodes' : 'stay open';
-          context.result(output, `user ${username} removed; its connections ${connections}`);
+          const revoked = output.tokensRevoked ? `; its API tokens are revoked: ${output.apiTokens.join(', ')}` : '';
+          context.result(output, `user ${username} removed; its connections ${connections}${revoked}`);
           return context.warn(output);
         },
         (error) => notFound(error, `user "${username}" not found`, context),

@@ -12,7 +12,7 @@ import { checkPathIsIntact } from './decoded-path.js';
 import type { Identity } from './login-sessions.js';
 import { RateLimiter } from './rate-limiter.js';
 import { checkHost, checkOrigin } from './request-validation.js';
-import { type ApiVersion, type Exchange, findRoute } from './route.js';
+import { type ApiVersion, type Exchange, findRoute, type Route } from './route.js';
 import { jsonText } from './sanitize-json-response.js';
 
 export interface ApiDeps {
@@ -38,7 +38,7 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
     checkHost(request.headers, deps.hosts);
     if (route.method !== 'GET') checkOrigin(request.headers);
     const address = request.socket.remoteAddress ?? '';
-    const identity = await deps.identify(request);
+    const identity = await confirmedFor(route, await deps.identify(request));
     const user = identity === undefined ? address : `user ${identity.name}`;
     const retryAfterSeconds = requests.secondsLeft(user);
     if (retryAfterSeconds !== undefined)
@@ -50,8 +50,6 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
         },
       );
     requests.use(user);
-    if (identity?.isUnconfirmed && route.role !== undefined && route.role !== 'view')
-      throw unavailable('The metadata has no quorum, so API tokens have only the role view.', 'See `members list`.');
     if (route.role !== undefined) checkRole(route.role, identity);
     if (route.isEventStream) endOnRevocation(response, identity);
     const caller = { ...(identity ?? ANONYMOUS), address };
@@ -71,7 +69,7 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
     if (response.headersSent) return; // an event stream
     if (route.output === Download) return await sendFile(response, body as Download); // as its schema says
     await send(response, {
-      status: isDryRun ? 200 : (route.status ?? 200),
+      status: isDryRun || (route.mayReplace && 'replaced' in body && body.replaced) ? 200 : (route.status ?? 200),
       type: 'application/json',
       body,
       headers: {},
@@ -91,6 +89,16 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
     }
     return true;
   };
+}
+
+/** Requires a quorum if the route needs more than an unconfirmed identity may do. Errors: UNAVAILABLE; MetaError. */
+async function confirmedFor(
+  { role = 'view', method }: Route,
+  identity: Identity | undefined,
+): Promise<Identity | undefined> {
+  if (!identity?.isUnconfirmed || role === 'view' || (method === 'GET' && identity.role !== 'view')) return identity;
+  if (identity.confirm !== undefined) return await identity.confirm();
+  throw unavailable('The metadata has no quorum, so API tokens have only the role view.', 'See `members list`.');
 }
 
 /** If the watch fails, the stream's periodic login check still ends it. */

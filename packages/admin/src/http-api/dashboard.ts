@@ -51,17 +51,18 @@ export function openApiDocument(node: Node, cluster: PeerQueryFanOut): object {
 
 function createApi(services: Services<'node'>) {
   const { app, config, clock, facts, context, recoveryRequested } = services.node;
+  const stopping = AbortSignal.any([context.stopSignal, recoveryRequested]);
   let sessions: LoginSessions | undefined;
   const logins = () => {
     if (facts.meta === undefined) throw unavailable('The metadata is not available yet.');
-    sessions ??= new LoginSessions(facts.meta, clock);
+    sessions ??= new LoginSessions(facts.meta, clock, stopping);
     return sessions;
   };
   const login = createLoginApi({ config, clock, logins });
   const streams = new EventStreams({
     clock,
     sources: streamSources(services),
-    stopping: AbortSignal.any([context.stopSignal, recoveryRequested]),
+    stopping,
     roleOf: async (request) => (await login.identify(request))?.role,
   });
   return {

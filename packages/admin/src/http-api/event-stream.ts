@@ -244,15 +244,19 @@ export class EventStreams {
 
 /**
  * Returns a function that gives the last known role. The role is refreshed in the background, so that slow metadata
- * does not stall the stream.
+ * does not stall the stream. A login that cannot be checked, as when it is throttled, is `unknown`: it may have ended.
  */
-function watchRole(clock: Clock, first: Role, roleNow: () => Promise<Role | undefined>): () => Role | undefined {
-  let role: Role | undefined = first;
+function watchRole(
+  clock: Clock,
+  first: Role,
+  roleNow: () => Promise<Role | undefined>,
+): () => Role | 'unknown' | undefined {
+  let role: Role | 'unknown' | undefined = first;
   let dueMs = clock.now() + LOGIN_CHECK_MS;
   const check = async (): Promise<void> => {
     dueMs = Number.POSITIVE_INFINITY;
     role = await roleNow().catch((error: unknown) =>
-      [401, 403].includes(asOperationError(error).status) ? undefined : role,
+      [401, 403].includes(asOperationError(error).status) ? undefined : 'unknown',
     );
     dueMs = clock.now() + LOGIN_CHECK_MS;
   };

@@ -34,7 +34,8 @@ type Credentials = { readonly code: string } | { readonly name: string; readonly
 export interface LoginApi {
   /** Sets the cookie. */
   readonly logIn: (given: Credentials, exchange: Exchange) => Promise<Identity>;
-  readonly logOut: (exchange: Exchange) => Record<string, never>;
+  /** Ends the login, and removes the cookie. */
+  readonly logOut: (exchange: Exchange) => Promise<{ warnings?: string[] }>;
   /** Returns the authenticated user, or undefined if the request has no login. Errors: as for a login. */
   readonly identify: (request: IncomingMessage) => Promise<Identity | undefined>;
 }
@@ -73,23 +74,13 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
     throw refused(given);
   };
 
-  const cookie = (prefix: string, value: string, seconds: number) => {
-    const attributes = `Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${prefix === SECURE_PREFIX ? '; Secure' : ''}`;
-    return `${prefix}${cookieName(config)}=${value}; ${attributes}`;
-  };
   const logIn: LoginApi['logIn'] = async (given, { request, response }) => {
     const identity = await check(given, request);
-    const { value, seconds } = await logins().sign('code' in given ? identity : { name: identity.name });
-    response.setHeader('set-cookie', cookie(isHttps(request) ? SECURE_PREFIX : '', value, seconds));
-    return identity;
-  };
-  const logOut: LoginApi['logOut'] = ({ request, response }) => {
-    const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
-    response.setHeader(
-      'set-cookie',
-      prefixes.map((prefix) => cookie(prefix, '', 0)),
+    const { value, seconds } = await logins().sign(
+      'code' in given ? identity : { name: identity.name, passwordId: identity.passwordId },
     );
-    return {};
+    response.setHeader('set-cookie', cookie(config, isHttps(request) ? SECURE_PREFIX : '', value, seconds));
+    return identity;
   };
   const identify = async (request: IncomingMessage): Promise<Identity | undefined> => {
     const token = bearerToken(request.headers);
@@ -107,7 +98,24 @@ export function createLoginApi(deps: LoginDeps): LoginApi {
       async () => undefined,
     );
   };
-  return { logIn, logOut, identify };
+  return { logIn, logOut: (exchange) => logOut(exchange, deps), identify };
+}
+
+function cookie(config: LoginDeps['config'], prefix: string, value: string, seconds: number): string {
+  const attributes = `Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${prefix === SECURE_PREFIX ? '; Secure' : ''}`;
+  return `${prefix}${cookieName(config)}=${value}; ${attributes}`;
+}
+
+async function logOut({ request, response }: Exchange, { config, logins }: LoginDeps): ReturnType<LoginApi['logOut']> {
+  const prefixes = isHttps(request) ? [SECURE_PREFIX, ''] : [''];
+  response.setHeader(
+    'set-cookie',
+    prefixes.map((prefix) => cookie(config, prefix, '', 0)),
+  );
+  const values = [SECURE_PREFIX, ''].flatMap((prefix) => cookieIn(request.headers, prefix + cookieName(config)) ?? []);
+  const outcomes = await Promise.all(values.map((value) => logins().logOut(value)));
+  const warning = 'other nodes accept a copy of the cookie until the metadata accepts writes again';
+  return outcomes.includes('pending') ? { warnings: [warning] } : {};
 }
 
 export function loginRoutes({ logIn, logOut }: LoginApi, serverVersion: string): Route[] {
@@ -141,7 +149,7 @@ export function loginRoutes({ logIn, logOut }: LoginApi, serverVersion: string):
       path: '/logout',
       role: undefined,
       input: z.strictObject({}),
-      output: z.object({}),
+      output: z.object({ warnings: z.array(z.string()).optional() }),
       handle: async (_, exchange) => logOut(exchange),
     }),
   ];

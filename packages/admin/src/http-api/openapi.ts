@@ -111,12 +111,16 @@ function describeInput({ method, path, input, previewOutput }: Route, { written,
   return { parameters, requestBody };
 }
 
-function describeOutput({ status = 200, output, previewOutput, isEventStream }: Route, { refTo }: Schemas): object {
+function describeOutput(
+  { status = 200, mayReplace, output, previewOutput, isEventStream }: Route,
+  { refTo }: Schemas,
+): object {
   if (output === Download) return { 200: { description: 'The file', content: { 'application/octet-stream': {} } } };
   const response = (description: string, schema: JsonSchema) => ({
     description,
     content: { [isEventStream ? 'text/event-stream' : 'application/json']: { schema } },
   });
+  if (mayReplace) return { 200: response('Replaced', refTo(output)), [status]: response('Success', refTo(output)) };
   if (previewOutput === undefined) return { [status]: response('Success', refTo(output)) };
   if (status !== 200)
     return { 200: response('A dry run', refTo(previewOutput)), [status]: response('Success', refTo(output)) };

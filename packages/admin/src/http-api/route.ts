@@ -30,6 +30,8 @@ export interface Route {
   /** The minimum role; undefined if no login is required. */
   readonly role: Role | undefined;
   readonly status?: number | undefined;
+  /** See Operation. */
+  readonly mayReplace?: true | undefined;
   readonly input: z.ZodType;
   readonly output: z.ZodType;
   /** The response to `?dryRun=true`, if the route supports it. */

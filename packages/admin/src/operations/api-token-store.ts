@@ -59,6 +59,16 @@ export class ApiTokenStore {
     return (await this.#meta.range({ prefix: NAMES })).kvs.map(decode);
   }
 
+  /** Returns the names of the unexpired tokens that a caller created, directly or with one of its tokens. */
+  async createdBy(caller: string, nowMs: number): Promise<string[]> {
+    const all = await this.list();
+    const found = new Set(all.filter(({ createdBy }) => createdBy === caller));
+    // An older token was created with an earlier token of that name.
+    for (const { name, createdMs } of found)
+      for (const one of all) if (one.createdBy === `token:${name}` && one.createdMs >= createdMs) found.add(one);
+    return all.filter((token) => found.has(token) && !isExpired(token, nowMs)).map(({ name }) => name);
+  }
+
   /** Returns false if there is no such token. */
   async revoke(name: string): Promise<boolean> {
     const found = await this.#meta.get(NAMES + name);

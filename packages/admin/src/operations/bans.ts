@@ -49,6 +49,7 @@ export const createBan = defineOperation({
   method: 'POST',
   path: '/bans',
   status: 201,
+  mayReplace: true,
   role: 'operate',
   needs: 'metadata',
   input: Target.extend({
@@ -65,13 +66,17 @@ export const createBan = defineOperation({
     const store = new BanStore(await meta(), clock);
     const untilMs = durationSeconds && clock.wallTime() + Math.max(1, Math.round(durationSeconds * 1000));
     const ban = { kind, value, reason, untilMs };
-    await store.add(ban).catch(asInvalidField('value'));
+    const before = await store.replace(ban).catch(asInvalidField('value'));
     const message = `The ${kind} ${value} is banned on all nodes. Matching clients are disconnected.`;
     const exempt = kind === 'client' && isBridge(value) ? 'a bridge is exempt from bans' : undefined;
-    return { ...toBan(ban), message, warnings: presentWarnings([exempt, nameWarning(value)]) };
+    const warnings = presentWarnings([exempt, nameWarning(value), before && replacementWarning(before)]);
+    return { ...toBan(ban), message, replaced: before !== undefined, warnings };
   },
-  audit: ({ kind, value }) => `banned the ${kind} ${value}`,
+  audit: ({ kind, value }, { replaced }) => `banned the ${kind} ${value}${replaced ? ', replacing its ban' : ''}`,
 });
+
+const replacementWarning = ({ untilMs, reason }: StoredBan): string =>
+  `this replaced ${untilMs === undefined ? 'a permanent ban' : `a ban until ${toTimestamp(untilMs)}`} (${reason})`;
 
 export const deleteBan = defineOperation({
   summary: 'Removes a ban',

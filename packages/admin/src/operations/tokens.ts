@@ -3,9 +3,10 @@ import { HALF_CHARACTER, isWellFormed, timeInput, toTimestamp, WHOLE_PAGE } from
 import { ApiToken, ApiTokenList, CreatedApiToken, Role } from '../api-schemas/v2/index.js';
 import { ApiTokenStore, isExpired, type StoredToken, TOKENS_MAX } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
-import { defineOperation } from './operation.js';
+import { type Context, defineOperation } from './operation.js';
 import { conflict, invalidField, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
+import { presentWarnings } from './user-name-warnings.js';
 
 const name = z
   .string()
@@ -74,6 +75,22 @@ export const createToken = defineOperation({
     `created the API token ${token.name} with the role ${token.role}${token.expiresAt ? `, until ${token.expiresAt}` : ''}`,
 });
 
+export const tokensCreatedBy = async (caller: string, { meta, clock }: Context<'metadata'>): Promise<string[]> =>
+  new ApiTokenStore(await meta()).createdBy(caller, clock.wallTime());
+
+/** Tokens outlive their creator's access, because services may depend on them. */
+export const remainingTokensWarning = (
+  creator: string,
+  tokens: readonly string[],
+  remedy = 'To revoke one, run `tokens revoke NAME`',
+): string | undefined =>
+  tokens.length === 0
+    ? undefined
+    : `the API tokens that ${creator} created stay valid: ${tokens.join(', ')}. ${remedy}`;
+
+const descendantWarnings = async (id: string, context: Context<'metadata'>) =>
+  presentWarnings([remainingTokensWarning(id, await tokensCreatedBy(`token:${id}`, context))]);
+
 export const revokeToken = defineOperation({
   summary: 'Revokes an API token',
   method: 'DELETE',
@@ -84,11 +101,13 @@ export const revokeToken = defineOperation({
   preview: async (input, context) => {
     await getToken.run(input, context);
     const message = `The token ${input.id} would be revoked, and programs that use it would lose their access.`;
-    return { message, wouldDelete: { tokens: 1 } };
+    return { message, wouldDelete: { tokens: 1 }, warnings: await descendantWarnings(input.id, context) };
   },
-  run: async (input, { meta }) => {
-    if (!(await new ApiTokenStore(await meta()).revoke(input.id))) throw notFound(`There is no token ${input.id}.`);
-    return { message: `The token ${input.id} is revoked.` };
+  run: async (input, context) => {
+    const warnings = await descendantWarnings(input.id, context);
+    if (!(await new ApiTokenStore(await context.meta()).revoke(input.id)))
+      throw notFound(`There is no token ${input.id}.`);
+    return { message: `The token ${input.id} is revoked.`, warnings };
   },
   audit: (input) => `revoked the API token ${input.id}`,
 });

@@ -1,11 +1,13 @@
 import { AccessStore, type User as StoredUser } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { DeletedUser, type Result, Role, User, UserList } from '../api-schemas/v2/index.js';
+import { DeletedUser, DeletedUserPreview, Role, SavedUser, User, UserList } from '../api-schemas/v2/index.js';
+import { ApiTokenStore } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
 import { asInvalidField, conflict, notFound, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
+import { remainingTokensWarning, tokensCreatedBy } from './tokens.js';
 import { configuredUserWarning, firstUserWarning, nameWarning, presentWarnings } from './user-name-warnings.js';
 
 const username = z.string().describe('The name of the user.');
@@ -45,6 +47,10 @@ const UserSettings = z.strictObject({
     .optional()
     .describe('If omitted, the role is unchanged.'),
   scram: z.boolean().default(true).describe('False stores only the scrypt hash, which disables SCRAM-SHA-256.'),
+  keepConnections: z
+    .boolean()
+    .optional()
+    .describe('True leaves MQTT and Kafka connections open when the password changes. Logins always end.'),
 });
 type UserSettings = z.output<typeof UserSettings>;
 
@@ -53,14 +59,20 @@ const createUser = defineOperation({
   method: 'POST',
   path: '/users',
   status: 201,
+  mayReplace: true,
   role: 'admin',
   needs: 'metadata',
-  input: UserSettings.extend({ password }),
+  input: UserSettings.omit({ keepConnections: true }).extend({ password }),
+  output: SavedUser,
   run: async (input, context) => {
-    if ((await findUser(input.username, context)) === undefined) return saveUser(input, context);
-    throw conflict(`User ${input.username} exists.`, 'To change it, use PUT.');
+    if ((await findUser(input.username, context)) !== undefined)
+      throw conflict(`User ${input.username} exists.`, 'To change it, use PUT.');
+    const saved = await saveUser(input, context);
+    return saved.replaced
+      ? { ...saved, message: `${saved.message} This replaced a user that was added at the same time.` }
+      : saved;
   },
-  audit: describeChange,
+  audit: (input, { replaced }) => describeChange(replaced ? 'replaced' : 'added', input),
 });
 
 export const setUser = defineOperation({
@@ -70,32 +82,45 @@ export const setUser = defineOperation({
   role: 'admin',
   needs: 'metadata',
   input: UserSettings,
+  output: SavedUser,
   run: saveUser,
-  audit: describeChange,
+  audit: (input) => describeChange(input.password === undefined ? 'changed' : 'set the password of', input),
 });
 
-async function saveUser(settings: UserSettings, context: Context<'metadata'>): Promise<Result> {
-  const { username: name, password, role, scram } = settings;
+async function saveUser(settings: UserSettings, context: Context<'metadata'>): Promise<z.output<typeof SavedUser>> {
+  const { username: name, password, role, scram, keepConnections } = settings;
   const { mqtt } = context.config();
   const store = await storeOf(context);
+  const tokens = remainingTokensWarning(name, await tokensCreatedBy(name, context));
+  const isDemoted = role !== undefined && role !== 'admin';
   if (password === undefined) {
     if (role === undefined) throw new OperationError('INVALID_REQUEST', 'Specify a password or a role.');
     if (!(await store.setRole(name, role))) throw noUser(name);
-    return { message: role === 'none' ? `${name} no longer has a role.` : `${name} has the role ${role}.` };
+    const message = role === 'none' ? `${name} no longer has a role.` : `${name} has the role ${role}.`;
+    return { message, replaced: true, warnings: presentWarnings([isDemoted ? tokens : undefined]) };
   }
   const firstUser = await firstUserWarning(mqtt, store);
-  await store
-    .setUser(name, password, { scram: scram ? 'kept' : 'none', ...(role && { role }) })
+  const outcome = await store
+    .saveUser(name, password, {
+      scram: scram ? 'kept' : 'none',
+      connections: keepConnections ? 'keep' : 'close',
+      ...(role && { role }),
+    })
     .catch(asInvalidField(password === '' ? 'password' : 'username'));
-  const warnings = presentWarnings([await configuredUserWarning(mqtt.auth, name), nameWarning(name), firstUser]);
-  return { message: `User ${name} saved on all nodes.`, warnings };
+  const replaced = outcome !== 'created';
+  const losesAccess = outcome === 'changed' || (replaced && isDemoted);
+  const warnings = presentWarnings([
+    await configuredUserWarning(mqtt.auth, name),
+    nameWarning(name),
+    firstUser,
+    losesAccess ? tokens : undefined,
+  ]);
+  return { message: `User ${name} saved on all nodes.`, replaced, warnings };
 }
 
-function describeChange({ username: name, password, role }: UserSettings): string {
-  const change = password === undefined ? `changed the user ${name}` : `set the password of the user ${name}`;
-  return role === undefined
-    ? change
-    : `${change}, who ${role === 'none' ? 'no longer has a role' : `has the role ${role}`}`;
+function describeChange(change: string, { username: name, role }: UserSettings): string {
+  const withRole = role === undefined ? '' : `, who has ${role === 'none' ? 'no role' : `the role ${role}`}`;
+  return `${change} the user ${name}${withRole}`;
 }
 
 export const deleteUser = defineOperation({
@@ -104,31 +129,58 @@ export const deleteUser = defineOperation({
   path: '/users/{username}',
   role: 'admin',
   needs: 'metadata',
-  input: z.strictObject({ username, keepConnections: z.boolean().default(false) }),
+  input: z.strictObject({
+    username,
+    keepConnections: z.boolean().default(false),
+    revokeTokens: z.boolean().default(false).describe('Also revokes the API tokens that the user created.'),
+  }),
   output: DeletedUser,
-  preview: async ({ username: name, keepConnections }, context) => {
-    if ((await findUser(name, context)) === undefined) throw noUser(name);
-    const warnings = presentWarnings([await configuredUserWarning(context.config().mqtt.auth, name)]);
-    const closed = keepConnections || warnings ? '' : ', and its connections would be closed';
+  previewOutput: DeletedUserPreview,
+  preview: async ({ username: name, keepConnections, revokeTokens }, context) => {
+    const { configured, apiTokens } = await planRemoval(name, context);
+    const revoked = revokeTokens ? apiTokens : [];
+    const closed = keepConnections || configured ? '' : ', and its connections would be closed';
+    const offer = 'To revoke them too, use --revoke-tokens (revokeTokens in the API)';
     return {
-      message: `User ${name} would be deleted with its password${closed}.`,
-      wouldDelete: { users: 1 },
-      warnings,
+      message: `User ${name} would be deleted with its password${closed}.${revokedText('would be', revoked)}`,
+      wouldDelete: { users: 1, tokens: revoked.length },
+      apiTokens,
+      warnings: presentWarnings([
+        configured,
+        revokeTokens ? undefined : remainingTokensWarning(name, apiTokens, offer),
+      ]),
     };
   },
-  run: async ({ username: name, keepConnections }, context) => {
-    const outcome = await (await storeOf(context)).removeUser(name, {
-      connections: keepConnections ? 'keep' : 'close',
-    });
-    const warning = await configuredUserWarning(context.config().mqtt.auth, name);
-    if (outcome === 'unknown') throw noUser(name, warning);
-    if (warning !== undefined)
-      return { message: `${name} is removed from the metadata.`, connectionsClosed: false, warnings: [warning] };
-    const message = `User ${name} removed. Its connections ${keepConnections ? 'stay open' : 'are closed on all nodes'}.`;
-    return { message, connectionsClosed: !keepConnections };
+  run: async ({ username: name, keepConnections, revokeTokens }, context) => {
+    const { configured, apiTokens } = await planRemoval(name, context);
+    const revoked = revokeTokens ? apiTokens : [];
+    // The user is removed last, so that the request can be repeated after a failure.
+    for (const token of revoked) await new ApiTokenStore(await context.meta()).revoke(token);
+    await (await storeOf(context)).removeUser(name, { connections: keepConnections ? 'keep' : 'close' });
+    const removed = configured
+      ? `${name} is removed from the metadata.`
+      : `User ${name} removed. Its connections ${keepConnections ? 'stay open' : 'are closed on all nodes'}.`;
+    return {
+      message: removed + revokedText('are', revoked),
+      connectionsClosed: !configured && !keepConnections,
+      apiTokens,
+      tokensRevoked: revoked.length > 0,
+      warnings: presentWarnings([configured, revokeTokens ? undefined : remainingTokensWarning(name, apiTokens)]),
+    };
   },
-  audit: ({ username: name }) => `removed the user ${name}`,
+  audit: ({ username: name }, { apiTokens, tokensRevoked }) =>
+    `removed the user ${name}${tokensRevoked ? `, and revoked its API tokens: ${apiTokens.join(', ')}` : ''}`,
 });
+
+/** Errors: NOT_FOUND. */
+async function planRemoval(name: string, context: Context<'metadata'>) {
+  const configured = await configuredUserWarning(context.config().mqtt.auth, name);
+  if ((await (await storeOf(context)).loginOf(name)) === undefined) throw noUser(name, configured);
+  return { configured, apiTokens: await tokensCreatedBy(name, context) };
+}
+
+const revokedText = (verb: string, tokens: readonly string[]): string =>
+  tokens.length === 0 ? '' : ` Its API tokens ${verb} revoked: ${tokens.join(', ')}.`;
 
 const noUser = (name: string, hint?: string) => notFound(`User ${name} not found.`, hint);
 

@@ -65,6 +65,16 @@ export type Ban = z.infer<typeof Ban>;
 export const BanList = listOf(Ban);
 export type BanList = z.infer<typeof BanList>;
 
-export const CreatedBan = Result.extend(Ban.shape);
+const replaced = z.boolean().describe('Whether an existing one was replaced. A POST then answers 200 instead of 201.');
 
-export const DeletedUser = Result.extend({ connectionsClosed: z.boolean() });
+export const CreatedBan = Result.extend({ ...Ban.shape, replaced });
+
+export const SavedUser = Result.extend({ replaced });
+
+const apiTokens = z
+  .array(z.string())
+  .describe('The unexpired API tokens that the user created, directly or with one of these tokens.');
+
+export const DeletedUserPreview = Preview.extend({ apiTokens });
+
+export const DeletedUser = Result.extend({ connectionsClosed: z.boolean(), apiTokens, tokensRevoked: z.boolean() });

@@ -6,10 +6,12 @@ export {
   BanList,
   CreatedBan,
   DeletedUser,
+  DeletedUserPreview,
   PermissionChange,
   RuleSet,
   RuleSetList,
   RuleSetPreview,
+  SavedUser,
   User,
   UserList,
 } from './access-control.js';

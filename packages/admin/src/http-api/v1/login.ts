@@ -32,6 +32,6 @@ export const loginRoutes = ({ logIn, logOut }: LoginApi, version: string) => [
     summary: 'Logs out and removes the cookie',
     input: z.strictObject({}),
     output: z.object({}),
-    handle: async (_, exchange) => logOut(exchange),
+    handle: async (_, exchange) => logOut(exchange).then(() => ({})),
   }),
 ];
