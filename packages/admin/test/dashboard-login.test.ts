@@ -273,7 +273,8 @@ it('the read role sees payloads and changes nothing', async () => {
   for (const [path, methods] of Object.entries<object>(paths))
     for (const method of Object.keys(methods).filter((one) => one !== 'get')) {
       const request = method === 'post' ? { body: {} } : { method: 'DELETE' };
-      if ((await api.ask(path, request)).status !== 403) allowed.push(path);
+      const cookie = path === '/logout' ? '' : api.cookie; // a logout would end the login
+      if ((await api.ask(path, { ...request, cookie })).status !== 403) allowed.push(path);
     }
   expect(allowed.sort()).toEqual(['/live/pong', '/login', '/logout', '/why']);
 });

@@ -236,3 +236,27 @@ it('A subscription is granted under the current rules, not those in force when a
   answer('allow');
   expect((await granted).reasonCodes).toEqual([0x87]);
 });
+
+it.each([
+  ['refusal removes', null, []],
+  ['error keeps', new Error('no database'), ['t']],
+])('When a session resumes, a plug-in’s asynchronous %s its queue', async (_, error, kept) => {
+  await using broker = await TestBroker.start();
+  let isAllowed = true;
+  broker.broker.aedes.authorizeSubscribe = (_client, asked, done) =>
+    queueMicrotask(() => (isAllowed ? done(null, asked) : done(error, null)));
+  const first = await broker.connect(durable);
+  await first.subscribe('t', { qos: 1 });
+  first.disconnect();
+  await first.closed;
+  await broker.broker.publish({ topicName: 't', payload: '', qos: 1 });
+  isAllowed = false;
+  const second = broker.open();
+  second.sendConnect(durable);
+  await broker.idle();
+  expect(seenBy(second)).not.toContain('t');
+  isAllowed = true;
+  const third = await broker.connect(durable);
+  await broker.idle();
+  expect(seenBy(third)).toEqual(kept);
+});

@@ -33,7 +33,11 @@ it('a weak hash is replaced when its user logs in', async () => {
     break;
   }
   const { value } = (await meta.get(KEY)) ?? { value: '' };
-  expect(JSON.parse(String(value))).toEqual({ hash: expect.stringMatching(/^scrypt\$16384\$8\$5\$/), scram: 'none', passwordId: expect.any(String) });
+  expect(JSON.parse(String(value))).toEqual({
+    hash: expect.stringMatching(/^scrypt\$16384\$8\$5\$/),
+    scram: 'none',
+    passwordId: expect.any(String),
+  });
   const [compared] = transact.mock.calls[0]?.[0].when ?? [];
   const before = Buffer.isBuffer(compared?.value) ? compared.value : undefined;
   expect(before?.buffer.byteLength).toBe(before?.length); // a cached user pins no other memory
