@@ -77,7 +77,7 @@ describe('users', () => {
     await type(['users', 'add', 'bob'], Buffer.from('\ufeffsecret\r\n')); // as written by Notepad
     expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"SCRAM-SHA-256\$15000:/);
     await type(['users', 'add', 'bob', '--without-scram'], 'secret\n');
-    expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"none"}$/);
+    expect(await stored()).toMatch(/^{"hash":"scrypt\$.*","scram":"none",/);
     expect(await type(['users', 'list'])).toEqual(['bob (without SCRAM-SHA-256)']);
     await type(['users', 'remove', 'bob']);
   });

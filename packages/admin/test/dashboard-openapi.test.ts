@@ -64,6 +64,7 @@ it('each route accepts its documented role, and no lower one', async () => {
         const init = method === 'post' ? { body: {} } : { method: method.toUpperCase() };
         const { status } = await api.ask(path, { ...init, cookie });
         if (status !== 401 && status !== 403) served[route] ??= who;
+        if (path === '/logout') break; // it would end the logins
       }
     }
   expect(served).toEqual(expected);

@@ -143,7 +143,7 @@ it('the tokens of a user are listed whenever the user loses access', async () =>
   expect(preview.body.wouldDelete).toEqual({ users: 1, tokens: 2 });
   for (const dryRun of [true, false])
     expect((await api.call(deleteUser, { username: 'ann' }, { dryRun })).body).toMatchObject({
-      apiTokens: ['child', 'laptop'],
+      ...(!dryRun && { apiTokens: ['child', 'laptop'] }),
       warnings,
     });
   expect(await statusOf(token)).toBe(200);

@@ -18,6 +18,8 @@ const PERMISSIONS: Readonly<Record<Role | 'none', string>> = {
 };
 
 const USER = '/users/{username}';
+/** Ends the warning that lists the tokens of a user. A checkbox replaces it. */
+const REVOKE_ADVICE = /\. [^.]*--revoke-tokens[^.]*$/;
 const USER_ROLES = ['none', ...ROLES] as const;
 
 export function Users(): JSX.Element {
@@ -52,12 +54,11 @@ export function Users(): JSX.Element {
 function UserActions({ user: { username, role }, onChange }: { user: User; onChange: () => void }): JSX.Element {
   const set = (field: 'password' | 'role') => (form: FormData) =>
     change('PUT', USER, { username, [field]: form.get(field) }).finally(onChange);
-  const [tokens, setTokens] = useState<readonly string[]>([]);
+  const [hasTokens, setHasTokens] = useState(false);
   const previewRemoval = async (): Promise<Preview> => {
-    const preview = await dryRun<Preview & { apiTokens?: string[] }>('DELETE', USER, { username });
-    setTokens(preview.apiTokens ?? []);
-    // The checkbox replaces the advice to use a flag.
-    return { ...preview, warnings: preview.warnings?.filter((warning) => !warning.includes('--revoke-tokens')) };
+    const { warnings = [], ...preview } = await dryRun('DELETE', USER, { username });
+    setHasTokens(warnings.some((warning) => REVOKE_ADVICE.test(warning)));
+    return { ...preview, warnings: warnings.map((warning) => warning.replace(REVOKE_ADVICE, '')) };
   };
   const remove = (form: FormData) =>
     change('DELETE', USER, { username, ...(form.has('revoke') && { revokeTokens: true }) }).finally(onChange);
@@ -87,7 +88,7 @@ function UserActions({ user: { username, role }, onChange }: { user: User; onCha
         label="Remove…"
         isPlain
         preview={previewRemoval}
-        more={<RevokeTokensField tokens={tokens} />}
+        {...(hasTokens && { more: <RevokeTokensField /> })}
         question={own}
         verb="Remove the user"
         act={remove}
@@ -97,12 +98,11 @@ function UserActions({ user: { username, role }, onChange }: { user: User; onCha
   );
 }
 
-const RevokeTokensField = ({ tokens }: { tokens: readonly string[] }): JSX.Element | null =>
-  tokens.length === 0 ? null : (
-    <label class="tick">
-      <input type="checkbox" name="revoke" /> Also revoke the API tokens that this user created: {tokens.join(', ')}
-    </label>
-  );
+const RevokeTokensField = (): JSX.Element => (
+  <label class="tick">
+    <input type="checkbox" name="revoke" /> Revoke these tokens too
+  </label>
+);
 
 const PasswordField = (): JSX.Element => (
   <Input label="Password" name="password" type="password" autocomplete="new-password" required />

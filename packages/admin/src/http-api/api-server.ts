@@ -69,7 +69,7 @@ export function serveApi(versions: readonly [ApiVersion, ...ApiVersion[]], deps:
     if (response.headersSent) return; // an event stream
     if (route.output === Download) return await sendFile(response, body as Download); // as its schema says
     await send(response, {
-      status: isDryRun || (route.mayReplace && 'replaced' in body && body.replaced) ? 200 : (route.status ?? 200),
+      status: isDryRun || (route.replacedOutput && 'replaced' in body && body.replaced) ? 200 : (route.status ?? 200),
       type: 'application/json',
       body,
       headers: {},

@@ -42,11 +42,11 @@ export const apiV2 = (httpRoutes: readonly Route[]): ApiVersion => ({
 });
 
 function routeOf([name, operation]: [string, Operation]): Route {
-  const { summary, method, path, role, status, mayReplace, input, output } = operation;
+  const { summary, method, path, role, status, replacedOutput, input, output } = operation;
   const previewOutput = operation.preview && operation.previewOutput;
   const handle: Route['handle'] = (given, { isDryRun, run, preview }) =>
     isDryRun ? preview(operation, given) : run(operation, given);
-  return { name, summary, method, path, role, status, mayReplace, input, output, previewOutput, handle };
+  return { name, summary, method, path, role, status, replacedOutput, input, output, previewOutput, handle };
 }
 
 /** Merges the path parameters with the body, or with the query if the method has no body. */

@@ -112,7 +112,7 @@ function describeInput({ method, path, input, previewOutput }: Route, { written,
 }
 
 function describeOutput(
-  { status = 200, mayReplace, output, previewOutput, isEventStream }: Route,
+  { status = 200, replacedOutput, output, previewOutput, isEventStream }: Route,
   { refTo }: Schemas,
 ): object {
   if (output === Download) return { 200: { description: 'The file', content: { 'application/octet-stream': {} } } };
@@ -120,7 +120,8 @@ function describeOutput(
     description,
     content: { [isEventStream ? 'text/event-stream' : 'application/json']: { schema } },
   });
-  if (mayReplace) return { 200: response('Replaced', refTo(output)), [status]: response('Success', refTo(output)) };
+  if (replacedOutput)
+    return { 200: response('Replaced', refTo(replacedOutput)), [status]: response('Success', refTo(output)) };
   if (previewOutput === undefined) return { [status]: response('Success', refTo(output)) };
   if (status !== 200)
     return { 200: response('A dry run', refTo(previewOutput)), [status]: response('Success', refTo(output)) };

@@ -31,7 +31,7 @@ export interface Route {
   readonly role: Role | undefined;
   readonly status?: number | undefined;
   /** See Operation. */
-  readonly mayReplace?: true | undefined;
+  readonly replacedOutput?: z.ZodType | undefined;
   readonly input: z.ZodType;
   readonly output: z.ZodType;
   /** The response to `?dryRun=true`, if the route supports it. */

@@ -49,7 +49,7 @@ export const createBan = defineOperation({
   method: 'POST',
   path: '/bans',
   status: 201,
-  mayReplace: true,
+  replacedOutput: CreatedBan,
   role: 'operate',
   needs: 'metadata',
   input: Target.extend({

@@ -78,8 +78,8 @@ export interface Operation<
   readonly path: string;
   /** The status of a successful response, if not 200. */
   readonly status?: 201 | 202;
-  /** If set, an output with `replaced: true` has the status 200. */
-  readonly mayReplace?: true;
+  /** The schema of an output with `replaced: true`, which has the status 200. */
+  readonly replacedOutput?: z.ZodType;
   /** The minimum role. */
   readonly role: Role;
   readonly needs: Level;

@@ -1,7 +1,7 @@
 import { AccessStore, type User as StoredUser } from '@robustmq/mqtt-broker/access';
 import * as z from 'zod';
 import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
-import { DeletedUser, DeletedUserPreview, Role, SavedUser, User, UserList } from '../api-schemas/v2/index.js';
+import { DeletedUser, ReplacedUser, type Result, Role, User, UserList } from '../api-schemas/v2/index.js';
 import { ApiTokenStore } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
 import { type Context, defineOperation } from './operation.js';
@@ -59,20 +59,19 @@ const createUser = defineOperation({
   method: 'POST',
   path: '/users',
   status: 201,
-  mayReplace: true,
+  replacedOutput: ReplacedUser,
   role: 'admin',
   needs: 'metadata',
   input: UserSettings.omit({ keepConnections: true }).extend({ password }),
-  output: SavedUser,
   run: async (input, context) => {
     if ((await findUser(input.username, context)) !== undefined)
       throw conflict(`User ${input.username} exists.`, 'To change it, use PUT.');
-    const saved = await saveUser(input, context);
-    return saved.replaced
-      ? { ...saved, message: `${saved.message} This replaced a user that was added at the same time.` }
+    const { replaced, ...saved } = await saveUser(input, context);
+    return replaced
+      ? { ...saved, replaced, message: `${saved.message} This replaced a user that was added at the same time.` }
       : saved;
   },
-  audit: (input, { replaced }) => describeChange(replaced ? 'replaced' : 'added', input),
+  audit: (input, output) => describeChange('replaced' in output ? 'replaced' : 'added', input),
 });
 
 export const setUser = defineOperation({
@@ -82,12 +81,11 @@ export const setUser = defineOperation({
   role: 'admin',
   needs: 'metadata',
   input: UserSettings,
-  output: SavedUser,
-  run: saveUser,
+  run: (input, context) => saveUser(input, context).then(({ message, warnings }) => ({ message, warnings })),
   audit: (input) => describeChange(input.password === undefined ? 'changed' : 'set the password of', input),
 });
 
-async function saveUser(settings: UserSettings, context: Context<'metadata'>): Promise<z.output<typeof SavedUser>> {
+async function saveUser(settings: UserSettings, context: Context<'metadata'>): Promise<Result & { replaced: boolean }> {
   const { username: name, password, role, scram, keepConnections } = settings;
   const { mqtt } = context.config();
   const store = await storeOf(context);
@@ -135,7 +133,6 @@ export const deleteUser = defineOperation({
     revokeTokens: z.boolean().default(false).describe('Also revokes the API tokens that the user created.'),
   }),
   output: DeletedUser,
-  previewOutput: DeletedUserPreview,
   preview: async ({ username: name, keepConnections, revokeTokens }, context) => {
     const { configured, apiTokens } = await planRemoval(name, context);
     const revoked = revokeTokens ? apiTokens : [];
@@ -144,7 +141,6 @@ export const deleteUser = defineOperation({
     return {
       message: `User ${name} would be deleted with its password${closed}.${revokedText('would be', revoked)}`,
       wouldDelete: { users: 1, tokens: revoked.length },
-      apiTokens,
       warnings: presentWarnings([
         configured,
         revokeTokens ? undefined : remainingTokensWarning(name, apiTokens, offer),

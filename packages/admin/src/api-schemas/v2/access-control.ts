@@ -69,12 +69,10 @@ const replaced = z.boolean().describe('Whether an existing one was replaced. A P
 
 export const CreatedBan = Result.extend({ ...Ban.shape, replaced });
 
-export const SavedUser = Result.extend({ replaced });
+export const ReplacedUser = Result.extend({ replaced });
 
 const apiTokens = z
   .array(z.string())
   .describe('The unexpired API tokens that the user created, directly or with one of these tokens.');
-
-export const DeletedUserPreview = Preview.extend({ apiTokens });
 
 export const DeletedUser = Result.extend({ connectionsClosed: z.boolean(), apiTokens, tokensRevoked: z.boolean() });

@@ -6,12 +6,11 @@ export {
   BanList,
   CreatedBan,
   DeletedUser,
-  DeletedUserPreview,
   PermissionChange,
+  ReplacedUser,
   RuleSet,
   RuleSetList,
   RuleSetPreview,
-  SavedUser,
   User,
   UserList,
 } from './access-control.js';
