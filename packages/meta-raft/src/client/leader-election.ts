@@ -8,6 +8,7 @@
 import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
+import { retry } from '@robustmq/stdx/retry';
 import { check, MetaError } from '../errors.js';
 import { toTtlMs } from './call-to-command-mapping.js';
 import { LeaseRenewer } from './lease-renewer.js';
@@ -47,19 +48,15 @@ export async function campaign(meta: MetaClient, given: CampaignOptions, deps: C
   toTtlMs(options.ttlMs ?? DEFAULT_TTL_MS); // fail now, not when the current leader resigns
   const clock = clockOf(deps);
   const { key, signal = new AbortController().signal } = options;
+  const attempt = async (): Promise<Leadership | undefined> => {
+    const { count, revision } = await meta.range({ key }, { signal });
+    if (count === 0) return await tryToLead(meta, options, clock);
+    await changed(meta, { key, after: revision, signal });
+    return undefined;
+  };
   for (;;) {
-    signal.throwIfAborted();
-    try {
-      const { count, revision } = await meta.range({ key }, { signal });
-      if (count > 0) await changed(meta, { key, after: revision, signal });
-      else {
-        const leadership = await tryToLead(meta, options, clock);
-        if (leadership !== undefined) return leadership;
-      }
-    } catch (error) {
-      if (!isTransient(error)) throw error;
-      await pause(clock, RETRY_MS, signal);
-    }
+    const leadership = await retry(attempt, { clock, delays: RETRY_MS, isRetryable: isTransient, signal });
+    if (leadership !== undefined) return leadership;
   }
 }
 
