@@ -11,6 +11,7 @@ import type { ClientIdentity } from './access/authorizer.js';
 import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
+import type { PreviewedDeletion } from './admin/deletion-preview.js';
 import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { checkClient, checkDrainOptions, checkTransport } from './broker-arguments.js';
 import { BROKER_VERSION } from './broker-version.js';
@@ -36,6 +37,7 @@ import type { ProtocolChecks } from './limits/protocol-checks.js';
 import { refusalLog } from './limits/refused-connection-log.js';
 import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
+import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import { check, checkStrings, MqttError } from './protocol/errors.js';
 import { ReasonCode } from './protocol/reason-codes.js';
 import type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
@@ -137,7 +139,9 @@ export class Broker implements AsyncDisposable {
       this.#countRejected('connections', address),
     );
     this.#connectionDeps = connectionDeps;
-    excludeOnChange(this.#connections, this.#readers, connectionDeps);
+    excludeOnChange(this.#connections, this.#readers, connectionDeps, (clientId, cause) =>
+      engine.admin.deletions.beforeDisconnect(clientId, cause),
+    );
     this.readers = createReaders(engine.streamReader, {
       connections: connectionDeps,
       mayShare: (client, topicFilter) => this.#access.acl.mayShare(client, topicFilter),
@@ -245,6 +249,16 @@ export class Broker implements AsyncDisposable {
     if (before === undefined) return { lost: [], gained: [], more: 0 };
     const { acl, changed } = this.#access.rulesWith(name, rules);
     return await this.admin.comparePermissions({ before, after: before.under(acl), changed, limit });
+  }
+
+  /**
+   * Counts the messages that a rule change would delete. Without `name`, `rules` replace the configured rules.
+   * @internal
+   */
+  async previewRules(name: string | undefined, rules: readonly string[]): Promise<PreviewedDeletion | undefined> {
+    const { permissions: before } = this.#connectionDeps;
+    const { acl, changed } = this.#access.rulesWith(name, rules);
+    return before && (await this.admin.deletionPreview.ofRules({ before, after: before.under(acl), changed }));
   }
 
   /** Returns the ban that applies to this client, if any. */
@@ -529,6 +543,15 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
+   * Rejects if publish() would refuse the message as invalid.
+   * @internal
+   */
+  async checkPublish(message: ApplicationMessage): Promise<void> {
+    this.#pubSub.check(message);
+    requireDelayedTopic(message.topicName, this.#options.engine.delayMaxSeconds);
+  }
+
+  /**
    * Calls the listener with every matching message, as published. Returns a function that unsubscribes. Logs a warning
    * if the filter cannot match any topic name, such as `$share/group/a`. Errors: TOPIC_FILTER_INVALID if the filter is
    * not a string, INVALID_OPTION if the listener is not a function.
@@ -552,7 +575,7 @@ export class Broker implements AsyncDisposable {
    * and closes the engine. Storage and metadata that the caller opened stay open.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#closeAcceptors().then(this.#closeComponents);
+    this.#closing ??= this.#closeAcceptors().finally(this.#closeComponents);
     return this.#closing;
   }
 

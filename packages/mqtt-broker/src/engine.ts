@@ -12,8 +12,7 @@ import type { EngineStats, SessionEngine, StreamControl } from './engine-api/eng
 import { pauseCounts } from './limits/backlog.js';
 import type { RecordCounter } from './log/record-counter.js';
 import type { DataLossReporter } from './losses/data-loss-reporter.js';
-import { parseDelayedTopic } from './protocol/delayed-topic.js';
-import { MqttError } from './protocol/errors.js';
+import { requireDelayedTopic } from './protocol/delayed-topic.js';
 import type { Dispatcher } from './publish/dispatcher.js';
 import type { PublishPath } from './publish/publish-path.js';
 import type { RetainedStore } from './retained/retained-store.js';
@@ -112,13 +111,8 @@ export class Engine implements SessionEngine {
 
   publish: SessionEngine['publish'] = async (message) => {
     const { publishPath, delayed, delayMaxSeconds } = this.#deps;
-    const address = parseDelayedTopic(message.topicName, delayMaxSeconds);
+    const address = requireDelayedTopic(message.topicName, delayMaxSeconds);
     if (address === undefined) return publishPath.publishLocal(message);
-    if (address === 'invalid')
-      throw new MqttError(
-        'TOPIC_NAME_INVALID',
-        `${JSON.stringify(message.topicName)}: a delayed topic must be $delayed/<0 to ${delayMaxSeconds}>/<topic>`,
-      );
     const { topicName, delaySeconds } = address;
     if (delaySeconds === 0) return publishPath.publishLocal({ ...message, topicName });
     return delayed.publishLocal({ ...message, topicName }, delaySeconds);

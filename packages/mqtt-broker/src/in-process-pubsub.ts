@@ -75,6 +75,11 @@ export class InProcessPubSub implements Pick<SessionEngine, 'subscribe'> {
     return isOpen ? this.#engine.publish(checked) : markHandled(this.#publishLate(checked));
   }
 
+  /** Throws if publish() would refuse the message as malformed. */
+  check(message: ApplicationMessage): void {
+    checkedMessage(message, this.#limits);
+  }
+
   /**
    * Publishes after close(). If storage is still open, the message is stored for persistent sessions and as a retained
    * message.

@@ -1,5 +1,7 @@
-// The parts of the broker that only the server needs: its plug-in host and its settings.
+// The parts of the broker that only the server needs: its plug-in host, its settings and its list of losses.
 
+export { checkBan } from './access/ban-record-codec.js';
 export { installPlugins } from './aedes/plugin-chaining.js';
 export { currentPlugin, passedErrors, runAsPlugin } from './aedes/plugin-context.js';
+export { type Deletion, DeletionStore } from './losses/deletion-store.js';
 export { type BrokerSettings, CHANGEABLE_SETTINGS, optionsFromSettings } from './options-from-settings.js';

@@ -281,9 +281,9 @@ describe('in a cluster', () => {
     await reload(LOGS, [a]);
     expect(statusOf(a).pending).toEqual({
       changes: ['add logs'],
-      reason: [2, 3].map((node) => `node ${node} has other streams configured than this node`).join('; '),
+      reason: [2, 3].map((node) => `node ${node} has a different stream configuration`).join('; '),
     });
-    expect(statusOf(b).pending?.reason).toMatch(/^node 1 has other streams[^;]*$/);
+    expect(statusOf(b).pending?.reason).toMatch(/^node 1 has a different stream[^;]*$/);
     await reload([], [a]);
     expect([statusOf(c).pending, await cluster.listShards('mqtt/default/streams/')]).toEqual([undefined, []]);
   });
@@ -309,7 +309,7 @@ describe('in a cluster', () => {
     const back = await cluster.start(3);
     await publish(back, 'logs/1', 'kept');
     expect([await stored(a), await retentionOf('0-x')]).toEqual([['kept'], 7_200_000]);
-    expect(statusOf(a).pending?.reason).toMatch(/^node 3 has other streams[^;]*$/);
+    expect(statusOf(a).pending?.reason).toMatch(/^node 3 has a different stream[^;]*$/);
   });
 
   it('a rolling restart starts a stream and a storage rule', async () => {

@@ -79,6 +79,14 @@ export class Acl implements Authorizer {
     return other;
   }
 
+  /** Returns the current read permissions, which later changes do not affect. */
+  snapshot(): Pick<Acl, 'mayRead'> {
+    const copy = new Acl([], { default: this.#default });
+    copy.#rules = this.#rules;
+    copy.#count = this.#count;
+    return copy;
+  }
+
   /** Replaces the stored rules, which follow the configured rules. */
   set(rules: readonly AclRule[]): void {
     this.#remaining = rules;

@@ -65,10 +65,13 @@ export interface Access extends AuthMethods {
    */
   reload(rules: readonly string[]): Promise<void>;
   /**
-   * Previews the ACL with the named rule set replaced by `rules`, which may be empty. `changed` lists the added and
-   * removed rules. Errors: INVALID_OPTION.
+   * Previews the ACL with the named rule set replaced by `rules`, which may be empty. Without a name, they replace the
+   * configured rules. `changed` lists the added, removed and reordered rules. Errors: INVALID_OPTION.
    */
-  rulesWith(name: string, rules: readonly string[]): { readonly acl: Acl; readonly changed: readonly AclRule[] };
+  rulesWith(
+    name: string | undefined,
+    rules: readonly string[],
+  ): { readonly acl: Acl; readonly changed: readonly AclRule[] };
   /** Returns a warning for each active rule that is ambiguous or never applies. */
   warnings(): readonly string[];
   /** Registers a listener that is called after every rule change. */
@@ -167,16 +170,22 @@ export async function openAccess(options: AuthOptions, deps: AccessDeps): Promis
 function previewRules(
   acl: Acl,
   sets: RuleSets,
-  name: string,
+  name: string | undefined,
   lines: readonly string[],
 ): ReturnType<Access['rulesWith']> {
-  const before = sets.get(name) ?? [];
-  const rules = lines.map(parseStoredRule);
-  const [old, given] = [before, rules].map((some) => new Set(some.map(({ line }) => line)));
-  return {
-    acl: acl.with(sortedByName(new Map([...sets, [name, rules]]))),
-    changed: [...before.filter(({ line }) => !given?.has(line)), ...rules.filter(({ line }) => !old?.has(line))],
-  };
+  const stored = sortedByName(sets);
+  const before = name === undefined ? acl.rules.slice(0, acl.rules.length - stored.length) : (sets.get(name) ?? []);
+  const rules = lines.map(name === undefined ? parseConfiguredRule : parseStoredRule);
+  const other = acl.with(name === undefined ? stored : sortedByName(new Map([...sets, [name, rules]])));
+  if (name === undefined) other.setFirst(rules);
+  return { acl: other, changed: changedRules(before, rules) };
+}
+
+function changedRules(before: readonly AclRule[], after: readonly AclRule[]): AclRule[] {
+  const [old, given] = [before, after].map((some) => new Set(some.map(({ line }) => line)));
+  const kept = before.filter(({ line }) => given?.has(line));
+  const moved = after.filter(({ line }) => old?.has(line)).filter(({ line }, index) => line !== kept[index]?.line);
+  return [...before.filter(({ line }) => !given?.has(line)), ...after.filter(({ line }) => !old?.has(line)), ...moved];
 }
 
 /** Warns about users whose passwords are never checked. This is not an error, because earlier versions accepted it. */

@@ -62,6 +62,8 @@ export interface CurrentPermissions {
   mayRead(client: ClientIdentity, topicName: string): Verdict;
   /** Returns whether the client has a partly readable subscription. If so, mayRead() must check each message. */
   readsPart(client: ClientIdentity): boolean;
+  /** Returns the current access rules for reading, which later changes do not affect. */
+  snapshot?(): Pick<CurrentPermissions, 'mayRead'>;
 }
 
 export class PolicyPermissions implements CurrentPermissions {
@@ -104,6 +106,10 @@ export class PolicyPermissions implements CurrentPermissions {
   /** Returns the reason if the access rules deny the request. */
   whyDenied(client: ClientIdentity, action: 'publish' | 'subscribe', topic: string): string | undefined {
     return this.#acl.whyDenied(client, action, topic);
+  }
+
+  snapshot(): Pick<CurrentPermissions, 'mayRead'> {
+    return this.#acl.snapshot();
   }
 
   publishedBy(client: ClientIdentity): Iterable<string> {

@@ -1,6 +1,13 @@
 import { ReasonCode } from '../protocol/reason-codes.js';
 import type { SessionLifecycle } from '../session-lifecycle/session-lifecycle.js';
 import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
+import type { DeletionRecorder } from './deletion-recorder.js';
+
+interface DisconnectDeps {
+  readonly registry: SessionRegistry;
+  readonly lifecycle: SessionLifecycle;
+  readonly deletions: DeletionRecorder;
+}
 
 /**
  * Disconnects a client on an operator's request, and optionally deletes its session. Returns the client's previous
@@ -9,18 +16,19 @@ import type { SessionRegistry } from '../session-lifecycle/session-registry.js';
 export async function disconnectClient(
   clientId: string,
   what: 'connection' | 'session',
-  { registry, lifecycle }: { readonly registry: SessionRegistry; readonly lifecycle: SessionLifecycle },
+  { registry, lifecycle, deletions }: DisconnectDeps,
 ): Promise<'connected' | 'away' | 'unknown'> {
   const session = registry.get(clientId);
   if (session === undefined) return 'unknown';
   const { link } = session;
+  if (what === 'session') deletions.beforeSessionEnds(session, 'an operator deleted the session');
+  else deletions.beforeDisconnect(clientId, 'an operator disconnected the client, which ended its session');
   if (link !== undefined) {
     const ends = { kind: 'disconnect', keepsWill: 'yes', sessionExpirySeconds: 0 } as const;
     const ended = what === 'session' ? lifecycle.detach(link, ends) : undefined; // before disconnect() detaches it
     link.port.disconnect(ReasonCode.administrativeAction, 'an operator ended the connection');
     await ended;
-    return 'connected';
-  }
-  if (what === 'session') await lifecycle.expireNow(session);
-  return 'away';
+  } else if (what === 'session') await lifecycle.expireNow(session);
+  await deletions.settled();
+  return link === undefined ? 'away' : 'connected';
 }

@@ -40,6 +40,8 @@ import {
   type ClientsQuery,
   type SubscriptionsQuery,
 } from './client-status-queries.js';
+import type { DeletionPreview } from './deletion-preview.js';
+import type { DeletionRecorder } from './deletion-recorder.js';
 import { peekQueue, type QueuePage, type QueueQueriesDeps, type QueueQuery } from './queue-queries.js';
 import { RetainedQueries } from './retained-queries.js';
 import type { RewindOptions, RewindResult } from './rewind-client.js';
@@ -53,6 +55,8 @@ export interface EngineQueriesDeps extends BridgeSessionQueriesDeps {
   readonly dispatcher: Dispatcher;
   readonly log: QueueQueriesDeps & StreamQueriesDeps;
   readonly events: EventLog;
+  readonly deletionPreview: DeletionPreview;
+  readonly deletions: DeletionRecorder;
   readonly traces: PacketTraces;
   readonly disconnectClient: (
     clientId: string,
@@ -150,6 +154,16 @@ export class EngineQueries {
     this.bridges = new BridgeSessionQueries(bridgeDeps, this.portions);
     this.streams = new StreamQueries(deps.log);
     this.#clients = new ClientStatusQueries({ clock, events, replays, sessions: () => sessions.values() });
+  }
+
+  /** @internal */
+  get deletionPreview(): DeletionPreview {
+    return this.#deps.deletionPreview;
+  }
+
+  /** @internal */
+  get deletions(): DeletionRecorder {
+    return this.#deps.deletions;
   }
 
   clients(query: ClientsQuery): ReturnType<ClientStatusQueries['list']> {

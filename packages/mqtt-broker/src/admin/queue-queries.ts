@@ -70,8 +70,7 @@ type Section = { readonly number: number } & (
 
 /** Delivery hooks are not called, because they may have side effects. Errors: StorageError. */
 export async function peekQueue(session: Session, query: QueueQuery, deps: QueueQueriesDeps): Promise<QueuePage> {
-  const replays = [...session.subscriptions.keys()].sort().flatMap((filter) => deps.replays.of(session, filter) ?? []);
-  await Promise.all(replays.map((replay) => replay.positioned?.catch(() => replay.findPosition?.())));
+  const replays = await locateReplays(session, deps);
   const contents = session.delivery.contents();
   const sections = [
     ...sectionsOf(contents, deps),
@@ -91,6 +90,13 @@ export async function peekQueue(session: Session, query: QueueQuery, deps: Queue
   return { messages: scan.page.messages, next, unlistedInflight: contents.unlistedInflight, hasSharedSubscription };
 }
 
+/** Returns the replays of a session, once their positions are known. Errors: StorageError. */
+export async function locateReplays(session: Session, deps: QueueQueriesDeps): Promise<ReplayCursor[]> {
+  const replays = [...session.subscriptions.keys()].sort().flatMap((filter) => deps.replays.of(session, filter) ?? []);
+  await Promise.all(replays.map((replay) => replay.positioned?.catch(() => replay.findPosition?.())));
+  return replays;
+}
+
 function sectionsOf({ inflight, inMemory, unread, grantFor }: QueueContents, { shards }: QueueQueriesDeps): Section[] {
   return [
     { number: SECTION.inflight, state: 'inflight', held: inflight },
@@ -103,7 +109,11 @@ function sectionsOf({ inflight, inMemory, unread, grantFor }: QueueContents, { s
 }
 
 /** A client's replay reads the former streams of its filter, and then the active one. A bridge's stays in its shard. */
-function replaySections(replay: ReplayCursor, index: number, { shards, endOf }: QueueQueriesDeps): Section[] {
+export function replaySections(
+  replay: ReplayCursor,
+  index: number,
+  { shards, endOf }: QueueQueriesDeps,
+): Extract<Section, { ranges: unknown }>[] {
   const { filter, position, until, session, terms } = replay;
   const cursors = replay.cursors().with(replay.shard, position ?? endOf(replay.shard));
   const isFixed = isBridge(session.clientId);

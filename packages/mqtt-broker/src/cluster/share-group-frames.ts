@@ -48,7 +48,8 @@ export type GroupUpdate =
       readonly subscriptionIdentifier: number | undefined;
       readonly room: number;
     })
-  | (GroupMembership & { readonly is: 'gone' })
+  /** `cause` is set if an operator's change removed the member. Earlier versions ignore it. */
+  | (GroupMembership & { readonly is: 'gone'; readonly cause?: string | undefined })
   | { readonly is: 'room'; readonly clientId: string; readonly room: number }
   | { readonly is: 'all' };
 
@@ -85,7 +86,7 @@ export function decodeGroupUpdate(content: Buffer): GroupUpdate {
   const clientId = text(fields['clientId'], 'clientId');
   if (is === 'room') return { is, clientId, room: wholeNumber(fields['room'], 'room') };
   const member = membershipOf(fields);
-  if (is === 'gone') return { is, ...member };
+  if (is === 'gone') return { is, ...member, ...('cause' in fields && { cause: text(fields['cause'], 'cause') }) };
   const identifier = fields['subscriptionIdentifier'];
   return {
     is: 'come',

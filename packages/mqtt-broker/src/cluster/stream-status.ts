@@ -21,7 +21,7 @@ export function statusOf(plan: StreamPlan, wanted: StreamSet, peers: ListedBroke
   if (changes.length === 0 && peers.every(({ streams }) => !streams || streams.wanted === digest)) return status;
   const reasons = peers.flatMap(({ node, streams }) => {
     if (!streams) return `node ${node} runs a previous version, which cannot change streams: upgrade first`;
-    if (streams.wanted !== digest) return `node ${node} has other streams configured than this node`;
+    if (streams.wanted !== digest) return `node ${node} has a different stream configuration`;
     return plan.change && streams.step < plan.step ? `node ${node} has not completed the current step` : [];
   });
   const reason = reasons.concat(obstacle ?? []).join('; ') || 'the change is in progress';

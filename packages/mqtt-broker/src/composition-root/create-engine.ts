@@ -8,6 +8,8 @@ import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
 import { TimeSlicedLoop } from '@robustmq/stdx/time-sliced-loop';
 import type { ShardStorage } from '@robustmq/storage-adapter';
 import type { CurrentPermissions } from '../access/policy-permissions.js';
+import { DeletionPreview } from '../admin/deletion-preview.js';
+import { DeletionRecorder } from '../admin/deletion-recorder.js';
 import { disconnectClient } from '../admin/disconnect-client.js';
 import { EngineQueries } from '../admin/engine-queries.js';
 import { rewindClient } from '../admin/rewind-client.js';
@@ -31,6 +33,7 @@ import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
 import { Backlog } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { allStorages } from '../log/stream-shard-assignment.js';
+import { DeletionStore } from '../losses/deletion-store.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { Dispatcher } from '../publish/dispatcher.js';
 import { DuplicateQos2Publish } from '../publish/duplicate-qos2-publish.js';
@@ -159,7 +162,13 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     strategyFor: (group, filter) => createShareStrategy(options.shareStrategy, prng.fork(`${group}/${filter}`)),
   });
   // Counts delivered and dropped messages.
-  const stats = new DeliveryStats({ limitReporter, events, traces });
+  const stats: DeliveryStats = new DeliveryStats({
+    limitReporter,
+    events,
+    traces,
+    onRevoked: (queue, messages) => deletions.onRevoked(queue, messages), // created below
+    onUnreadable: (client, topicName, at) => deletions.onUnreadable(client, topicName, at),
+  });
   // The memory budget of the queues.
   const queueBudget = new QueueMemoryBudget(options.queuedNodeBytesMax, cluster.backlogs, outboundMemory);
   // Where the messages of offline subscribers are in the log.
@@ -382,6 +391,31 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     knownEnds: () => dispatched.knownEnds(),
     catchUp: () => catchUp.all(),
     onTaken: scanBacklog,
+    onDeleting: (backlog, cause) => deletions.beforeGroupEnds(backlog, cause),
+  });
+  const log = {
+    clock,
+    storage,
+    ids,
+    shards,
+    replays,
+    permissions,
+    streamReader,
+    endOf,
+    index,
+    counter: reader.counter,
+  };
+  // Adds the messages that an operator's change deletes to the list of losses.
+  const deletions: DeletionRecorder = new DeletionRecorder({
+    log,
+    sessions: registry,
+    shares,
+    groups,
+    cluster,
+    permissions,
+    logger,
+    store: new DeletionStore(meta, tenant),
+    ends: () => dispatched.ends(),
   });
   // The locks of `$exclusive/` filters. An `owner` is a client id and its session epoch. release() frees a lock, and
   // leave() keeps it for a session that moves to a peer.
@@ -409,6 +443,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     announcer: cluster.announcer,
     changedSubscriptions,
     exclusive,
+    onRevoking: (session, revoked) => deletions.beforeSubscriptionsRevoked(session, revoked),
     onGranting: (port) => recheck.granting(port), // created below
   });
   // Retries the deletion of an ended session's record.
@@ -654,6 +689,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     publishPath,
     follower,
     writesSettled,
+    prepareRetention: (policies) => deletions.prepareRetention(policies),
   });
   const rewindDeps = {
     clock,
@@ -683,8 +719,10 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     liveTopics,
     silence,
     dispatcher,
-    log: { clock, storage, ids, shards, replays, permissions, streamReader, endOf, counter: reader.counter },
-    disconnectClient: (clientId, what) => disconnectClient(clientId, what, { registry, lifecycle }),
+    log,
+    deletions,
+    deletionPreview: new DeletionPreview({ log, sessions: registry, shares, delayedStore }),
+    disconnectClient: (clientId, what) => disconnectClient(clientId, what, { registry, lifecycle, deletions }),
     rewindClient: (clientId, rewind) => rewindClient(clientId, rewind, rewindDeps),
   });
   const readStats = () =>
@@ -736,6 +774,7 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     checkpoints,
     handoverRecord,
     cursors,
+    deletions,
     follower,
     cluster,
     losses,

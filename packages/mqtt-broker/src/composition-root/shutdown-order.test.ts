@@ -1,6 +1,9 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { parseOffset, type ReadOptions } from '@robustmq/storage-adapter';
+import { ClusterFacade } from '../cluster/cluster-facade.js';
+import { CursorCommitter } from '../session/cursor-committer.js';
+import { SilenceWatch } from '../silence/silence-watch.js';
 import { TestBroker } from '../testing/index.js';
 import { startBroker } from './start-broker.js';
 
@@ -124,4 +127,13 @@ it('A start that fails while it schedules wills leaves no timer, and loses no wi
   await using next = await TestBroker.start({ clock, storage, meta });
   await next.advance(3_600_000);
   expect(next.broker.stats).toMatchObject({ sessions: 2, retainedMessages: 1 });
+});
+
+it('A step that throws skips neither the last cursor commit nor leaving the cluster [alone: it counts calls]', async () => {
+  const { broker } = await TestBroker.start();
+  jest.spyOn(SilenceWatch.prototype, 'close').mockRejectedValueOnce(new RangeError('a bug'));
+  const later = [jest.spyOn(CursorCommitter.prototype, 'close'), jest.spyOn(ClusterFacade.prototype, 'close')];
+  await expect(broker.close()).rejects.toThrow('a bug');
+  for (const step of later) expect(step).toHaveBeenCalled();
+  jest.restoreAllMocks();
 });

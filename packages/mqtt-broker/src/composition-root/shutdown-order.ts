@@ -9,6 +9,7 @@
 
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
+import { isThenable } from '../access/safe-callbacks.js';
 import type { DelayedStore } from '../delayed/delayed-store.js';
 import type { PublishPath } from '../publish/publish-path.js';
 import type { RetainedStore } from '../retained/retained-store.js';
@@ -47,22 +48,23 @@ export async function closeBroker(components: BrokerComponents): Promise<void> {
   //    0x8B), the sockets that are still in a handshake, and the aedes API. An authentication that is still running
   //    finds its connection closed.
 
-  // 2. Close what the connections used.
-  components.timerWheel?.close();
-  components.outboundMemory?.close();
-  components.inboundMemory?.close();
-  components.pubSub?.close(); // a later broker.publish() logs a warning, and is stored if the storage is still open
-  components.access?.close(); // stops the watches; the last rules still apply to wills that are due
-  components.bans?.close();
-  try {
+  await runAll([
+    // 2. Close what the connections used.
+    () => components.timerWheel?.close(),
+    () => components.outboundMemory?.close(),
+    () => components.inboundMemory?.close(),
+    () => components.pubSub?.close(), // a later broker.publish() warns, and is stored if the storage is still open
+    () => components.access?.close(), // stops the watches; the last rules still apply to wills that are due
+    () => components.bans?.close(),
+
     // Steps 3 to 7: engine.close() is closeEngine() below. If no engine has started, only the cluster is left,
     // which may be closed twice.
-    await (components.engine ?? components.cluster)?.close();
-  } finally {
+    () => (components.engine ?? components.cluster)?.close(),
+
     // 8. Release the storage. The caller of startBroker() then closes storage and metadata, usually in `onClosed`.
-    components.storageLock.release();
-    await components.clockSteps?.close();
-  }
+    () => components.storageLock.release(),
+    () => components.clockSteps?.close(),
+  ]);
 }
 
 /**
@@ -107,6 +109,7 @@ export interface EngineComponents {
   readonly checkpoints: AsyncClosable;
   readonly handoverRecord: HandoverRecord;
   readonly cursors: AsyncClosable;
+  readonly deletions: AsyncClosable;
   readonly follower: Closable;
   readonly cluster: AsyncClosable;
   readonly losses: Closable;
@@ -115,7 +118,7 @@ export interface EngineComponents {
 
 /**
  * Called by engine.close(), and by startEngine() if it fails. A step logs a failure of storage or metadata and
- * resolves, so the later steps still run.
+ * resolves. Any other error is thrown after the last step.
  */
 export async function closeEngine(
   engine: EngineComponents,
@@ -125,51 +128,69 @@ export async function closeEngine(
   /** Stops retrying appends for good, and resolves when they have finished. `retained` also stops expiring messages. */
   const finishAppends = () =>
     Promise.all([publishPath.log.stopRetriesAndDrain(), retained.close(), delayedStore.stopRetriesAndDrain()]);
+  const persistState = [
+    () => engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT), // so that the next startup reads no messages
+    () => engine.checkpoints.close(),
+    () => engine.handoverRecord.leave(groups.owners()),
+    () => engine.cursors.close(), // commits the final cursors
+  ];
 
-  // 3. Stop the background work, and shorten the waits for storage and metadata.
-  engine.streamChanges.close();
-  void finishAppends(); // during a storage outage, retries would block the wills behind them
-  engine.adoption.close();
-  engine.backlogScan.close();
-  engine.sessionStore.expedite(clock, () =>
-    logger.warn('client disconnects could not be recorded: the metadata does not respond'),
-  );
+  await runAll([
+    // 3. Stop the background work, and shorten the waits for storage and metadata.
+    () => engine.streamChanges.close(),
+    () => void finishAppends(), // during a storage outage, retries would block the wills behind them
+    () => engine.adoption.close(),
+    () => engine.backlogScan.close(),
+    () =>
+      engine.sessionStore.expedite(clock, () =>
+        logger.warn('client disconnects could not be recorded: the metadata does not respond'),
+      ),
 
-  // 4. Stop the groups and sessions. Step 1 has disconnected the clients, which triggered their wills.
-  await groups.close(); // first, so that no message is dispatched to a member that is about to leave
-  engine.wills.close(); // a due will gets its first attempt; one that awaits a retry is left to the next startup
-  await engine.lifecycle.close(); // stops the sessions' timers, and awaits their last writes to sessionStore
+    // 4. Stop the groups and sessions. Step 1 has disconnected the clients, which triggered their wills.
+    () => groups.close(), // first, so that no message is dispatched to a member that is about to leave
+    () => engine.wills.close(), // a due will gets its first attempt; a retry is left to the next startup
+    () => engine.lifecycle.close(), // stops the sessions' timers, and awaits their last writes to sessionStore
 
-  // 5. Stop delivering and publishing.
-  engine.forwarded.close();
-  await engine.exclusive.close();
-  engine.recordCleanup.close();
-  engine.liveTopics.close();
-  publishPath.unfollow(); // stops reading the peers' messages from the log; it can still publish
-  engine.shares.close();
-  engine.replays.close();
-  engine.consumers.close();
-  engine.largeMessages.close();
-  engine.queueBudget.close();
-  await engine.silence.close();
-  await engine.delayed.close(); // also stops delayedStore from following the peers, which delayed.start() began
-  await finishAppends(); // after the engine's own publishers, and before the snapshot records the log ends
+    // 5. Stop delivering and publishing.
+    () => engine.forwarded.close(),
+    () => engine.exclusive.close(),
+    () => engine.recordCleanup.close(),
+    () => engine.liveTopics.close(),
+    () => publishPath.unfollow(), // stops reading the peers' messages from the log; it can still publish
+    () => engine.shares.close(),
+    () => engine.replays.close(),
+    () => engine.consumers.close(),
+    () => engine.largeMessages.close(),
+    () => engine.queueBudget.close(),
+    () => engine.silence.close(),
+    () => engine.delayed.close(), // also stops delayedStore from following the peers, which delayed.start() began
+    () => finishAppends(), // after the engine's own publishers, and before the snapshot records the log ends
 
-  // 6. Persist the state of sessions and share groups, unless it is partial. `cursors` and `checkpoints` have then
-  //    not started.
-  await engine.sessionLog.stopRetriesAndDrain();
-  if (sessions === 'recovered') {
-    await engine.snapshotIfDue(ENTRIES_WORTH_A_SNAPSHOT); // so that the next startup reads no messages
-    await engine.checkpoints.close();
-    await engine.handoverRecord.leave(groups.owners());
-    await engine.cursors.close(); // commits the final cursors
-  }
+    // 6. Persist the state of sessions and share groups, unless it is partial. `cursors` and `checkpoints` have then
+    //    not started.
+    () => engine.sessionLog.stopRetriesAndDrain(),
+    ...(sessions === 'recovered' ? persistState : []),
 
-  // 7. Leave the cluster, now that all state is stored. Then end the diagnostics.
-  engine.follower.close();
-  retained.unfollow();
-  await engine.cluster.close(); // closes the connections to the peers, and leaves the broker list
-  engine.losses.close();
-  engine.liveTopics.close(); // again, because a peer's poll or an admin query may have restarted it
-  engine.traces.close(); // broker.admin.close() may have closed it and liveTopics already
+    // 7. Leave the cluster, now that all state is stored. Then end the diagnostics.
+    () => engine.deletions.close(),
+    () => engine.follower.close(),
+    () => retained.unfollow(),
+    () => engine.cluster.close(), // closes the connections to the peers, and leaves the broker list
+    () => engine.losses.close(),
+    () => engine.liveTopics.close(), // again, because a peer's poll or an admin query may have restarted it
+    () => engine.traces.close(), // broker.admin.close() may have closed it and liveTopics already
+  ]);
+}
+
+/** Runs every step, even after a failure, and then throws the first error. Only a promise is awaited. */
+async function runAll(steps: readonly (() => unknown)[]): Promise<void> {
+  const errors: unknown[] = [];
+  for (const step of steps)
+    try {
+      const result = step();
+      if (isThenable(result)) await result;
+    } catch (error) {
+      errors.push(error);
+    }
+  if (errors.length > 0) throw errors[0];
 }

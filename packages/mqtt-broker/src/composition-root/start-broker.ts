@@ -286,6 +286,7 @@ async function openBroker(
   access.onRules(() => {
     reportWarnings();
     permissions.changed();
+    engine.admin.deletions.onRulesChanged();
     void engine.recheckSubscriptions();
   });
 

@@ -7,15 +7,18 @@ import type { ClientReader } from './client-reader.js';
 import type { Connection } from './connection.js';
 import type { ConnectionDeps } from './connection-deps.js';
 
+type OnEvicting = (clientId: string, cause: string) => void;
+
 /** Scans all connections after each ban change and each revocation. */
 export function excludeOnChange(
   connections: Iterable<Connection>,
   readers: Iterable<ClientReader>,
   deps: ConnectionDeps,
+  onEvicting: OnEvicting,
 ): void {
   const pass = new TimeSlicedLoop<Connection>(deps.clock, {
     items: () => connections,
-    visit: (connection) => endIfExcluded(connection, deps),
+    visit: (connection) => endIfExcluded(connection, deps, onEvicting),
   });
   const onChange = (): void => {
     for (const reader of readers) reader.closeIfExcluded();
@@ -25,7 +28,7 @@ export function excludeOnChange(
   deps.revocations?.onChange(onChange);
 }
 
-function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): void {
+function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps, onEvicting: OnEvicting): void {
   const { phase, clientId, username, peer } = connection;
   if (phase !== 'attached' && phase !== 'connecting') return;
   const ban = connection.banFor(username);
@@ -36,5 +39,6 @@ function endIfExcluded(connection: Connection, { refusals }: ConnectionDeps): vo
     return;
   }
   refusals.log({ clientId, username, address: peer.address }, `a client is disconnected: ${why}`);
+  onEvicting(clientId, `the session ended with its connection (${why})`);
   connection.evict(ReasonCode.administrativeAction, why); // DISCONNECT has no code for a ban (MQTT5 §3.14.2.1)
 }

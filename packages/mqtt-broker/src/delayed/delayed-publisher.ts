@@ -517,7 +517,7 @@ export class DelayedPublisher {
     const who = { clientId: publisherId, username: publisherName };
     const message = { topicName, payload, qos, retain, properties };
     if (permissions.mayPublish({ ...who, due: 'delayed message' }, message) === 'allow') return true;
-    stats.drop('revoked', { client: publisherId, topic: topicName });
+    stats.onRevoked('$delayed', { client: publisherId, topic: topicName });
     this.#refusals.log(
       { ...who, topic: topicName },
       'a delayed message is not published: its client no longer has permission',

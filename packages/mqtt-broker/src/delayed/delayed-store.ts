@@ -206,6 +206,11 @@ export class DelayedStore {
   }
 
   /** The number of pending messages, including in-flight appends. */
+  /** The messages that are not published yet. */
+  entries(): Iterable<DelayedEntry> {
+    return this.#waiting.values();
+  }
+
   get size(): number {
     return this.#messages;
   }

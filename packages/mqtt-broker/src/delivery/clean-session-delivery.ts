@@ -150,7 +150,7 @@ export class CleanSessionDelivery<Session extends { readonly clientId: string }>
 
   revoke(mayRead: (topicName: string) => boolean): void {
     const dropped = this.#queue?.retainWhere(({ message }) => mayRead(message.topicName)) ?? 0;
-    if (dropped > 0) this.#deps.stats.drop('revoked', { client: this.#session.clientId }, dropped);
+    if (dropped > 0) this.#deps.stats.onRevoked(this.#session.clientId, { client: this.#session.clientId }, dropped);
   }
 
   onPuback(packetId: number, _reason: ReasonCode): void {

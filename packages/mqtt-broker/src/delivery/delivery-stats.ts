@@ -1,6 +1,8 @@
+import type { ClientIdentity } from '../access/authorizer.js';
 import type { EventLog } from '../diagnostics/event-log.js';
 import type { PacketTraces } from '../diagnostics/packet-traces.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
+import type { StoredAt } from '../log/message-position.js';
 import type { BurstRefusal } from './qos0-burst-limit.js';
 
 /**
@@ -25,6 +27,9 @@ interface DeliveryStatsDeps {
   readonly limitReporter: LimitViolationReporter;
   readonly events: EventLog;
   readonly traces: PacketTraces;
+  readonly onRevoked: (queue: string, messages: number) => void;
+  /** Called when a session skips a stored message that its client may not read. */
+  readonly onUnreadable: (client: ClientIdentity, topicName: string, at: StoredAt) => void;
 }
 
 /** Delivery counters. They are plain numbers because the hot path increments them. */
@@ -45,10 +50,14 @@ export class DeliveryStats {
   /** Acks that matched nothing in flight. */
   strayAcks = 0;
   readonly traces: PacketTraces;
+  readonly onUnreadable: DeliveryStatsDeps['onUnreadable'];
+  readonly #onRevoked: DeliveryStatsDeps['onRevoked'];
   readonly #limitReporter: LimitViolationReporter;
   readonly #events: EventLog;
 
-  constructor({ limitReporter, events, traces }: DeliveryStatsDeps) {
+  constructor({ limitReporter, events, traces, onRevoked, onUnreadable }: DeliveryStatsDeps) {
+    this.#onRevoked = onRevoked;
+    this.onUnreadable = onUnreadable;
     this.#limitReporter = limitReporter;
     this.#events = events;
     this.traces = traces;
@@ -64,6 +73,12 @@ export class DeliveryStats {
   drop(reason: DropReason, { client, topic }: DroppedMessage, count = 1): void {
     this.dropped[reason] += count;
     this.#events.add('dropped', { client, topic, reason }, count);
+  }
+
+  /** Counts messages that are deleted from a queue because a permission was revoked. */
+  onRevoked(queue: string, message: DroppedMessage, count = 1): void {
+    this.drop('revoked', message, count);
+    this.#onRevoked(queue, count);
   }
 
   /**

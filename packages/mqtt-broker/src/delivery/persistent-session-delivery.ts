@@ -196,7 +196,13 @@ export class PersistentSessionDelivery
     // After PUBREC, the client has the message.
     const inflight = [...(this.#flight?.inflight.values() ?? [])]
       .filter(({ stage }) => stage === 'unsent' || stage === 'sent')
-      .map(({ message, at, terms, qos }) => ({ message, at, terms, qos }));
+      .map(({ message, at, terms, qos, assignment }) => ({
+        message,
+        at,
+        terms,
+        qos,
+        returnsToGroup: qos === 1 && assignment?.onDetach === 'return',
+      }));
     const grantFor = (message: OutgoingMessage, at: StoredAt) => this.#queuedGrant(message, at);
     const unread = groupByShard(this.#positions.unreadRanges());
     return { inflight, unlistedInflight: 0, inMemory: [], unread, grantFor };
@@ -554,7 +560,7 @@ export class PersistentSessionDelivery
 
   #mayRead({ port }: DeliveryLink, { topicName }: OutgoingMessage): boolean {
     const isAllowed = this.#deps.mayRead(port, topicName);
-    if (!isAllowed) this.#deps.stats.drop('revoked', { client: port.clientId, topic: topicName });
+    if (!isAllowed) this.#deps.stats.onRevoked(port.clientId, { client: port.clientId, topic: topicName });
     return isAllowed;
   }
 
@@ -634,8 +640,10 @@ export class PersistentSessionDelivery
     const link = this.#link;
     if (!checkExpiry(message, nowMs, this.#deps.stats, link?.port.clientId)) return 'taken';
     if (link === undefined || this.capacity === 0) return 'refused';
-    if (!this.#isImported(at) || this.#mayRead(link, message))
-      this.#send(link, { message, terms, at, assignment: undefined });
+    if (this.#isImported(at) && !this.#mayRead(link, message)) return 'taken';
+    const outcome = this.#send(link, { message, terms, at, assignment: undefined });
+    if (outcome === 'withheld' && link.port.mayRead?.(message.topicName) === false)
+      this.#deps.stats.onUnreadable(link.port, message.topicName, at);
     return 'taken';
   }
 

@@ -1,5 +1,7 @@
 // Parses `$delayed/<seconds>/<topic>`, EMQX's convention for publishing to <topic> after a delay.
 
+import { MqttError } from './errors.js';
+
 const PREFIX = '$delayed/';
 
 export interface DelayedTopic {
@@ -19,4 +21,14 @@ export function parseDelayedTopic(topicName: string, delayMaxSeconds: number): D
   if (!/^\d{1,10}$/.test(seconds) || rest === '' || rest.startsWith(PREFIX)) return 'invalid';
   const delaySeconds = Number(seconds);
   return delaySeconds > delayMaxSeconds ? 'invalid' : { topicName: rest, delaySeconds };
+}
+
+/** Like parseDelayedTopic(). Errors: TOPIC_NAME_INVALID. */
+export function requireDelayedTopic(topicName: string, delayMaxSeconds: number): DelayedTopic | undefined {
+  const parsed = parseDelayedTopic(topicName, delayMaxSeconds);
+  if (parsed !== 'invalid') return parsed;
+  throw new MqttError(
+    'TOPIC_NAME_INVALID',
+    `${JSON.stringify(topicName)}: a delayed topic must be $delayed/<0 to ${delayMaxSeconds}>/<topic>`,
+  );
 }

@@ -487,7 +487,7 @@ export class Session implements GroupMember {
 }
 
 /** Returns the grant that applied to the subscription when the message was dispatched. */
-function grantAt(
+export function grantAt(
   subscription: Subscription<Session>,
   { shard, offset }: StoredAt,
 ): Pick<Subscription<Session>, 'qos' | 'since'> {

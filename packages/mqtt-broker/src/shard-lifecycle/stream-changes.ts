@@ -48,6 +48,8 @@ export interface StreamChangesDeps extends JoinedShards {
   readonly follower: PeerAppendFollower;
   /** Resolves when all current appends have been stored or have failed. */
   readonly writesSettled: () => Promise<unknown>;
+  /** Counts the messages that the retention of these streams deletes, and returns a function that records them. */
+  readonly prepareRetention: (streams: StreamSet['streams']) => Promise<() => void>;
 }
 
 const RETRY_MS = 500;
@@ -66,6 +68,7 @@ export class StreamChanges implements StreamControl {
   #state: 'new' | 'open' | 'closed' = 'new';
   readonly #checks = new SerialQueue();
   #isQueued = false;
+  #recordDeletion: (() => void) | undefined;
   #retry: Timer | undefined;
   #watch: PrefixWatcher | undefined;
 
@@ -165,7 +168,12 @@ export class StreamChanges implements StreamControl {
     const { shards, index, consumers, replays, writesSettled, logger } = this.#deps;
     await this.#watchPlan();
     if (plan === this.#applied) return;
+    // No broker lowers a retention until all have prepared, so the messages can still be read.
+    if (plan.change?.stage === 'prepare')
+      this.#recordDeletion = await this.#deps.prepareRetention(plan.change.to.streams);
     await this.#openShards(plan);
+    if (plan.change?.stage === 'switch') this.#recordDeletion?.();
+    if (plan.change?.stage !== 'prepare') this.#recordDeletion = undefined;
     if (this.#state !== 'open') return;
     shards.route(plan);
     index.forgetMatches('#');

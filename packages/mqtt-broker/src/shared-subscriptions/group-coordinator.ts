@@ -73,6 +73,8 @@ export interface GroupCoordinatorDeps {
   readonly catchUp: () => Promise<void>;
   /** Called after groups were taken over, because they may have queued messages. */
   readonly onTaken: () => void;
+  /** Called before a backlog is deleted because an operator's change has removed the last member. */
+  readonly onDeleting: (backlog: ShareBacklog, cause: string) => void;
 }
 
 /** A member on this broker. */
@@ -83,6 +85,7 @@ interface OwnMember {
   readonly waiters: (() => void)[];
   /** Rejects the SUBSCRIBE of a new member while it waits for the group's cursor. */
   refuse?: ((error: StorageError) => void) | undefined;
+  removalCause?: string;
 }
 
 const RETRY_MS = 20;
@@ -151,14 +154,20 @@ export class GroupCoordinator {
     if (group !== undefined) shares.wake(shares.backlogOf(group));
   }
 
+  /** Notes that an operator's change is about to remove a local member. */
+  explainRemoval(membership: GroupMembership, cause: string): void {
+    const member = this.#own.get(keyOf(membership));
+    if (member !== undefined) member.removalCause = cause;
+  }
+
   left({ group, filter }: GroupName, session: Session): void {
     const membership = { group, filter, clientId: session.clientId };
     const member = this.#own.get(keyOf(membership));
     if (member !== undefined && member.subscription.session !== session) return; // the client has reconnected
     this.#own.delete(keyOf(membership));
     for (const resolve of member?.waiters ?? []) resolve();
-    this.#sendUpdate({ is: 'gone', ...membership });
-    this.#forgetIfEmpty(membership);
+    this.#sendUpdate({ is: 'gone', ...membership, cause: member?.removalCause });
+    this.#forgetIfEmpty(membership, member?.removalCause);
     const rest = this.#deps.index.groupOf(membership);
     if (rest !== undefined && this.#deps.shares.isCoordinator === 'here')
       this.#dropCursor(this.#deps.shares.backlogOf(rest));
@@ -416,10 +425,12 @@ export class GroupCoordinator {
     }
   }
 
-  #forgetIfEmpty(name: GroupName): void {
-    const { index, shares } = this.#deps;
+  #forgetIfEmpty(name: GroupName, cause: string | undefined): void {
+    const { index, shares, onDeleting } = this.#deps;
     if (index.groupOf(name) !== undefined) return;
-    const backlog = shares.forget(name);
+    const backlog = shares.find(name);
+    if (backlog !== undefined && cause !== undefined) onDeleting(backlog, cause);
+    shares.forget(name);
     if (backlog?.isDurable) void this.#releaseCursor(backlog);
   }
 
@@ -469,7 +480,7 @@ export class GroupCoordinator {
       const member = members.get(update.clientId);
       member?.connected(update.room);
       if (member !== undefined && update.room > 0) shares.onCapacity(member);
-    } else if (update.is === 'gone') this.#remove(members, update);
+    } else if (update.is === 'gone') this.#remove(members, update, update.cause);
     else {
       const { clientId, group, filter, lifetime, room, age } = update;
       const { qos, retainAsPublished, subscriptionIdentifier } = update;
@@ -497,7 +508,7 @@ export class GroupCoordinator {
     return group !== undefined && cursors.committedOf(shares.backlogOf(group)) !== undefined;
   }
 
-  #remove(members: RemoteMembers, membership: GroupMembership): void {
+  #remove(members: RemoteMembers, membership: GroupMembership, cause?: string): void {
     const { group, filter, clientId } = membership;
     const member = members.get(clientId);
     if (member === undefined || !this.#deps.index.removeShared({ group, filter }, member)) return;
@@ -505,7 +516,7 @@ export class GroupCoordinator {
     assert(this.foreign >= 0, 'a member must leave a group only once');
     member.groups.delete(keyOf(membership));
     members.forget(member);
-    this.#forgetIfEmpty(membership);
+    this.#forgetIfEmpty(membership, cause);
   }
 
   #withdraw(members: RemoteMembers, whose: 'transient' | 'all'): void {

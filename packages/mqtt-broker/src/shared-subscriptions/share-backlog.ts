@@ -67,6 +67,8 @@ export class ShareBacklog implements CursorOwner {
   readonly returned = new BoundedQueue<WaitingMessage>(Number.MAX_SAFE_INTEGER);
   readonly waiting: SubscriberQueue<WaitingMessage>;
   readonly #assigned = new OffsetSets();
+  /** The number of assigned or returned messages that are not in the log. */
+  #assignedInMemory = 0;
   /** The group's read positions in the log; undefined while it has no persistent member. */
   #positions: UnreadOffsetTracker | undefined;
   /** The group's start offset, by message shard. */
@@ -186,10 +188,21 @@ export class ShareBacklog implements CursorOwner {
 
   assign(at: StoredAt | undefined): void {
     if (at !== undefined) this.#assigned.add(at);
+    else this.#assignedInMemory++;
   }
 
   settle(at: StoredAt | undefined): void {
     if (at !== undefined) this.#assigned.delete(at);
+    else if (this.#assignedInMemory > 0) this.#assignedInMemory--;
+  }
+
+  /** Locates the messages that no member has acknowledged. `unread` also contains records of other topics. */
+  contents(): { readonly unread: RangesByShard; readonly assigned: readonly StoredAt[]; readonly inMemory: number } {
+    return {
+      unread: groupByShard(this.#positions?.unreadRanges() ?? []),
+      assigned: [...this.#assigned.values()],
+      inMemory: this.waiting.length + this.#assignedInMemory,
+    };
   }
 
   /**

@@ -81,9 +81,13 @@ export class ShareDispatcher {
     return backlog;
   }
 
+  find(name: { readonly group: string; readonly filter: string }): ShareBacklog | undefined {
+    return this.#backlogs.get(backlogKey(name));
+  }
+
   /** Removes the backlog when the last member has left. */
   forget(name: { readonly group: string; readonly filter: string }): ShareBacklog | undefined {
-    const backlog = this.#backlogs.get(backlogKey(name));
+    const backlog = this.find(name);
     if (backlog === undefined) return undefined;
     this.#backlogs.delete(backlogKey(name));
     this.#working.delete(backlog.group);

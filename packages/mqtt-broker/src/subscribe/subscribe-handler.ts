@@ -52,6 +52,8 @@ export interface SubscribeHandlerDeps {
   readonly retained: RetainedStore;
   readonly retainedReader: PagedRetainedDelivery;
   readonly retainedOnSubscribe: RetainedOnSubscribe;
+  /** Called before subscriptions end because their permission was revoked. */
+  readonly onRevoking: (session: Session, revoked: readonly ActiveSubscription[]) => void;
   /** Returns the start offsets of a new subscription: the log ends of its streams and of lagging shards. */
   readonly sinceFor: (session: Session, requests: readonly SubscriptionRequest[]) => ReadonlyMap<number, number>;
   readonly groups: Pick<GroupCoordinator, 'register' | 'joined' | 'left'>;
@@ -353,15 +355,14 @@ export class SubscribeHandler {
     topicFilters: readonly string[],
     matches: (held: ActiveSubscription) => boolean,
   ): readonly string[] {
-    const withdrawn: string[] = [];
-    for (const topicFilter of topicFilters) {
-      const held = session.subscriptions.get(topicFilter);
-      if (held === undefined || !matches(held)) continue;
+    const revoked = topicFilters.flatMap((topicFilter) => session.subscriptions.get(topicFilter) ?? []).filter(matches);
+    if (revoked.length > 0) this.#deps.onRevoking(session, revoked);
+    for (const { record } of revoked) {
+      const { topicFilter } = record;
       this.#withdraw(session, topicFilter);
       this.#deps.logger.warn({ clientId: session.clientId, topicFilter }, 'a subscription is no longer allowed: ended');
-      withdrawn.push(held.target.filter);
     }
-    return withdrawn;
+    return revoked.map(({ target }) => target.filter);
   }
 
   /** Activates one subscription, unless it is rejected. */

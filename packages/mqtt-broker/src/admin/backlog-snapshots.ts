@@ -1,0 +1,129 @@
+// Locates the undelivered messages of sessions and share groups, for BacklogCounter.
+
+import type { HeldMessage } from '../delivery/delivery-interfaces.js';
+import type { StoredAt } from '../log/message-position.js';
+import { groupByShard, type RangesByShard } from '../log/offset-ranges.js';
+import type { OutgoingMessage } from '../protocol/outgoing-message.js';
+import { topicMatches } from '../protocol/topic-filter.js';
+import type { Subscription } from '../routing/subscription.js';
+import { TopicTrie } from '../routing/topic-trie.js';
+import { rangeAt } from '../session/imported-queue.js';
+import { type ActiveSubscription, grantAt, type Session } from '../session/session.js';
+import type { SessionIndex } from '../session/subscription-index-types.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+import type { BacklogSnapshot, StoredBacklog } from './backlog-counter.js';
+import { type QueueQueriesDeps, replaySections } from './queue-queries.js';
+
+export interface BacklogSnapshotDeps extends QueueQueriesDeps {
+  readonly index: SessionIndex;
+}
+
+type Includes = StoredBacklog['includes'];
+
+const keyOf = ({ shard, offset }: StoredAt): string => `${shard}:${offset}`;
+
+const inRanges = (byShard: RangesByShard, includes: Includes): StoredBacklog[] =>
+  Array.from(byShard, ([shard, ranges]) => ({ shard, ranges: [...ranges.values()], includes }));
+
+function atPositions(positions: readonly StoredAt[]): StoredBacklog[] {
+  const keys = new Set(positions.map(keyOf));
+  return inRanges(groupByShard(positions.map((at) => ({ ...at, to: at.offset + 1 }))), (_, at) => keys.has(keyOf(at)));
+}
+
+export const narrowed = (parts: readonly StoredBacklog[], also: Includes): StoredBacklog[] =>
+  parts.map((part) => ({ ...part, includes: (message, at) => part.includes(message, at) && also(message, at) }));
+
+/** Keeps the stored messages below an offset of each given shard. */
+export function below({ stored }: BacklogSnapshot, ends: readonly StoredAt[]): BacklogSnapshot {
+  const clip = (part: StoredBacklog): StoredBacklog => {
+    const end = ends.find(({ shard }) => shard === part.shard)?.offset ?? 0;
+    return {
+      ...part,
+      ranges: part.ranges.flatMap(({ from, to }) => (from < end ? { from, to: Math.min(to, end) } : [])),
+    };
+  };
+  return { inMemory: 0, stored: stored.map(clip) };
+}
+
+/** The messages that no member has acknowledged. Only the group coordinator has them. */
+export function groupBacklog(backlog: ShareBacklog): BacklogSnapshot {
+  const { unread, assigned, inMemory } = backlog.contents();
+  const assignedKeys = new Set(assigned.map(keyOf));
+  const isUnread: Includes = ({ qos, topicName }, at) =>
+    qos > 0 &&
+    topicMatches(backlog.name.filter, topicName) &&
+    !backlog.wasDelivered(at) &&
+    !assignedKeys.has(keyOf(at));
+  return { inMemory, stored: [...atPositions(assigned), ...inRanges(unread, isUnread)] };
+}
+
+/** What is lost with a session. A clean session keeps no copy of the messages that it has sent. */
+export function sessionBacklog(session: Session, deps: BacklogSnapshotDeps): BacklogSnapshot {
+  const { inflight, inMemory } = session.delivery.contents();
+  const replayed = replayBacklog(session, [...session.subscriptions.values()], deps);
+  return {
+    inMemory: inMemory.length + inflight.filter(({ at, returnsToGroup }) => !at && !returnsToGroup).length,
+    stored: [...inflightBacklog(inflight), ...unreadBacklog(session, deps), ...replayed],
+  };
+}
+
+export const inflightBacklog = (inflight: readonly HeldMessage[]): StoredBacklog[] =>
+  atPositions(inflight.flatMap(({ at, returnsToGroup }) => (at && !returnsToGroup ? at : [])));
+
+/** The unsent messages of those subscriptions that are replays. */
+export function replayBacklog(
+  session: Session,
+  subscriptions: readonly ActiveSubscription[],
+  deps: BacklogSnapshotDeps,
+): StoredBacklog[] {
+  return subscriptions
+    .flatMap(({ record }) => deps.replays.of(session, record.topicFilter) ?? [])
+    .flatMap((replay, index) => replaySections(replay, index, deps))
+    .map(({ shard, ranges, grantFor }) => ({
+      shard,
+      ranges: [...ranges.values()],
+      includes: (message, at) => grantFor(message, at) !== undefined,
+    }));
+}
+
+/** The unsent messages of a persistent session's ordinary subscriptions. */
+export function unreadBacklog(session: Session, deps: BacklogSnapshotDeps): StoredBacklog[] {
+  const { inflight, unread } = session.delivery.contents();
+  if (unread.size === 0) return [];
+  const sent = [
+    ...inflight.filter(({ returnsToGroup }) => !returnsToGroup),
+    ...(session.durable?.qos2Snapshot() ?? []),
+  ];
+  const sentKeys = new Set(sent.flatMap(({ at }) => (at ? keyOf(at) : [])));
+  const isQueued = queuedWithout([], session, deps);
+  return inRanges(unread, (message, at) => !sentKeys.has(keyOf(at)) && isQueued(message, at));
+}
+
+/**
+ * Returns whether a stored message is queued for a session that lacks the `ended` subscriptions. Unlike
+ * Session.grantFor(), the result does not follow later changes of the session.
+ */
+export function queuedWithout(
+  ended: readonly ActiveSubscription[],
+  session: Session,
+  { index }: BacklogSnapshotDeps,
+): Includes {
+  const { clientId, imported } = session;
+  const endedFilters = new Set(ended.map(({ record }) => record.topicFilter));
+  const filters = new TopicTrie<Subscription<Session>>();
+  for (const [topicFilter, { target }] of session.subscriptions) {
+    if (endedFilters.has(topicFilter) || target.kind === 'shared' || target.kind === 'replay') continue;
+    const subscription = index.subscribersOf(target.filter)?.of(session);
+    if (subscription !== undefined) filters.set(target.filter, subscription);
+  }
+  return ({ topicName, qos, publisherId }: OutgoingMessage, at: StoredAt) => {
+    if (imported && at.shard === 0 && at.offset < imported.end) return rangeAt(imported, at.offset) !== undefined;
+    const matching: Subscription<Session>[] = [];
+    if (qos > 0) filters.collect(topicName, matching);
+    return matching.some((subscription) => {
+      const grant = grantAt(subscription, at);
+      const isOwn = subscription.noLocal && publisherId === clientId;
+      return !isOwn && grant.qos > 0 && at.offset >= (grant.since?.get(at.shard) ?? 0);
+    });
+  };
+}

@@ -1,0 +1,224 @@
+// Logs and records the undelivered messages that an operator's change deletes (losses/deletion-store.ts). A queue is
+// snapshotted just before its deletion, and counted in the background, so that no deletion waits for storage.
+
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
+import { nextTurn, pause, waitAtMost } from '@robustmq/stdx/pause';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
+import { retry } from '@robustmq/stdx/retry';
+import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
+import type { ClientIdentity } from '../access/authorizer.js';
+import { type CurrentPermissions, OFFLINE_CLIENT } from '../access/policy-permissions.js';
+import type { ClusterFacade } from '../cluster/cluster-facade.js';
+import type { StoredAt } from '../log/message-position.js';
+import type { ResolvedStreamPolicy } from '../log/stream-config-parser.js';
+import { type Deletion, type DeletionStore, mergeDeletions } from '../losses/deletion-store.js';
+import type { ActiveSubscription, Session } from '../session/session.js';
+import type { GroupCoordinator } from '../shared-subscriptions/group-coordinator.js';
+import type { ShareBacklog } from '../shared-subscriptions/share-backlog.js';
+import { BacklogCounter, type BacklogSnapshot, isEmptyBacklog, type MessageCount } from './backlog-counter.js';
+import {
+  below,
+  groupBacklog,
+  narrowed,
+  queuedWithout,
+  replayBacklog,
+  sessionBacklog,
+  unreadBacklog,
+} from './backlog-snapshots.js';
+import { allBacklogs, type DeletionPreviewDeps, endsWithConnection } from './deletion-preview.js';
+import { findExpiring } from './retention-change.js';
+
+interface DeletionRecorderDeps extends Omit<DeletionPreviewDeps, 'delayedStore'> {
+  readonly store: DeletionStore;
+  readonly logger: Logger;
+  readonly cluster: Pick<ClusterFacade, 'epoch' | 'firstListed'>;
+  readonly groups: Pick<GroupCoordinator, 'explainRemoval'>;
+  readonly permissions: Pick<CurrentPermissions, 'snapshot'>;
+  /** Returns the offset up to which each shard has been dispatched. */
+  readonly ends: () => readonly number[];
+}
+
+type ReadRules = Pick<CurrentPermissions, 'mayRead'>;
+
+const REVOKED = 'a permission was revoked';
+const COUNT_MS_MAX = 5_000;
+/** The longest delay of a response, a stream change or the shutdown. */
+const WAIT_MS_MAX = 1_000;
+/** Single messages that are dropped within this time share a record. */
+const GATHER_MS = 1_000;
+const RETRY_MS = 5_000;
+const RULE_VERSIONS_MAX = 16;
+
+export class DeletionRecorder {
+  readonly #deps: DeletionRecorderDeps;
+  readonly #uncounted: { readonly cause: string; readonly name: string; readonly backlog: BacklogSnapshot }[] = [];
+  /** By cause. */
+  readonly #unwritten = new Map<string, Deletion>();
+  readonly #endedSessions = new WeakSet<Session>();
+  readonly #closed = new AbortController();
+  /** Earlier access rules, each with the log ends at which it was replaced. */
+  #earlierRules: readonly { readonly rules: ReadRules; readonly ends: readonly number[] }[] = [];
+  #rules: ReadRules | undefined;
+  #counter: BacklogCounter | undefined;
+  #running: Promise<void> | undefined;
+  #isGathering = false;
+  #sequence = 0;
+
+  constructor(deps: DeletionRecorderDeps) {
+    this.#deps = deps;
+    this.#rules = deps.permissions.snapshot?.();
+  }
+
+  /** Must precede the deletion. */
+  beforeSessionEnds(session: Session, cause: string): void {
+    if (this.#endedSessions.has(session)) return;
+    this.#endedSessions.add(session);
+    this.#explainRemoval(session, session.subscriptions.values(), cause);
+    this.#add(cause, session.clientId, sessionBacklog(session, this.#deps.log));
+  }
+
+  beforeDisconnect(clientId: string, cause: string): void {
+    const session = this.#deps.sessions.get(clientId);
+    if (session !== undefined && endsWithConnection(session)) this.beforeSessionEnds(session, cause);
+  }
+
+  beforeGroupEnds(backlog: ShareBacklog, cause: string): void {
+    this.#add(cause, backlog.shareName, groupBacklog(backlog));
+  }
+
+  /** Covers the messages in the log. Those in memory or in flight reach onRevoked() when they are dropped. */
+  beforeSubscriptionsRevoked(session: Session, ended: readonly ActiveSubscription[]): void {
+    const { log } = this.#deps;
+    const { clientId, username } = session;
+    const client = { ...OFFLINE_CLIENT, clientId, username };
+    this.#explainRemoval(session, ended, REVOKED);
+    const unread = unreadBacklog(session, log);
+    const staysQueued = unread.length === 0 ? undefined : queuedWithout(ended, session, log);
+    const lost = [
+      ...narrowed(unread, (message, at) => !staysQueued?.(message, at)),
+      ...replayBacklog(session, ended, log),
+    ];
+    const stored = narrowed(lost, ({ topicName }, at) => this.#wasReadable(client, topicName, at) ?? true);
+    this.#add(REVOKED, clientId, { inMemory: 0, stored });
+  }
+
+  onRevoked(name: string, messages: number): void {
+    this.#tally(REVOKED, name, { messages, isExact: true });
+    if (this.#isGathering) return;
+    this.#isGathering = true;
+    void pause(this.#deps.log.clock, GATHER_MS, this.#closed.signal).then(() => {
+      this.#isGathering = false;
+      this.#start();
+    });
+  }
+
+  /** A partly readable subscription skips messages all the time. It loses only those that earlier rules allowed. */
+  onUnreadable(client: ClientIdentity, topicName: string, at: StoredAt): void {
+    if (this.#wasReadable(client, topicName, at)) this.onRevoked(client.clientId, 1);
+  }
+
+  onRulesChanged(): void {
+    const { permissions, ends } = this.#deps;
+    const rules = this.#rules;
+    this.#rules = permissions.snapshot?.();
+    if (rules === undefined) return;
+    this.#earlierRules = [...this.#earlierRules, { rules, ends: [...ends()] }].slice(-RULE_VERSIONS_MAX);
+  }
+
+  /** Counts what these streams would delete. The returned function records it. Errors: StorageError. */
+  async prepareRetention(streams: readonly ResolvedStreamPolicy[]): Promise<() => void> {
+    const { log, cluster } = this.#deps;
+    const expiring = (await findExpiring(streams, log)).filter(({ messages }) => messages > 0);
+    if (expiring.length === 0) return () => {};
+    const backlogs: [string, BacklogSnapshot][] = [];
+    await forEachTimeSliced(log.clock, allBacklogs(this.#deps), ([name, whole]) => {
+      const backlog = below(whole, expiring);
+      if (!isEmptyBacklog(backlog)) backlogs.push([name, backlog]);
+    });
+    const counter = new BacklogCounter(log, WAIT_MS_MAX);
+    const counts = new Map<string, MessageCount>();
+    for (const [name, backlog] of backlogs) counts.set(name, await counter.count(backlog));
+    return () => {
+      if (cluster.firstListed === cluster.epoch)
+        for (const one of expiring) this.#tally('the retention of the stream was lowered', one.stream, one);
+      for (const [name, count] of counts)
+        this.#tally('they were queued in a stream whose retention was lowered', name, count);
+      this.#start();
+    };
+  }
+
+  /** Resolves when all deletions so far are recorded, or after a second. */
+  async settled(): Promise<void> {
+    this.#start();
+    if (this.#running) await waitAtMost(this.#deps.log.clock, WAIT_MS_MAX, this.#running);
+  }
+
+  async close(): Promise<void> {
+    this.#counter?.stopReading();
+    await this.settled();
+    this.#closed.abort();
+  }
+
+  /** Returns undefined if the rules have not changed since the message was queued, as far as this process knows. */
+  #wasReadable(client: ClientIdentity, topicName: string, { shard, offset }: StoredAt): boolean | undefined {
+    const since = this.#earlierRules.filter(({ ends }) => offset < (ends[shard] ?? 0));
+    return since.length === 0 ? undefined : since.some(({ rules }) => rules.mayRead(client, topicName) === 'allow');
+  }
+
+  #explainRemoval({ clientId }: Session, subscriptions: Iterable<ActiveSubscription>, cause: string): void {
+    for (const { target } of subscriptions)
+      if (target.kind === 'shared')
+        this.#deps.groups.explainRemoval({ group: target.group, filter: target.filter, clientId }, cause);
+  }
+
+  #add(cause: string, name: string, backlog: BacklogSnapshot): void {
+    if (isEmptyBacklog(backlog)) return;
+    this.#uncounted.push({ cause, name, backlog });
+    this.#start();
+  }
+
+  #tally(cause: string, name: string, { messages, isExact }: MessageCount): void {
+    if (messages === 0) return;
+    const queues = [{ name: shortText(name), messages }];
+    const deletion = { atMs: this.#deps.log.clock.wallTime(), cause, messages, isExact, queues };
+    const earlier = this.#unwritten.get(cause);
+    this.#unwritten.set(cause, earlier ? mergeDeletions(earlier, deletion) : deletion);
+  }
+
+  #start(): void {
+    if (this.#uncounted.length + this.#unwritten.size > 0) this.#running ??= this.#run();
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<void> {
+    const { log } = this.#deps;
+    do {
+      await nextTurn(log.clock); // one change often deletes several queues
+      const counter = new BacklogCounter(log, this.#closed.signal.aborted ? 0 : COUNT_MS_MAX);
+      this.#counter = counter;
+      for (const { cause, name, backlog } of this.#uncounted.splice(0))
+        this.#tally(cause, name, await counter.count(backlog));
+      this.#counter = undefined;
+      const deletions = [...this.#unwritten.values()];
+      this.#unwritten.clear();
+      await Promise.all(deletions.map((deletion) => this.#write(deletion)));
+    } while (this.#uncounted.length > 0 || (this.#unwritten.size > 0 && !this.#isGathering));
+    this.#running = undefined;
+  }
+
+  async #write(deletion: Deletion): Promise<void> {
+    const { store, logger, cluster, log } = this.#deps;
+    const { cause, messages, queues } = deletion;
+    logger.warn({ messages, queues }, `messages were deleted: ${cause}`);
+    const writer = `${cluster.epoch}-${this.#sequence++}`;
+    await retry(() => store.add(deletion, writer), {
+      clock: log.clock,
+      delays: { nextDelayMs: () => RETRY_MS },
+      isRetryable: (error) => error instanceof CodedError && error.next !== 'never',
+      signal: this.#closed.signal,
+    }).catch((error: unknown) =>
+      logger.warn({ error: errorMessage(error) }, 'a deletion is not in the list of losses'),
+    );
+  }
+}

@@ -1,0 +1,63 @@
+import { expect, it } from '@jest/globals';
+import { DeletionStore } from '../src/losses/deletion-store.js';
+import { threeBrokers } from './cluster-fixture.js';
+
+const GROUP = '$share/workers/jobs/#';
+const session = (clientId: string) => ({ clientId, cleanStart: false, expirySeconds: 3600 });
+
+/** Queues five messages for a group whose members are offline on the brokers 2 and 3. */
+async function groupWithBacklog(streams: string[] = []) {
+  const [cluster, a, b, c] = await threeBrokers({ streams });
+  for (const life of [b, c]) {
+    const member = await cluster.connect(life, session(`worker-${life.node}`));
+    member.subscribe(GROUP, { qos: 1 });
+    await cluster.pass(100);
+    await cluster.during(member.disconnect());
+  }
+  for (let count = 0; count < 5; count++)
+    await cluster.during(b.engine.publish({ topicName: 'jobs/1', payload: Buffer.from('x'), qos: 1, retain: false }));
+  await cluster.pass(2000);
+  const listed = async () => {
+    for (let step = 0; step < 10; step++) await cluster.pass(100);
+    return (await new DeletionStore(cluster.meta).list()).flatMap(({ queues }) => queues);
+  };
+  return { cluster, a, b, c, listed, [Symbol.asyncDispose]: () => cluster.close() };
+}
+
+it('the coordinator counts a backlog by shard, and records it when a peer deletes the last member', async () => {
+  await using group = await groupWithBacklog();
+  const { cluster, a, b, c, listed } = group;
+  expect(await b.engine.admin.deletionPreview.shareGroups()).toBeUndefined();
+  expect(await a.engine.admin.deletionPreview.shareGroups()).toEqual([
+    { name: GROUP, members: 2, messages: 5, isExact: true, byShard: new Map([[0, 5]]) },
+  ]);
+  await cluster.during(b.engine.admin.disconnectClient('worker-2', 'session'));
+  expect(await listed()).toEqual([]);
+  await cluster.during(c.engine.admin.disconnectClient('worker-3', 'session'));
+  expect(await listed()).toEqual([{ name: GROUP, messages: 5 }]);
+});
+
+it('a last member that moves to another broker is no deletion', async () => {
+  await using group = await groupWithBacklog();
+  const { cluster, b, listed } = group;
+  await cluster.during(b.engine.admin.disconnectClient('worker-2', 'session'));
+  const member = await cluster.connect(b, session('worker-3'));
+  expect([await listed(), member.payloads.length]).toEqual([[], 5]);
+});
+
+it('a lower retention is recorded once, when all brokers have it', async () => {
+  await using group = await groupWithBacklog(['jobs jobs/#']);
+  const { a, b, c, listed } = group;
+  const [bySize] = await a.engine.admin.deletionPreview.ofStreams([
+    { name: 'jobs', topicFilter: 'jobs/#', retentionBytes: 1 },
+  ]);
+  expect(bySize).toMatchObject({ messages: 5, isExact: false });
+  for (const { engine } of [a, b, c]) {
+    expect(await listed()).toEqual([]);
+    await engine.streams.set(['jobs keep=1s jobs/#']);
+  }
+  expect(await listed()).toEqual([
+    { name: 'jobs', messages: 5 },
+    { name: GROUP, messages: 5 },
+  ]);
+});
