@@ -46,8 +46,12 @@ export function createGroupRouter(local: Coordinator, { nodes, forward, clock }:
   const route = async (request: GroupRequest): Promise<GroupResult> => {
     if (!isValidGroupId(request.group)) return { error: 'INVALID_GROUP_ID' };
     const untilMs = clock.now() + RETRY_MS_MAX;
+    let mayHaveDeleted = false;
     while (!local.isClosed && clock.now() < untilMs) {
       const result = await (nodes.isCoordinator(request.group) ? local.handle(request) : forwardOnce(request));
+      if (mayHaveDeleted && result.error === 'GROUP_ID_NOT_FOUND') return {};
+      // The response may have been lost after the deletion.
+      mayHaveDeleted ||= request.kind === 'delete' && result.error === 'COORDINATOR_NOT_AVAILABLE';
       if (result.error !== 'NOT_COORDINATOR' && result.error !== 'COORDINATOR_NOT_AVAILABLE') return result;
       await pause(clock, RETRY_INTERVAL_MS);
     }

@@ -510,6 +510,18 @@ describe('clusters', () => {
     return [nodeId, (nodeId % 3) + 1];
   }
 
+  test('a deletion whose response is lost is reported as done', async () => {
+    const [chosen, node] = await startThree();
+    await new Consumer({ node }).commit(3);
+    const { groups } = cluster.node(chosen);
+    const handle = groups.onForwarded.bind(groups);
+    jest.spyOn(groups, 'onForwarded').mockImplementationOnce(async (request) => {
+      await handle(request);
+      throw new Error('the connection was reset');
+    });
+    expect([await deleted({ node }), await deleted({ node })]).toEqual(['NONE', 'GROUP_ID_NOT_FOUND']);
+  });
+
   test('behind one address, all nodes are one broker, and members may use different nodes', async () => {
     for (const node of [1, 2, 3]) await cluster.start(node, { advertise: 'lb' });
     const first = await coordinator();
