@@ -25,6 +25,7 @@ import { commandTable, type RunOptions, runCommand } from './command-runner.js';
 
 let directory: string;
 let node: Node;
+let changedSettings: string[] = [];
 let running: Promise<unknown>;
 const shutdown = new AbortController();
 const targets = { local: [] as string[], remote: [] as string[] };
@@ -33,7 +34,11 @@ const targets = { local: [] as string[], remote: [] as string[] };
 function startNode(): Promise<Node> {
   const ports = ['grpc', 'http', 'mqtt.listeners.tcp', 'mqtt.cluster'].map((name) => `${name}.bind=127.0.0.1:0`);
   const set = [...ports, 'mqtt.listeners.ws.bind=off', 'log.level=error', 'mqtt.topics.streams=["orders orders/#"]'];
-  const load = () => loadConfig({ dataPath: join(directory, 'data'), set: [...set, 'mqtt.topics.watch=["orders/#"]'] });
+  const load = () =>
+    loadConfig({
+      dataPath: join(directory, 'data'),
+      set: [...set, 'mqtt.topics.watch=["orders/#"]', ...changedSettings],
+    });
   return new Promise((resolve, reject) => {
     const serve = async (started: Node) => {
       const { steps } = started;
@@ -186,6 +191,20 @@ describe.each([
     const { lines } = await (target === 'local' ? forget('', 'y\n') : forget(' --yes', ''));
     expect(lines.at(-1)).toBe(`${id} was offline. Its session and queued messages are deleted.`);
     expect(/1 queued message/.test(lines.join())).toBe(target === 'local');
+  });
+
+  it('asks on a terminal before a rule or a reload deletes messages', async () => {
+    await once((await subscriber(`${target}-billing`)).end().resume(), 'close');
+    await run('publish orders/2 new');
+    const decline = (...argv: string[]) =>
+      runCommand([...argv, ...targets[target]], { isTerminal: true, input: 'n\n' });
+    await expect(decline('acl', 'set', 'main', 'allow all order/#')).rejects.toMatchObject({ code: 'DECLINED' });
+    changedSettings = ['mqtt.topics.streams=["orders keep=0.001s orders/#"]'];
+    await expect(decline('reload')).rejects.toMatchObject({ code: 'DECLINED' });
+    changedSettings = ['mqtt.topics.streams=["orders store=memory orders/#"]'];
+    await expect(decline('reload', '--dry-run')).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+    changedSettings = [];
+    await expect(decline('reload')).resolves.toMatchObject({ exitCode: 0 });
   });
 
   it('subscribe prints one JSON line for each message', async () => {

@@ -20,6 +20,10 @@ export interface FixtureOptions {
   readonly set?: readonly string[];
   readonly nodes?: number;
   readonly program?: string;
+  /** The metadata of the API. A broker has its own, unless `broker.meta` is the same. */
+  readonly meta?: ReturnType<typeof createMemoryMeta>;
+  /** Changes a node before it serves. */
+  readonly prepare?: (node: Node) => void;
   readonly broker?: TestBrokerOptions;
   /** The bridges of each node. */
   readonly bridges?: readonly (readonly BridgeReport[])[];
@@ -72,8 +76,9 @@ export class DashboardFixture implements AsyncDisposable {
     program = 'robust-server',
     broker = {},
     bridges = [],
+    meta = createMemoryMeta(),
+    prepare,
   }: FixtureOptions = {}): Promise<DashboardFixture> {
-    const meta = createMemoryMeta();
     const asks = new Map<number, Ask>();
     const silent = new Set<number>();
     const ends = new AbortController();
@@ -83,6 +88,7 @@ export class DashboardFixture implements AsyncDisposable {
     for (let id = 1; id <= nodes; id++) {
       const running = await TestBroker.start(broker);
       const node = nodeOf(running, { id, program, set, meta, signal: ends.signal, bridges: bridges[id - 1] ?? [] });
+      prepare?.(node);
       const summary = async () => {
         const { sessions } = running.broker.stats;
         return { state: 'serves', clients: running.broker.connectionCount, sessions, unheard: [], runs: true };
@@ -273,6 +279,7 @@ function nodeOf(running: TestBroker, { id, program, set, meta, signal, bridges }
     bridges: { all: [], reports: async () => bridges, orphanedQueues: async () => undefined },
   };
   const reload = async () => ({ applied: [], pending: [], waiting: [], failures: [], say: 'nothing has changed' });
+  reload.preview = async () => ({ config: loaded.config, applied: [], waiting: [] });
   const node = {
     app: { name: program, version: '1.2.3', pages: [] },
     loaded,

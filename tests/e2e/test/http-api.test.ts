@@ -45,15 +45,17 @@ function getToken(): Promise<string> {
   return token;
 }
 
-/** These messages have a different last sentence: three warn of a side effect, and one describes `silent resume`. */
+/** These messages have a different last sentence: four warn of a side effect, and one describes `silent resume`. */
 const EXTENDED =
-  /^(?:User vera saved on all nodes|10-all: 1 rule applied on all nodes|Rule set 10-all removed|Forgot 1 topic)\./;
+  /^(?:User vera saved on all nodes|10-all: 1 rule applied on all nodes|Rule set 10-all removed|Forgot 1 topic|Clients would lose 3 permissions)\./;
 
 function corrected(exchange: Exchange): Record<string, unknown> {
   if ((exchange.body as { detail?: string }).detail === 'Node 9: node 9 not found.')
     return { ...exchange, body: { code: 'WRONG_INPUT', detail: 'Node 9 not found.' } };
   const [start] = EXTENDED.exec((exchange.body as { say?: string }).say ?? '') ?? [];
-  return start === undefined ? { ...exchange } : { ...exchange, body: { say: expect.stringContaining(start) } };
+  return start === undefined
+    ? { ...exchange }
+    : { ...exchange, body: { ...(exchange.body as object), say: expect.stringContaining(start) } };
 }
 
 it('/api/v1 responds as recorded, apart from added fields', async () => {

@@ -133,6 +133,7 @@ export const accessCommands: readonly AdminCommand[] = [
         describe: 'each "allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER"',
       },
     },
+    flags: PREVIEW_FLAGS,
     examples: [
       { typed: "acl set 10-ann 'allow all user=ann #'", does: 'give one user full access' },
       {
@@ -142,9 +143,7 @@ export const accessCommands: readonly AdminCommand[] = [
     ],
     run: async (given, { client, result, warn }) => {
       const { setRuleSet } = await import('../operations/access-rules.js');
-      const output = await client
-        .callConfirmed(setRuleSet, { name: given.name, rules: given.rules })
-        .catch(asInvalidSetting);
+      const output = await client.call(setRuleSet, { name: given.name, rules: given.rules }).catch(asInvalidSetting);
       result(output, output.message.replace(/\.$/, ''));
       return warn(output);
     },
@@ -204,6 +203,7 @@ export const accessCommands: readonly AdminCommand[] = [
     about: 'add a ban and disconnect matching clients',
     args: BAN_ARGS,
     flags: {
+      ...PREVIEW_FLAGS,
       for: { type: 'string', describe: 'the duration, such as 90s, 10m, 12h or 30d; permanent if omitted' },
       reason: { type: 'string', describe: 'the reason, shown in the log and in the list' },
     },

@@ -1,6 +1,7 @@
 // The `audit` and `reload` commands.
 
 import { type AdminCommand, serverCommand } from './command-definition.js';
+import { PREVIEW_FLAGS } from './config-flags.js';
 import { withV1Fields } from './json-output.js';
 
 const LISTED_MAX = 200;
@@ -30,8 +31,9 @@ export const auditReloadCommands: readonly AdminCommand[] = [
   serverCommand({
     typed: 'reload',
     about: 'reload the configuration, and report which changes were applied and which require a restart',
+    flags: PREVIEW_FLAGS,
     examples: [{ typed: 'reload', does: 'exits with 78 if a setting or a file that it names is invalid' }],
     run: async (_, { client, report }) =>
-      report(await client.call((await import('../operations/node-lifecycle.js')).reloadConfiguration, {})),
+      report(await client.call((await import('../operations/config-reload.js')).reloadConfiguration, {})),
   }),
 ];

@@ -172,13 +172,19 @@ function formatClient(client: Client, state = `connected to node ${client.sessio
     ? `, the oldest since ${new Date(oldestQueuedMessageAt).toLocaleString('en-GB')}`
     : '';
   const session = expiry === 0 ? 'ends with the connection' : `expires ${expiry} s after disconnect`;
+  const queues = [
+    ...(queuedMessages === 0 ? [] : [`${queuedMessages} messages${oldest}`]),
+    ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count }) =>
+      count ? `${count} for the group ${topicFilter}` : [],
+    ),
+  ];
   const will = client.willMessage;
   const facts: readonly (readonly [string, string | undefined])[] = [
     ['State', state],
     ['User', client.username],
     ['Address', client.remoteAddress],
     ['MQTT', protocolVersion && `${protocolVersion}${keepAliveSeconds ? `, keep alive ${keepAliveSeconds} s` : ''}`],
-    ['Queued', queuedMessages === 0 ? 'none' : `${queuedMessages} messages${oldest}`],
+    ['Queued', queues.join('; ') || 'none'],
     ['Session', expiry === null ? 'never expires' : session],
     ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
   ];

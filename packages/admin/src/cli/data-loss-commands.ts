@@ -8,7 +8,7 @@ export const lossCommands: readonly AdminCommand[] = [
   serverCommand({
     typed: 'losses list',
     about: 'list unconfirmed losses',
-    examples: [{ typed: 'losses list', does: 'show lost messages and sessions' }],
+    examples: [{ typed: 'losses list', does: 'show lost or deleted messages, and damaged sessions' }],
     run: async (_, { client, result }) => {
       const { listLosses } = await import('../operations/data-losses.js');
       const { items } = await client.call(listLosses, { limit: 1_000_000 });
@@ -37,6 +37,6 @@ function toJson(loss: DataLoss): object {
   const kind =
     type === 'lostReplicas'
       ? { end: endOffsetExact ? 'known' : 'unknown' }
-      : { kind: type.replace('damaged', '').toLowerCase() };
+      : { kind: type === 'deletedMessages' ? 'deletion' : type.replace('damaged', '').toLowerCase() };
   return { ...loss, ...kind, from, to, why, atMs: Date.parse(loss.detectedAt), say };
 }

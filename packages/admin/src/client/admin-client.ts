@@ -49,8 +49,13 @@ export class AdminClient {
   async call<Of extends Operation>(operation: Of, input: Input<Of>): Promise<Output<Of>> {
     if (operation.preview !== undefined && !this.#isDryRun)
       await this.#terminal.confirm(async () => {
-        const { message, wouldDelete, warnings = [] } = await this.preview(operation, input);
-        return Object.keys(wouldDelete).length === 0 ? undefined : [message, ...warnings].join('\n');
+        const preview = await this.preview(operation, input).catch((error: unknown) => {
+          // A server of an earlier version has no preview of some operations.
+          if (!hasCode(error, 'INVALID_REQUEST') || error.problem.errors?.[0]?.field !== 'dryRun') throw error;
+        });
+        if (!preview) return undefined;
+        const { message, wouldDelete, incomplete, warnings = [] } = preview;
+        return Object.keys(wouldDelete).length === 0 && !incomplete ? undefined : [message, ...warnings].join('\n');
       });
     return this.callConfirmed(operation, input);
   }

@@ -7,6 +7,7 @@ import { RuleSet, RuleSetList, RuleSetPreview } from '../api-schemas/v2/index.js
 import { describePermission, describePermissionChanges, plural } from '../peer-queries/status-descriptions.js';
 import { defaultDecision, defaultDecisionWarning } from './acl-default-warning.js';
 import { itemOperation } from './item-operation.js';
+import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
 import { asInvalidField, conflict, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
@@ -57,10 +58,7 @@ export const setRuleSet = defineOperation({
       .describe('Each `allow|deny publish|subscribe|all [user=NAME] [client=ID] FILTER`.'),
   }),
   previewOutput: RuleSetPreview,
-  preview: async (set, context) => {
-    await new AccessStore(await context.meta()).checkRules(set.name, set.rules).catch(asInvalidField('rules'));
-    return tryRules(set, context);
-  },
+  preview: previewRules,
   run: async (set, context) => {
     const warnings = await warningsOf(set, context);
     await new AccessStore(await context.meta()).setRules(set.name, set.rules).catch(asInvalidField('rules'));
@@ -75,11 +73,8 @@ const createRuleSet = defineOperation({
   method: 'POST',
   path: '/authorization/rules',
   status: 201,
-  run: async (set, context) => {
-    if (!(await new AccessStore(await context.meta()).rules()).some((one) => one.name === set.name))
-      return setRuleSet.run(set, context);
-    throw conflict(`Rule set ${set.name} exists.`, 'To replace it, use PUT.');
-  },
+  preview: (set, context) => assertNew(set, context).then(() => previewRules(set, context)),
+  run: (set, context) => assertNew(set, context).then(() => setRuleSet.run(set, context)),
 });
 
 export const deleteRuleSet = defineOperation({
@@ -95,7 +90,7 @@ export const deleteRuleSet = defineOperation({
     if (set === undefined) throw noRuleSet(input.name);
     const effect = await tryRules({ name: set.name, rules: [] }, context);
     const message = `The rule set ${set.name} would be deleted, with ${plural(set.rules.length, 'rule')}. ${effect.message}`;
-    return { ...effect, message, wouldDelete: { accessRules: set.rules.length } };
+    return { ...effect, message, wouldDelete: { ...effect.wouldDelete, accessRules: set.rules.length } };
   },
   run: async (input, context) => {
     const warnings = await warningsOf({ name: input.name, rules: [] }, context);
@@ -107,6 +102,17 @@ export const deleteRuleSet = defineOperation({
 });
 
 const noRuleSet = (set: string) => notFound(`Rule set ${set} not found.`);
+
+/** Errors: CONFLICT. */
+async function assertNew(set: RuleSet, { meta }: Context<'metadata'>): Promise<void> {
+  if ((await new AccessStore(await meta()).rules()).some((one) => one.name === set.name))
+    throw conflict(`Rule set ${set.name} exists.`, 'To replace it, use PUT.');
+}
+
+async function previewRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit<RuleSetPreview, 'dryRun'>> {
+  await new AccessStore(await context.meta()).checkRules(set.name, set.rules).catch(asInvalidField('rules'));
+  return tryRules(set, context);
+}
 
 /** To be called before the change. */
 async function warningsOf(change: RuleSet, { meta, config }: Context<'metadata'>): Promise<string[] | undefined> {
@@ -131,7 +137,7 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
   const [lost, gained] = [changesOf('lost'), changesOf('gained')];
   const permissionChanges = [...lost.slice(0, CHANGES_MAX), ...gained.slice(0, CHANGES_MAX)];
   const beyond = answers.reduce((sum, response) => sum + response.more, 0);
-  return {
+  const preview = {
     message: describePermissionChanges({ lost: lost.length, gained: gained.length, beyond }),
     wouldDelete: {},
     warnings: await warningsOf(set, context),
@@ -139,6 +145,7 @@ async function tryRules(set: RuleSet, context: Context<'cluster'>): Promise<Omit
     omittedChangeCount: lost.length + gained.length + beyond - permissionChanges.length,
     unreachableNodes: toUnreachableNodes(missing),
   };
+  return withDeletion(preview, await previewDeletion({ change: 'rules', ...set }, context.cluster), ON_RECONNECT);
 }
 
 export const accessRuleOperations = { listRuleSets, createRuleSet, getRuleSet, setRuleSet, deleteRuleSet };

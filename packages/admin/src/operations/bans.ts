@@ -1,9 +1,11 @@
 import { loadClockSteps } from '@robustmq/meta-raft/client';
 import { BanStore, isBridge, type Ban as StoredBan } from '@robustmq/mqtt-broker/access';
+import { checkBan } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
 import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { Ban, BanList, CreatedBan } from '../api-schemas/v2/index.js';
 import { itemOperation } from './item-operation.js';
+import { withDisconnect } from './message-deletion.js';
 import { defineOperation } from './operation.js';
 import { asInvalidField, notFound } from './operation-error.js';
 import { pageOf } from './paging.js';
@@ -62,6 +64,15 @@ export const createBan = defineOperation({
     reason: z.string().max(65_535).default('banned by an operator'),
   }),
   output: CreatedBan,
+  preview: async ({ kind, value, reason }, context) => {
+    try {
+      checkBan({ kind, value, reason, untilMs: undefined });
+    } catch (error) {
+      asInvalidField('value')(error);
+    }
+    const message = `The ${kind} ${value} would be banned on all nodes, and matching clients disconnected.`;
+    return withDisconnect({ message, wouldDelete: {} }, { kind, value }, context);
+  },
   run: async ({ kind, value, reason, durationSeconds }, { meta, clock }) => {
     const store = new BanStore(await meta(), clock);
     const untilMs = durationSeconds && clock.wallTime() + Math.max(1, Math.round(durationSeconds * 1000));

@@ -1,12 +1,15 @@
 // The bridges to other systems, and the queues of renamed or removed bridges.
 
+import { DeletionStore } from '@robustmq/mqtt-broker/internal';
 import { BridgeMetadataStore, clusterOrphans, type NodeBridges } from '@robustmq/roles';
+import { errorMessage } from '@robustmq/stdx/coded-error';
 import * as z from 'zod';
 import { PAGE, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Bridge, BridgeList, type OrphanedBridgeQueue } from '../api-schemas/v2/index.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
-import { plural } from '../peer-queries/status-descriptions.js';
+import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { itemOperation } from './item-operation.js';
+import { describeQueued, previewSessionDeletion, withCounts } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
 import { notFound, unavailable } from './operation-error.js';
 import { pageOf } from './paging.js';
@@ -121,7 +124,9 @@ export const assignBridgeQueue = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ name: formerName, to: name.describe('The bridge that delivers the queue.') }),
   run: async ({ name: former, to }, context) => {
-    const { running } = await findOrphan(former, context);
+    const { running, missing } = await findOrphan(former, context);
+    if (!running.includes(to) && missing.length > 0)
+      throw unavailable(`No responding node runs the bridge ${to}.${describeMissing(missing)}`);
     if (!running.includes(to))
       throw notFound(`The bridge ${to} is not running; running: ${running.join(', ') || 'none'}.`);
     await new BridgeMetadataStore(await context.meta()).assign(former, to);
@@ -140,14 +145,14 @@ export const deleteBridgeQueue = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ name: formerName }),
   preview: async (input, context) => {
-    const { queued, deadLetters = 0 } = (await findOrphan(input.name, context)).queue;
-    return {
-      message: `The queue of ${input.name} would be deleted, with up to ${plural(queued, 'message')} and ${plural(deadLetters, 'dead letter')}.`,
-      wouldDelete: { bridgeQueues: 1, queuedMessages: queued, deadLetters },
-    };
+    const { node, queued, deadLetters = 0 } = (await findOrphan(input.name, context)).queue;
+    const deletion = await previewSessionDeletion({ clientId: `$bridge/${input.name}`, node, queued }, context.cluster);
+    const messages = describeQueued(deletion.counts.queuedMessages, deletion.isExact);
+    const message = `The queue of ${input.name} would be deleted, with ${messages} and ${plural(deadLetters, 'dead letter')}.`;
+    return withCounts({ message, wouldDelete: { bridgeQueues: 1, deadLetters } }, deletion);
   },
   run: async (input, context) => {
-    const { node } = (await findOrphan(input.name, context)).queue;
+    const { node, deadLetters: messages = 0 } = (await findOrphan(input.name, context)).queue;
     // Delete the record first. Otherwise a bridge to which the queue is assigned would reconnect to the queue.
     await new BridgeMetadataStore(await context.meta()).delete(input.name);
     const { missing } = await context.cluster.query('end client', { id: `$bridge/${input.name}`, session: true });
@@ -156,17 +161,35 @@ export const deleteBridgeQueue = defineOperation({
       await context.audit(`tried to delete the queue of the bridge ${input.name}, which node ${node} did not confirm`);
       throw unavailable(`Node ${node}, which has the queue, did not confirm the request: ${failed.reason}.`);
     }
-    return { message: `The queue of ${input.name} is deleted.` };
+    const message = `The queue of ${input.name} is deleted.`;
+    if (messages === 0) return { message };
+    const queues = [{ name: `$bridge/${input.name}`, messages }];
+    const deletion = {
+      atMs: context.clock.wallTime(),
+      cause: 'an operator discarded these dead letters',
+      messages,
+      isExact: true,
+      queues,
+    };
+    return new DeletionStore(await context.meta()).add(deletion, input.name).then(
+      () => ({ message }),
+      (error: unknown) => ({
+        message,
+        warnings: [`the dead letters are not in the list of losses: ${errorMessage(error)}`],
+      }),
+    );
   },
   audit: (input) => `deleted the queue of the bridge ${input.name}`,
 });
 
-/** Also returns the names of the running bridges. Errors: NOT_FOUND. */
+/** Also returns the names of the running bridges. Errors: NOT_FOUND, UNAVAILABLE. */
 async function findOrphan(former: string, { cluster }: Context<'cluster'>) {
-  const { answers } = await cluster.query('bridges', {});
+  const { answers, missing } = await cluster.query('bridges', {});
   const orphans = clusterOrphans(answers);
   const queue = orphans.find((one) => one.name === former);
-  if (queue) return { queue, running: answers.flatMap(({ bridges }) => bridges.map((bridge) => bridge.name)) };
+  if (queue) return { queue, missing, running: answers.flatMap(({ bridges }) => bridges.map((bridge) => bridge.name)) };
+  if (missing.length > 0)
+    throw unavailable(`No responding node has the queue of ${former}.${describeMissing(missing)}`);
   const known = orphans.map((one) => one.name).join(', ') || 'none';
   throw notFound(`${former} is not the queue of a renamed or removed bridge; such queues: ${known}.`);
 }

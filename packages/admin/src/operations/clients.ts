@@ -1,5 +1,8 @@
 import { isBridge } from '@robustmq/mqtt-broker/access';
+import { sessionsPrefix } from '@robustmq/mqtt-broker/cluster';
+import { limitedSignal } from '@robustmq/node-runtime';
 import type { MissingNode } from '@robustmq/roles';
+import { shortText } from '@robustmq/stdx/rate-limited-log';
 import * as z from 'zod';
 import { clientId, nodeId, PAGE, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import {
@@ -11,11 +14,18 @@ import {
   Session,
   SessionList,
 } from '../api-schemas/v2/index.js';
-import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { type PeerQueryFanOut, unsearchedNodes, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import type { QueryResult } from '../peer-queries/peer-query-schemas.js';
-import { plural } from '../peer-queries/status-descriptions.js';
+import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
 import { deleteBridgeQueue } from './bridges.js';
 import { findEvents } from './events.js';
+import {
+  describeQueued,
+  findShareGroups,
+  previewSessionDeletion,
+  withCounts,
+  withDisconnect,
+} from './message-deletion.js';
 import { type Caller, type Context, defineOperation } from './operation.js';
 import { invalidField, OperationError } from './operation-error.js';
 import { decodeCursor, encodeCursor } from './paging.js';
@@ -25,6 +35,9 @@ import { checkRole } from './run-operation.js';
 import { addKickBan, KICK_MS } from './temporary-kick-ban.js';
 
 const RECENT_EVENTS_MAX = 20;
+/** Short, because the dashboard polls a client. */
+const GROUP_COUNT_MS_MAX = 200;
+const RECORD_MS_MAX = 1_000;
 /** The MQTT session expiry interval that means "never". */
 const NEVER = 0xffff_ffff;
 
@@ -78,18 +91,27 @@ export const getClient = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ clientId }),
   output: Client,
-  run: async ({ clientId: id }, { cluster, caller }) => {
+  run: async ({ clientId: id }, context) => {
+    const { cluster, caller } = context;
     const [{ client, node, missing }, events] = await Promise.all([
-      requireClient(cluster, id),
+      requireClient(context, id),
       findEvents(cluster, { client: id, limit: RECENT_EVENTS_MAX }),
     ]);
     const { expirySeconds, keepAliveS, oldestMs, subscriptions, will } = client;
+    const names = subscriptions.map(({ filter }) => filter).filter((filter) => filter.startsWith('$share/'));
+    const groups = await findShareGroups({ names, budgetMs: GROUP_COUNT_MS_MAX }, cluster);
+    const backlogs = new Map(groups?.map(({ name, messages }) => [name, messages]));
     return {
       ...toSummary(client, node),
       keepAliveSeconds: keepAliveS,
       sessionExpirySeconds: expirySeconds === NEVER ? null : expirySeconds,
       oldestQueuedMessageAt: toTimestamp(oldestMs),
-      subscriptions: subscriptions.map(({ filter, qos, noLocal }) => ({ topicFilter: filter, qos, noLocal })),
+      subscriptions: subscriptions.map(({ filter, qos, noLocal }) => ({
+        topicFilter: filter,
+        qos,
+        noLocal,
+        groupQueuedMessages: backlogs.get(filter),
+      })),
       willMessage: will && { ...will, payload: caller.role === 'view' ? undefined : fromPeerPayload(will.payload) },
       recentEvents: events.items,
       unreachableNodes: toUnreachableNodes(missing),
@@ -104,15 +126,11 @@ export const disconnectClient = defineOperation({
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ clientId }),
-  preview: async ({ clientId: id }, { cluster }) => {
-    const { state, expirySeconds, waiting } = (await requireClient(cluster, id)).client;
+  preview: async ({ clientId: id }, context) => {
+    const { state } = (await requireClient(context, id)).client;
     if (state === 'away') return { message: `${id} is offline, so nothing would change.`, wouldDelete: {} };
-    const queuedMessages = expirySeconds === 0 ? waiting : 0;
-    const loss = ` Its session ends with the connection, so it would lose ${plural(waiting, 'queued message')}.`;
-    return {
-      message: `${id} would be disconnected.${queuedMessages > 0 ? loss : ''}`,
-      wouldDelete: { queuedMessages },
-    };
+    const preview = { message: `${id} would be disconnected.`, wouldDelete: {} };
+    return withDisconnect(preview, { kind: 'client', value: id }, context);
   },
   run: ({ clientId: id }, context) => endClient(id, 'connection', context),
   audit: ({ clientId: id }) => `disconnected the client ${id}`,
@@ -148,14 +166,14 @@ export const deleteSession = defineOperation({
   role: 'operate',
   needs: 'cluster',
   input: z.strictObject({ clientId }),
-  preview: async ({ clientId: id }, { cluster, caller }) => {
-    checkMayDelete(id, caller);
-    const { state, subscriptions, waiting } = (await requireClient(cluster, id)).client;
-    const contents = `${plural(subscriptions.length, 'subscription')} and ${plural(waiting, 'queued message')}`;
-    return {
-      message: `The session of ${id} would be deleted, with ${contents}.${state === 'away' ? '' : ' The client would be disconnected.'}`,
-      wouldDelete: { sessions: 1, subscriptions: subscriptions.length, queuedMessages: waiting },
-    };
+  preview: async ({ clientId: id }, context) => {
+    checkMayDelete(id, context.caller);
+    const { client, node } = await requireClient(context, id);
+    const deletion = await previewSessionDeletion({ clientId: id, node, queued: client.waiting }, context.cluster);
+    const counts = { ...deletion.counts, subscriptions: client.subscriptions.length };
+    const contents = `${plural(counts.subscriptions, 'subscription')} and ${describeQueued(counts.queuedMessages, deletion.isExact)}`;
+    const message = `The session of ${id} would be deleted, with ${contents}.${client.state === 'away' ? '' : ' The client would be disconnected.'}`;
+    return withCounts({ message, wouldDelete: { sessions: 1 } }, { ...deletion, counts });
   },
   run: async ({ clientId: id }, context) => {
     checkMayDelete(id, context.caller);
@@ -175,12 +193,12 @@ function checkMayDelete(id: string, caller: Caller): void {
 async function endClient(id: string, what: 'connection' | 'session', context: Context<'cluster'>): Promise<Result> {
   const { cluster, clock, meta } = context;
   const found = await findClient(cluster, id);
-  // A ban also reaches a node that follows the metadata but does not respond. A standby has no clients.
-  if (!found.client && what === 'connection' && found.missing.some(({ reason }) => !reason.includes('not serving'))) {
+  // A ban also reaches a node that follows the metadata but does not respond.
+  if (!found.client && what === 'connection' && withoutStandbys(found.missing).length > 0) {
     await addKickBan(id, await meta(), clock);
     await context.audit(`tried to disconnect the client ${id}, which no responding node has`);
   }
-  const { client, node: owner } = assertFound(id, found);
+  const { client, node: owner } = await assertFound(id, found, context);
   const isOffline = client.state === 'away';
   if (!isOffline) await addKickBan(id, await meta(), clock); // otherwise most clients reconnect at once
   const { missing } = await cluster.query('end client', { id, session: what === 'session' });
@@ -197,26 +215,55 @@ async function endClient(id: string, what: 'connection' | 'session', context: Co
 
 export type FoundClient = NonNullable<QueryResult<'client'>['client']>;
 
+interface ClientLookup {
+  readonly client?: FoundClient;
+  readonly node?: number;
+  readonly missing: readonly MissingNode[];
+  /** The nodes among `missing` that may have sessions. */
+  readonly mayBeOn: readonly MissingNode[];
+}
+
 /** Finds a client. A migrating session may be on several nodes; the node with the connection is preferred. */
-export async function findClient(
-  cluster: PeerQueryFanOut,
-  id: string,
-): Promise<{ readonly client?: FoundClient; readonly node?: number; readonly missing: readonly MissingNode[] }> {
+export async function findClient(cluster: PeerQueryFanOut, id: string): Promise<ClientLookup> {
   const { answers, missing } = await cluster.query('client', { id });
   const found = answers.flatMap(({ node, client }) => (client === undefined ? [] : [{ node, client }]));
-  return { ...(found.find(({ client }) => client.state !== 'away') ?? found[0]), missing };
+  return {
+    ...(found.find(({ client }) => client.state !== 'away') ?? found[0]),
+    missing,
+    mayBeOn: unsearchedNodes({ answers, missing }),
+  };
 }
 
-/** Errors: CLIENT_NOT_FOUND. */
-export async function requireClient(cluster: PeerQueryFanOut, id: string) {
-  return assertFound(id, await findClient(cluster, id));
+/** Errors: CLIENT_NOT_FOUND, NODE_UNAVAILABLE. */
+export async function requireClient(context: Context<'cluster'>, id: string) {
+  return assertFound(id, await findClient(context.cluster, id), context);
 }
 
-function assertFound(id: string, { client, node, missing }: Awaited<ReturnType<typeof findClient>>) {
+/** Checks that a session that no responding node has does not exist. Errors: NODE_UNAVAILABLE. */
+export async function assertNoSession(
+  id: string,
+  mayBeOn: readonly MissingNode[],
+  { meta, clock }: Context<'metadata'>,
+): Promise<void> {
+  const unknown = (why: string) =>
+    new OperationError(
+      'NODE_UNAVAILABLE',
+      `No responding node has the session of ${JSON.stringify(shortText(id))}.${why}`,
+      { retryAfterSeconds: 2 },
+    );
+  if (mayBeOn.length > 0) throw unknown(describeMissing(mayBeOn));
+  // A node that has stopped is not queried, and its sessions take a while to reach another one.
+  const limit = limitedSignal({ afterMs: RECORD_MS_MAX, clock });
+  const read = async () => (await meta()).get(sessionsPrefix() + id, { signal: limit.signal });
+  const record = await read().catch(() => undefined);
+  limit.end();
+  if (record !== undefined) throw unknown(' It is stored, but no node has taken it over yet.');
+}
+
+async function assertFound(id: string, { client, node, missing, mayBeOn }: ClientLookup, context: Context<'metadata'>) {
   if (client !== undefined && node !== undefined) return { client, node, missing };
-  const nodes = missing.map((one) => `node ${one.node}`).join(', ');
-  const unless = nodes === '' ? '' : `, unless it is on ${nodes}, which did not respond`;
-  throw new OperationError('CLIENT_NOT_FOUND', `${JSON.stringify(id)} is not connected and has no session${unless}.`, {
+  await assertNoSession(id, mayBeOn, context);
+  throw new OperationError('CLIENT_NOT_FOUND', `${JSON.stringify(id)} is not connected and has no session.`, {
     hint: 'Check its events for earlier activity.',
   });
 }

@@ -1,8 +1,10 @@
 // A loss is data that the broker found damaged, or data whose only replicas were on nodes declared lost. The health
-// check reports a loss until an operator confirms it.
+// check reports a loss until an operator confirms it. Messages that an operator's change deleted are listed too, but
+// are no health problem.
 
 import { forgetLostRanges, type LostRange, lostRanges } from '@robustmq/journal-engine/client';
 import { type Loss, LossStore } from '@robustmq/mqtt-broker/access';
+import { type Deletion, DeletionStore } from '@robustmq/mqtt-broker/internal';
 import * as z from 'zod';
 import { toTimestamp, WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { ConfirmedLosses, type DataLoss, DataLossList } from '../api-schemas/v2/index.js';
@@ -39,16 +41,21 @@ export const confirmLosses = defineOperation({
     };
   },
   run: async (_input, context) => {
-    const confirmed = await allLosses(context);
+    const confirmed = await damage(context);
     await new LossStore(await context.meta(), context.clock).confirm();
     await forgetLostRanges(await context.meta());
+    confirmed.push(...(await new DeletionStore(await context.meta()).confirm()).map(fromDeletion));
     return { message: `${plural(confirmed.length, 'loss is', 'losses are')} confirmed.`, confirmed };
   },
   audit: (_input, { confirmed: { length } }) =>
     length === 0 ? undefined : `confirmed ${plural(length, 'loss', 'losses')}`,
 });
 
-async function allLosses({ meta, clock }: Context<'metadata'>): Promise<DataLoss[]> {
+async function allLosses(context: Context<'metadata'>): Promise<DataLoss[]> {
+  return [...(await damage(context)), ...(await new DeletionStore(await context.meta()).list()).map(fromDeletion)];
+}
+
+async function damage({ meta, clock }: Context<'metadata'>): Promise<DataLoss[]> {
   const damaged = await new LossStore(await meta(), clock).list();
   return [...damaged.map(fromDamage), ...(await lostRanges(await meta())).map(fromLostRange)];
 }
@@ -66,6 +73,21 @@ function fromDamage(loss: Loss): DataLoss {
   const { shard, from, to } = loss;
   const message = `${to - from} messages of ${shard}, offsets ${from} to ${to - 1}, ${found}`;
   return { ...common, shard, startOffset: from, endOffset: to, endOffsetExact: true, message };
+}
+
+function fromDeletion({ atMs, cause, messages, isExact, queues }: Deletion): DataLoss {
+  const detectedAt = toTimestamp(atMs);
+  const names = queues.map(({ name }) => JSON.stringify(name)).join(', ');
+  const others = queues.reduce((sum, queue) => sum + queue.messages, 0) < messages ? ' and others' : '';
+  return {
+    type: 'deletedMessages',
+    detectedAt,
+    details: cause,
+    messageCount: messages,
+    messageCountIsExact: isExact,
+    queues: queues.map((queue) => ({ name: queue.name, messageCount: queue.messages })),
+    message: `${isExact ? '' : 'up to '}${plural(messages, 'message')} of ${names}${others}, deleted ${detectedAt}: ${cause}`,
+  };
 }
 
 function fromLostRange({ shard, from, to, end, atMs }: LostRange): DataLoss {

@@ -61,7 +61,7 @@ async function diagnose(query: DiagnosisQuery, context: Context<'cluster'>): Pro
   const { program, cluster, clock } = context;
   if (action !== 'connect' && !topic) throw invalidField('topic', 'the topic is required');
   if (action !== 'receive' && !client) throw invalidField('clientId', 'the client is required');
-  const found = client === undefined ? { missing: [] } : await findClient(cluster, client);
+  const found = client === undefined ? { client: undefined, missing: [] } : await findClient(cluster, client);
   const request = { client, user: query.username ?? found.client?.user, topic: topic ?? '' };
   const verdict = await {
     connect: () => explainNoConnection(request, found.client, cluster),

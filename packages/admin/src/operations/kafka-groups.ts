@@ -137,7 +137,14 @@ export const deleteKafkaGroup = defineOperation({
     return { message, wouldDelete: { committedOffsets } };
   },
   run: async (input, context) => {
-    await call('delete', input, context);
+    await call('describe', input, context);
+    // The group exists. If it is not found now, an attempt whose response was lost has deleted it.
+    await call('delete', input, context).catch(async (error: unknown) => {
+      if (!(error instanceof OperationError)) throw error;
+      if (error.code === 'UNAVAILABLE')
+        await context.audit(`tried to delete the Kafka consumer group ${input.groupId}, which no node confirmed`);
+      if (error.code !== 'NOT_FOUND') throw error;
+    });
     return { message: `The group ${input.groupId} was deleted.` };
   },
   audit: (input) => `deleted the Kafka consumer group ${input.groupId}`,

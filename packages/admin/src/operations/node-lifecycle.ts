@@ -1,31 +1,12 @@
-// The reload and the shutdown of the node that receives the request.
+// The shutdown of the node that receives the request.
 
 import * as z from 'zod';
 import { nodeId } from '../api-schemas/v2/common-fields.js';
-import { ReloadResult, ShutdownResult } from '../api-schemas/v2/index.js';
+import { ShutdownResult } from '../api-schemas/v2/index.js';
+import { reloadConfiguration } from './config-reload.js';
 import { lockForStop } from './departure-guard.js';
 import { defineOperation } from './operation.js';
-import { OperationError, unavailable } from './operation-error.js';
-
-export const reloadConfiguration = defineOperation({
-  summary: 'Reloads the configuration of this node',
-  method: 'POST',
-  path: '/configs/reload',
-  role: 'admin',
-  needs: 'node',
-  output: ReloadResult,
-  run: async (_input, { node: { facts, config }, audit }) => {
-    if (facts.reload === undefined) throw unavailable('This node is still starting.');
-    const { applied, pending, waiting, failures, say } = await facts.reload('dashboard').catch((error: Error) => {
-      throw new OperationError('INVALID_CONFIG', `The configuration was not reloaded: ${error.message}`);
-    });
-    await audit(`reloaded the configuration of node ${config.node_id}`); // also if only some changes were applied
-    const message = `Node ${config.node_id}: ${say}.`;
-    if (failures.length > 0) throw new OperationError('INVALID_CONFIG', message);
-    return { message, applied: [...applied], pending: [...pending], restartRequired: [...waiting] };
-  },
-  audit: () => undefined,
-});
+import { OperationError } from './operation-error.js';
 
 export const stopNode = defineOperation({
   summary: 'Shuts this node down gracefully',

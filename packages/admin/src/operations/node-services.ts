@@ -23,6 +23,6 @@ export const nodeServices = (node: Node, cluster: PeerQueryFanOut): Services<'no
   broker: () => {
     const broker = runningBroker(node);
     if (broker !== undefined) return broker;
-    throw unavailable('This node is not serving clients.', 'Open the dashboard of another node.');
+    throw unavailable('This node is not serving clients.', 'Use a node that runs an active broker.');
   },
 });

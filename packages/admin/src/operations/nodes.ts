@@ -2,7 +2,7 @@
 
 import { givenSettings, RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerOrder } from '@robustmq/node-runtime/rpc-nodes';
-import { forgetNode as untrackNode } from '@robustmq/roles';
+import { isTrackedNode, forgetNode as untrackNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { nodeId, PAGE } from '../api-schemas/v2/common-fields.js';
 import { NodeList, NodeSummary, Rebalancing, SettingList } from '../api-schemas/v2/index.js';
@@ -11,7 +11,7 @@ import { aboveAverage } from './client-balance.js';
 import { removeNode } from './node-removal.js';
 import { assertOffline } from './offline-check.js';
 import { type Context, defineOperation } from './operation.js';
-import { conflict, notFound, requireItem } from './operation-error.js';
+import { conflict, notFound, requireItem, unavailable } from './operation-error.js';
 import { listNodeSummaries } from './overview.js';
 import { pageOf } from './paging.js';
 
@@ -101,12 +101,13 @@ export const rebalanceClients = defineOperation({
 const describe = (nodes: Rebalancing['nodes']): string =>
   nodes.map((node) => `${plural(node.disconnectedClients, 'client')} of node ${node.nodeId}`).join(', ');
 
-/** Errors: NOT_FOUND; CONFLICT if the node rejects the order. */
-async function sendOrder(node: number, order: BrokerOrder, { cluster }: Context<'cluster'>): Promise<void> {
-  await cluster.change(node, order).catch((error: unknown) => {
+/** Errors: NOT_FOUND, UNAVAILABLE; CONFLICT if the node rejects the order. */
+async function sendOrder(node: number, order: BrokerOrder, { cluster, meta }: Context<'cluster'>): Promise<void> {
+  await cluster.change(node, order).catch(async (error: unknown) => {
     if (!(error instanceof RuntimeError) || error.code !== 'USAGE') throw error;
-    if (error.message.endsWith('not found')) throw notFound(`Node ${node} not found.`);
-    throw conflict(`Node ${node}: ${error.message}.`);
+    if (!error.message.endsWith('not found')) throw conflict(`Node ${node}: ${error.message}.`);
+    const isKnown = await isTrackedNode(await meta(), node);
+    throw isKnown ? unavailable(`Node ${node} is unreachable.`) : notFound(`Node ${node} not found.`);
   });
 }
 

@@ -1,9 +1,11 @@
+import type { MissingNode } from '@robustmq/roles';
+import { withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import { MqttError } from '@robustmq/mqtt-broker';
 import * as z from 'zod';
 import { isBase64 } from '../api-schemas/publish.js';
 import { HALF_CHARACTER, isWellFormed, qos, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { PublishResult } from '../api-schemas/v2/index.js';
-import { int, OUTCOMES, plural } from '../peer-queries/status-descriptions.js';
+import { describeMissing, int, OUTCOMES, plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
 import { getTopicDetails } from './topics.js';
@@ -37,6 +39,10 @@ export const publish = defineOperation({
   input: PublishRequest,
   output: PublishResult,
   preview: async (input, context) => {
+    await context
+      .broker()
+      .checkPublish({ topicName: input.topic, payload: bytesOf(input) })
+      .catch(asInvalidTopic);
     if ((await deletionOf(input, context)) !== 'deleted')
       return { message: `A message would be published to ${input.topic}.`, wouldDelete: {} };
     return {
@@ -51,11 +57,7 @@ export const publish = defineOperation({
     const query = { topic, qos: input.qos, bytes: payload.length, publisher: '' };
     const { answers, missing } = await context.cluster.query('receivers', query);
     const deletion = await deletionOf(input, context);
-    await broker.publish({ topicName: topic, payload, qos: input.qos, retain }).catch((error: unknown) => {
-      if (!(error instanceof MqttError) || error.next !== 'never') throw error;
-      const { message } = error;
-      throw new OperationError('INVALID_REQUEST', message, { fields: [{ field: 'topic', message }] });
-    });
+    await broker.publish({ topicName: topic, payload, qos: input.qos, retain }).catch(asInvalidTopic);
     if (!retain) await context.audit(`published ${plural(payload.length, 'byte')} to ${topic}`, 'publish');
     const subscribers = answers.flatMap(({ node, receivers }) =>
       receivers.map(({ client, group, fate }) => ({
@@ -69,7 +71,7 @@ export const publish = defineOperation({
     const unlisted = answers.reduce((sum, { more }) => sum + more, 0);
     const counts = { delivered: count('delivered') + unlisted, queued: count('queued'), dropped: count('dropped') };
     return {
-      message: describePublish(input, counts, deletion),
+      message: describePublish(input, counts, deletion, withoutStandbys(missing)),
       ...counts,
       subscribers: subscribers.sort((a, b) => ORDER[a.outcome] - ORDER[b.outcome]).slice(0, SUBSCRIBERS_MAX),
       unreachableNodes: toUnreachableNodes(missing),
@@ -81,11 +83,18 @@ export const publish = defineOperation({
       : undefined,
 });
 
+function asInvalidTopic(error: unknown): never {
+  if (!(error instanceof MqttError) || error.next !== 'never') throw error;
+  const { message } = error;
+  throw new OperationError('INVALID_REQUEST', message, { fields: [{ field: 'topic', message }] });
+}
+
 /** "Delivered to 2 clients, queued for 1." */
 function describePublish(
   { topic, retain }: PublishRequest,
   { delivered, queued, dropped }: Pick<PublishResult, 'delivered' | 'queued' | 'dropped'>,
   deletion: 'deleted' | 'none' | undefined,
+  missing: readonly MissingNode[],
 ): string {
   const counts = [
     (delivered > 0 || (queued === 0 && dropped > 0)) && `Delivered to ${plural(delivered, 'client')}`,
@@ -98,6 +107,7 @@ function describePublish(
     counts.length > 0 && `${counts.join(', ')}.`,
   ].filter(Boolean);
   if (sentences.length > 0) return sentences.join(' ');
+  if (missing.length > 0) return `Published. No client of a responding node is subscribed to ${topic}.${describeMissing(missing)}`;
   const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
   return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
 }

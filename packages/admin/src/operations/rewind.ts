@@ -11,7 +11,7 @@ import { closestMatch } from '../peer-queries/closest-match.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input } from '../peer-queries/peer-query-schemas.js';
 import { plural } from '../peer-queries/status-descriptions.js';
-import { findClient } from './clients.js';
+import { assertNoSession, findClient } from './clients.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
 
@@ -76,12 +76,13 @@ function readStart(text: string, timeZone: string, nowMs: number): string {
 }
 
 /** Errors: CLIENT_NOT_FOUND, NOT_REWINDABLE, NODE_UNAVAILABLE. */
-async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }: Context<'cluster'>): Promise<Rewind> {
+async function rewindAtOwner(request: Input<'rewind client'>, context: Context<'cluster'>): Promise<Rewind> {
+  const { cluster, clock } = context;
   const name = JSON.stringify(request.id);
   const tryAgain = (why: string) =>
     new OperationError('NODE_UNAVAILABLE', `${why}. Nothing was changed. Try again later.`);
   for (let attempt = 1; ; attempt++) {
-    const { node, missing } = await findClient(cluster, request.id);
+    const { node, mayBeOn } = await findClient(cluster, request.id);
     if (node !== undefined) {
       const asked = await cluster.query('rewind client', request, node);
       const [result] = asked.answers;
@@ -95,14 +96,16 @@ async function rewindAtOwner(request: Input<'rewind client'>, { cluster, clock }
       if (result.outcome !== 'refused') return { ...describe(name, result), sessionNodeId: node, from: request.from };
       if (result.reason === 'not-persistent') throw cannot(result.message, await hint(cluster, request.id));
       if (result.reason !== 'busy' && result.reason !== 'unknown') throw cannot(result.message);
-    } else if (missing.length > 0) {
-      const nodes = missing.map((one) => `node ${one.node}, which did not respond (${one.reason})`);
+    } else if (mayBeOn.length > 0) {
+      const nodes = mayBeOn.map((one) => `node ${one.node}, which did not respond (${one.reason})`);
       throw tryAgain(`The session of ${name} may be on ${nodes.join(', or on ')}`);
     }
     if (attempt < ATTEMPTS_MAX) await pause(clock, RETRY_MS);
     else if (node !== undefined) throw tryAgain(`${name} is connecting or moving to another node`);
-    else throw new OperationError('CLIENT_NOT_FOUND', `${name} has no session.${await hint(cluster, request.id)}`);
+    else break;
   }
+  await assertNoSession(request.id, [], context);
+  throw new OperationError('CLIENT_NOT_FOUND', `${name} has no session.${await hint(cluster, request.id)}`);
 }
 
 const cannot = (why: string, more = '') => new OperationError('NOT_REWINDABLE', `Cannot rewind: ${why}.${more}`);

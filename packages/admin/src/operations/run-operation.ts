@@ -52,7 +52,10 @@ function contextOf({ services, caller }: Invocation<Needs>, failures = new Set<s
     write(what, kind).catch((error: unknown) => {
       const warning = auditWarning(error);
       failures.add(warning);
-      if ('node' in services) services.node.log.error({ ...author, what }, warning);
+      if (!('node' in services)) return;
+      const { facts, log } = services.node;
+      facts.auditFailures = (facts.auditFailures ?? 0) + 1;
+      log.error({ ...author, what }, warning);
     });
   return { ...services, caller, audit, auditFirst: write };
 }

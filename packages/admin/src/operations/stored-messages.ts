@@ -22,6 +22,7 @@ import type { PeerMessage } from '../peer-queries/inspection-query-schemas.js';
 import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
 import type { Input, QueryResult } from '../peer-queries/peer-query-schemas.js';
 import { describeMissing, plural } from '../peer-queries/status-descriptions.js';
+import { assertNoSession } from './clients.js';
 import { defineOperation } from './operation.js';
 import { invalidField, notFound, OperationError, unavailable } from './operation-error.js';
 import { decodeCursor, encodeCursor, invalidCursor, pageOf } from './paging.js';
@@ -61,15 +62,14 @@ const listQueuedMessages = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ clientId, maxPayloadBytes, ...PAGE }),
   output: QueuedMessageList,
-  run: async ({ clientId: id, maxPayloadBytes: payloadBytesMax, limit, cursor }, { cluster }) => {
+  run: async ({ clientId: id, maxPayloadBytes: payloadBytesMax, limit, cursor }, context) => {
     const [section = 0, position = 0] = cursor === undefined ? [] : numbersIn(cursor, /^(\d+)-(\d+)$/);
     const query = { clientId: id, from: [section, position] as const, limit, payloadBytesMax };
-    const { answers, missing } = await cluster.query('queued messages', query);
+    const { answers, missing } = await context.cluster.query('queued messages', query);
     const { node, page } = answers.find((answer) => answer.page !== undefined) ?? {};
     if (node === undefined || page === undefined) {
-      const name = JSON.stringify(shortText(id));
-      if (missing.length === 0) throw new OperationError('CLIENT_NOT_FOUND', `${name} has no session.`);
-      throw new OperationError('NODE_UNAVAILABLE', `The session of ${name} was not found.${describeMissing(missing)}`);
+      await assertNoSession(id, missing, context);
+      throw new OperationError('CLIENT_NOT_FOUND', `${JSON.stringify(shortText(id))} has no session.`);
     }
     const inflight = plural(page.unlistedInflight, 'in-flight message is', 'in-flight messages are');
     return {

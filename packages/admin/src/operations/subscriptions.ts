@@ -39,8 +39,8 @@ const listClientSubscriptions = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ clientId, ...PAGE }),
   output: SubscriptionList,
-  run: async (input, { cluster }) => {
-    const { client, node, missing } = await requireClient(cluster, input.clientId);
+  run: async (input, context) => {
+    const { client, node, missing } = await requireClient(context, input.clientId);
     const all = client.subscriptions.map(({ filter, qos, noLocal }) => ({
       clientId: client.id,
       topicFilter: filter,

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { PAGE, topicFilter, toTimestamp, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { Result, Trace, type TraceEntry, TraceEntryList, TraceList } from '../api-schemas/v2/index.js';
-import type { PeerQueryFanOut } from '../peer-queries/peer-query-fan-out.js';
+import { type PeerQueryFanOut, unsearchedNodes, withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import { describeMissing } from '../peer-queries/status-descriptions.js';
 import { Download, defineOperation } from './operation.js';
 import { conflict, notFound, OperationError, requireItem, unavailable } from './operation-error.js';
@@ -56,7 +56,10 @@ const getTrace = defineOperation({
   needs: 'cluster',
   input: z.strictObject({ traceId }),
   output: Trace,
-  run: async ({ traceId: id }, { cluster }) => requireItem(await findRunning(id, cluster), `running trace ${id}`),
+  run: async ({ traceId: id }, { cluster }) => {
+    const { trace, unsearched } = await findRunning(id, cluster);
+    return requireItem(trace, `running trace ${id}`, unsearched);
+  },
 });
 
 export const startTrace = defineOperation({
@@ -110,10 +113,12 @@ export const stopTrace = defineOperation({
   input: z.strictObject({ traceId }),
   output: Result.extend({ trace: Trace }),
   run: async ({ traceId: id }, { cluster }) => {
-    const trace = await findRunning(id, cluster);
-    if (trace === undefined) throw notFound(`The trace ${JSON.stringify(id)} is not running.`);
-    await cluster.query('end trace', { id });
-    return { message: 'The trace is stopped.', trace };
+    const { trace: found, unsearched } = await findRunning(id, cluster);
+    if (found === undefined && unsearched.length === 0)
+      throw notFound(`The trace ${JSON.stringify(id)} is not running.`);
+    const trace = requireItem(found, `running trace ${id}`, unsearched);
+    const { missing } = await cluster.query('end trace', { id });
+    return { message: `The trace is stopped.${describeMissing(withoutStandbys(missing))}`, trace };
   },
   audit: (_, { trace }) => `stopped the trace of the ${trace.type} ${trace.value}`,
 });
@@ -216,17 +221,19 @@ export const traceOperations = {
 
 /** A stopped trace exists for as long as a node has its entries. */
 async function exists(id: string, cluster: PeerQueryFanOut): Promise<boolean> {
-  if (await findRunning(id, cluster)) return true;
+  if ((await findRunning(id, cluster)).trace) return true;
   return (await cluster.query('trace', { id, limit: 1, behind: 0 })).answers.some(({ entries }) => entries.length > 0);
 }
 
-/** Errors: NOT_FOUND. */
+/** Errors: NOT_FOUND, UNAVAILABLE. */
 async function requireTrace(id: string, cluster: PeerQueryFanOut): Promise<void> {
-  requireItem((await exists(id, cluster)) || undefined, `trace ${id}`);
+  if (!(await exists(id, cluster))) requireItem(undefined, `trace ${id}`, (await runningTraces(cluster)).unsearched);
 }
 
-const findRunning = async (id: string, cluster: PeerQueryFanOut): Promise<Trace | undefined> =>
-  (await runningTraces(cluster)).traces.find((one) => one.id === id);
+async function findRunning(id: string, cluster: PeerQueryFanOut) {
+  const { traces, unsearched } = await runningTraces(cluster);
+  return { trace: traces.find((one) => one.id === id), unsearched };
+}
 
 async function runningTraces(cluster: PeerQueryFanOut) {
   const { answers, missing } = await cluster.query('traces', {});
@@ -242,5 +249,5 @@ async function runningTraces(cluster: PeerQueryFanOut) {
       expiresAt: toTimestamp(untilMs),
     }),
   );
-  return { traces, missing };
+  return { traces, missing, unsearched: toUnreachableNodes(unsearchedNodes({ answers, missing })) };
 }

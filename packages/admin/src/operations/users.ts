@@ -4,6 +4,7 @@ import { WHOLE_PAGE } from '../api-schemas/v2/common-fields.js';
 import { DeletedUser, ReplacedUser, type Result, Role, User, UserList } from '../api-schemas/v2/index.js';
 import { ApiTokenStore } from './api-token-store.js';
 import { itemOperation } from './item-operation.js';
+import { withDisconnect } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
 import { asInvalidField, conflict, notFound, OperationError } from './operation-error.js';
 import { pageOf } from './paging.js';
@@ -138,7 +139,7 @@ export const deleteUser = defineOperation({
     const revoked = revokeTokens ? apiTokens : [];
     const closed = keepConnections || configured ? '' : ', and its connections would be closed';
     const offer = 'To revoke them too, use --revoke-tokens (revokeTokens in the API)';
-    return {
+    const preview = {
       message: `User ${name} would be deleted with its password${closed}.${revokedText('would be', revoked)}`,
       wouldDelete: { users: 1, tokens: revoked.length },
       warnings: presentWarnings([
@@ -146,6 +147,7 @@ export const deleteUser = defineOperation({
         revokeTokens ? undefined : remainingTokensWarning(name, apiTokens, offer),
       ]),
     };
+    return closed === '' ? preview : withDisconnect(preview, { kind: 'user', value: name }, context);
   },
   run: async ({ username: name, keepConnections, revokeTokens }, context) => {
     const { configured, apiTokens } = await planRemoval(name, context);

@@ -115,7 +115,7 @@ export const forgetWatchedTopics = defineOperation({
     const describe = (topics: string) => `The alarms and learned limits of ${topics} would be deleted. ${AFTERWARDS}`;
     if (all.page === undefined) {
       const warnings = [`The topics could not be counted.${describeMissing(all.missing)}`];
-      return { message: describe('the matching topics'), wouldDelete: {}, warnings };
+      return { message: describe('the matching topics'), wouldDelete: {}, incomplete: true, warnings };
     }
     const count = all.page.total - (forgotten.page?.total ?? 0);
     if (count <= 0) throw noMatch('watched', input.topicFilter);

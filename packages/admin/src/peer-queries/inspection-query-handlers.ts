@@ -21,6 +21,14 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     const page = await runningBroker(node)?.admin.queue(clientId, query);
     return { page: page && { ...page, messages: page.messages.map((one) => ({ ...toPeer(one), state: one.state })) } };
   },
+  'preview deletion': async (input) => {
+    const broker = runningBroker(node);
+    return { deletion: broker && (await previewDeletion(input, broker)) };
+  },
+  'share groups': async ({ names, budgetMs }) => {
+    const groups = await runningBroker(node)?.admin.deletionPreview.shareGroups(names, budgetMs);
+    return { groups: groups?.map(({ byShard: _, ...group }) => group) };
+  },
   'stream status': async () => {
     const status = runningBroker(node)?.streams.status;
     const pending = status?.pending && { changes: [...status.pending.changes], message: status.pending.reason };
@@ -43,6 +51,23 @@ export const inspectionHandlers = (node: NodeWithHistory): Handlers => ({
     return { page: found && { items: found.topics.map(toWatchedTopic), total: found.total, rules } };
   },
 });
+
+function previewDeletion(
+  input: Input<'preview deletion'>,
+  broker: RunningBroker,
+): Promise<QueryResult<'preview deletion'>['deletion']> {
+  const { deletionPreview } = broker.admin;
+  switch (input.change) {
+    case 'session':
+      return deletionPreview.ofSession(input.clientId);
+    case 'disconnect':
+      return deletionPreview.ofDisconnect(input);
+    case 'rules':
+      return broker.previewRules(input.name, input.rules);
+    case 'trim':
+      return deletionPreview.ofTrim(input.ends);
+  }
+}
 
 const toPeer = (message: InspectedMessage): PeerMessage => ({
   ...messageOf(message, message.publishedAtMs),

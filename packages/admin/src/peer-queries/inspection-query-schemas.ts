@@ -6,6 +6,7 @@ import { PendingStreamChange, Stream, WatchedTopic, WatchRule } from '../api-sch
 
 const message = TopicMessage.extend({ topic: z.string(), expiresAtMs: z.number().optional() });
 const limits = { limit: z.number(), payloadBytesMax: z.number() };
+const messageCount = z.object({ messages: z.number(), isExact: z.boolean() });
 const queuePosition = z.tuple([z.number(), z.number()]).readonly().optional();
 
 export type PeerMessage = z.infer<typeof message>;
@@ -24,6 +25,30 @@ export const INSPECTION_QUERIES = {
         })
         .optional(),
     }),
+  },
+  /** The undelivered messages on the node that a change would delete. A standby returns nothing. */
+  'preview deletion': {
+    input: z.discriminatedUnion('change', [
+      z.object({ change: z.literal('session'), clientId: z.string() }),
+      z.object({ change: z.literal('disconnect'), kind: z.enum(['client', 'user', 'address']), value: z.string() }),
+      /** Without a name, the rules replace those of the configuration. */
+      z.object({ change: z.literal('rules'), name: z.string().optional(), rules: z.array(z.string()) }),
+      z.object({ change: z.literal('trim'), ends: z.array(z.object({ shard: z.number(), offset: z.number() })) }),
+    ]),
+    answer: z.object({
+      deletion: messageCount
+        .extend({
+          subscriptions: z.number(),
+          leavingMembers: z.record(z.string(), z.number()),
+          delayed: z.object({ messages: z.number(), unchecked: z.number() }).optional(),
+        })
+        .optional(),
+    }),
+  },
+  /** Only the group coordinator returns groups. A name is `$share/GROUP/FILTER`; by default, all are counted. */
+  'share groups': {
+    input: z.object({ names: z.array(z.string()).optional(), budgetMs: z.number().optional() }),
+    answer: z.object({ groups: z.array(messageCount.extend({ name: z.string(), members: z.number() })).optional() }),
   },
   /** Reads no storage, so that it can select the node for the next two queries. */
   'stream status': {

@@ -26,6 +26,14 @@ type SkippedNode = Map<number, { readonly missing: MissingNode; readonly untilMs
 
 const byNode = (one: { readonly node: number }, other: { readonly node: number }): number => one.node - other.node;
 
+/** A standby refuses queries about clients, in these words in all versions. */
+export const withoutStandbys = (missing: readonly MissingNode[]): readonly MissingNode[] =>
+  missing.filter(({ reason }) => !reason.includes('not serving'));
+
+/** Returns the nodes that may have what no response had. If no broker serves, a standby is about to take over. */
+export const unsearchedNodes = ({ answers, missing }: ClusterResponses<object>): readonly MissingNode[] =>
+  answers.length === 0 ? missing : withoutStandbys(missing);
+
 export class PeerQueryFanOut {
   readonly #clock: Clock;
   readonly #nodes: () => ClusterNodes;

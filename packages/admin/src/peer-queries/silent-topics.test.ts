@@ -44,6 +44,10 @@ it('topics that two nodes report during a failover are listed once', () => {
   });
 });
 
+it('names no total while topics are still being learned', () => {
+  expect(report({ alarms: [alarm('gateway', 1)], learning: 54 }).say).toBe('1 topic is silent');
+});
+
 it('gateways with many topics do not hide another client, and the rest is counted', () => {
   const gateways = Array.from({ length: 19 }, (_, at) => alarm(`gateway-${at}`, 1000));
   const found = merged({ alarms: [...gateways, alarm('sensor', 1)] });

@@ -42,7 +42,9 @@ export function describeSilence(report: SilenceReport, limit = LISTED_TOPICS_MAX
   return { say: summaryOf(report), notes, state, silent, items, dismissed };
 }
 
-function summaryOf({ state, silent, watched }: SilenceReport): string {
+function summaryOf({ state, silent, watched, learning }: SilenceReport): string {
+  // The list of watched topics includes those without a limit, so a total would seem to contradict it.
+  if (silent > 0 && learning > 0) return `${are(silent, 'topic')} silent`;
   if (silent > 0) return `${int(silent)} of ${plural(watched, 'watched topic')} ${silent === 1 ? 'is' : 'are'} silent`;
   if (state !== 'watching') return `Detection of silent topics is ${state === 'standby' ? 'paused' : state}`;
   return watched === 0 ? 'No topics are watched yet' : `No topic is silent; ${are(watched, 'topic')} watched`;

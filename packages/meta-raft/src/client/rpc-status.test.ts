@@ -3,6 +3,7 @@ import { expect, it } from '@jest/globals';
 import { fromRpcFailure, rpcErrorMessage } from './rpc-status.js';
 
 it.each([
+  ['null', 'no connection'],
   ['connect ECONNREFUSED 127.0.0.1:1228', 'no connection (connect ECONNREFUSED 127.0.0.1:1228)'],
   ['Failed to connect (2026-01-01T00:00:00.000Z)', expect.stringContaining('the server is stalled, or')],
   ['certificate has expired', expect.stringContaining('certificate of the cluster')],

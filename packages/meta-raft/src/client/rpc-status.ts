@@ -206,7 +206,7 @@ function connectionErrorDetail(details: string, backend: Backend): string {
   if (/certificate|\bTLS\b|\bSSL\b|altname/i.test(last)) return ` (${last}): ${ADVICE[backend].certificate}`;
   if (last.startsWith('Failed to connect'))
     return ` (the connection closed before the gRPC handshake: the server is stalled, or ${ADVICE[backend].tls})`;
-  return last === '' ? '' : ` (${last})`;
+  return last === '' || last === 'null' ? '' : ` (${last})`;
 }
 
 export function isNextStep(value: unknown): value is NextStep {

@@ -25,7 +25,9 @@ export interface Reloadable {
    * Called on every reload, even if the settings are unchanged, because the files that they name may have changed.
    * Rejects if nothing was applied.
    */
-  readonly apply: (config: Config) => Promise<void>;
+  readonly apply?: (config: Config) => Promise<void>;
+  /** Rejects if the settings are invalid. It changes nothing, and precedes every `apply`. */
+  readonly validate?: (config: Config) => Promise<void>;
   /** The files that the component reloads, in `apply` and by polling. */
   readonly files?: () => readonly FileStatus[];
   /** The settings whose files have changed, but take effect only after a restart. */
@@ -59,8 +61,12 @@ export interface Reloaded {
   readonly say: string;
 }
 
-/** Reloads the configuration. `cause` is logged. */
-export type Reload = (cause: string) => Promise<Reloaded>;
+export interface Reload {
+  /** Reloads the configuration. `cause` is logged. */
+  (cause: string): Promise<Reloaded>;
+  /** Returns what a reload would apply, and rejects if it would be refused. */
+  preview(): Promise<Pick<Reloaded, 'applied' | 'waiting'> & { readonly config: Config }>;
+}
 
 /**
  * Reloads the configuration on every SIGHUP. Returns a function that triggers a reload and rejects if it fails. Reloads
@@ -79,15 +85,20 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     if (expiring === '') return { ok: true };
     return { ok: true, degraded: true, detail: `${expiring}. Renew it. A gRPC certificate also requires a restart` };
   });
+  const preview: Reload['preview'] = async () => {
+    const { config } = load();
+    for (const { validate } of componentsOf(node)) await validate?.(config);
+    const applied = changedSettings(node.reread.config ?? node.config, config).filter((key) => isReloadable(node, key));
+    const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
+    return { config, applied, waiting };
+  };
   const readOnce = async (cause: string): Promise<Reloaded> => {
-    const { config } = load(); // throws before anything has changed
-    for (const { apply } of componentsOf(node)) await apply(config);
-    const { config: before = node.config } = node.reread;
+    const { config, ...changed } = await preview(); // throws before anything has changed
+    for (const { apply } of componentsOf(node)) await apply?.(config);
     const streamChange = node.facts.brokerInstance?.serving?.broker.streams.status.pending;
     const pending = streamChange === undefined ? [] : [STREAMS];
-    const applied = changedSettings(before, config).filter((key) => isReloadable(node, key) && !pending.includes(key));
-    const waiting = changedSettings(node.config, config).filter((key) => !isReloadable(node, key));
-    waiting.push(...componentsOf(node).flatMap((one) => one.waiting?.() ?? []));
+    const applied = changed.applied.filter((key) => !pending.includes(key));
+    const waiting = [...changed.waiting, ...componentsOf(node).flatMap((one) => one.waiting?.() ?? [])];
     node.reread.config = config;
     refusal = undefined;
     const files = [...new Set(filesOf(node).flatMap((one) => one.takeReloaded()))];
@@ -98,7 +109,7 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     node.log.setLevel(config.log.level);
     return { applied, pending, waiting, failures, say };
   };
-  const reload: Reload = (cause) => {
+  const reload = (cause: string): Promise<Reloaded> => {
     const done = reading.then(() => readOnce(cause));
     reading = done.catch((error: unknown) => {
       refusal = `the configuration was not reloaded: ${errorMessage(error)}`;
@@ -107,7 +118,7 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     return done;
   };
   node.context.onHangUp(() => void reload('SIGHUP').catch(() => undefined)); // already logged
-  return reload;
+  return Object.assign(reload, { preview });
 }
 
 const componentsOf = ({ reloadable, facts }: ReloadingNode): Reloadable[] => [

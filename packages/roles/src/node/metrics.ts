@@ -40,3 +40,10 @@ export function registerFaultToleranceMetric(
       })),
   );
 }
+
+export function registerAuditMetric(metrics: NodeMetrics, facts: { readonly auditFailures?: number }): void {
+  metrics.counter(
+    { name: 'audit_write_failures_total', help: 'Changes made through this node that are missing from the audit log.' },
+    () => facts.auditFailures ?? 0,
+  );
+}

@@ -38,7 +38,12 @@ import { watchGrpcCertificates } from './certificate-files.js';
 import type { ClusterHealth } from './cluster-health.js';
 import type { ClusterNodes } from './cluster-nodes.js';
 import { type Reload, type Reloadable, reloadOnSighup } from './config-reload.js';
-import { registerBackupMetric, registerFaultToleranceMetric, registerHealthMetric } from './metrics.js';
+import {
+  registerAuditMetric,
+  registerBackupMetric,
+  registerFaultToleranceMetric,
+  registerHealthMetric,
+} from './metrics.js';
 import type { MetadataStatus } from './status-descriptions.js';
 
 /** A dashboard file, as bundled by scripts/pages.mjs. */
@@ -119,6 +124,8 @@ export interface NodeFacts {
   members?: () => Omit<MetadataStatus, 'offline'>;
   /** The state of the cluster's backups, once the metadata is connected. */
   backups?: BackupMonitor;
+  /** The audit entries that could not be written. */
+  auditFailures?: number;
   /** Nodes that were removed from the metadata membership. Undefined without the meta role. */
   removedMembers?: () => readonly number[];
 }
@@ -226,6 +233,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   };
   registerHealthMetric(node.metrics, node.health);
   registerFaultToleranceMetric(node.metrics, node.facts);
+  registerAuditMetric(node.metrics, node.facts);
   registerBackupMetric(node.metrics, node.facts);
   using _certificates = await watchGrpcCertificates(node);
   node.facts.reload = reloadOnSighup(node, load);

@@ -74,7 +74,7 @@ export async function claimBroker(
   const { grpc } = registration.record.addresses;
   const standby = new StandbyStatus(node, instance, meta.client);
   // A standby only validates reloaded settings; the broker applies them when it starts.
-  instance.reloadable.push({ settings: RELOADABLE, apply: (next) => validateReloaded(node, next) });
+  instance.reloadable.push({ settings: RELOADABLE, validate: (next) => validateReloaded(node, next) });
   const options = {
     node: config.node_id,
     dataDirectoryId: directory.id,

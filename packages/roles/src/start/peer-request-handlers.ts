@@ -5,8 +5,9 @@ import { RuntimeError } from '@robustmq/node-runtime';
 import type { BrokerSummary, ConnectedClients, NodeAnswers } from '@robustmq/node-runtime/rpc-nodes';
 import { clientCount, runningBroker } from '../node/broker-instance.js';
 import type { Node } from '../node/node.js';
-import { AWAITING_READINESS } from '../node/startup-step-names.js';
+import { AWAITING_READINESS, STEPS } from '../node/startup-step-names.js';
 
+const CLAIMING = `starting ${STEPS.claim.name}`;
 const NO_CLIENTS: ConnectedClients = { total: 0, clients: [] };
 
 export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): Required<NodeAnswers> {
@@ -29,11 +30,15 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
     change: async (order) => {
       const drain = facts.brokerInstance?.drain;
       if (drain) return drain.follow(order);
+      if (runningBroker(node) !== undefined)
+        throw new RuntimeError(
+          'USAGE',
+          'only one broker is active in this cluster: stop the node, and a standby takes over',
+        );
+      const { state } = await summaryOf(node);
       throw new RuntimeError(
         'USAGE',
-        runningBroker(node) === undefined
-          ? `it is not serving clients (${(await summaryOf(node)).state})`
-          : 'only one broker is active in this cluster: stop the node, and a standby takes over',
+        state === 'serves' ? 'it does not have the broker role' : `it is not serving clients (${state})`,
       );
     },
   };
@@ -42,7 +47,10 @@ export function localHandlers(node: Pick<Node, 'health' | 'steps' | 'facts'>): R
 export async function summaryOf({ health, steps, facts }: Parameters<typeof localHandlers>[0]): Promise<BrokerSummary> {
   const { status, waitsFor, checks } = await health.report();
   const failing = Object.entries(checks).flatMap(([name, check]) => (check.ok ? [] : [`${name}: ${check.reason}`]));
-  const step = steps.activity === AWAITING_READINESS ? undefined : steps.inWords;
+  const step =
+    steps.activity === AWAITING_READINESS
+      ? undefined
+      : steps.inWords?.replace(CLAIMING, 'waiting to become an active broker');
   const why = status === 'standing by' ? waitsFor : (step ?? failing.join('; '));
   const broker = runningBroker({ facts });
   return {

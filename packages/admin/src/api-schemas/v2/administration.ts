@@ -17,8 +17,10 @@ export type AuditEntryList = z.infer<typeof AuditEntryList>;
 
 export const DataLoss = z.object({
   type: z
-    .enum(['damagedMessages', 'damagedSession', 'damagedMetadata', 'lostReplicas'])
-    .describe('`lostReplicas`: the messages were stored only on nodes that were declared lost.'),
+    .enum(['damagedMessages', 'damagedSession', 'damagedMetadata', 'lostReplicas', 'deletedMessages'])
+    .describe(
+      '`lostReplicas`: the messages were stored only on nodes that were declared lost. `deletedMessages`: a change by an operator deleted them.',
+    ),
   detectedAt: timestamp,
   message: z.string(),
   details: z.string().optional().describe('The cause.'),
@@ -27,6 +29,12 @@ export const DataLoss = z.object({
   startOffset: z.number().optional(),
   endOffset: z.number().optional().describe('The first offset after the loss.'),
   endOffsetExact: z.boolean().optional().describe('False if the loss may end before `endOffset`.'),
+  messageCount: z.number().optional().describe('The number of deleted messages.'),
+  messageCountIsExact: z.boolean().optional(),
+  queues: z
+    .array(z.object({ name: z.string(), messageCount: z.number() }))
+    .optional()
+    .describe('The ten queues that lost the most: a client id, `$share/GROUP/FILTER`, `$delayed` or a stream.'),
 });
 export type DataLoss = z.infer<typeof DataLoss>;
 

@@ -50,7 +50,16 @@ export const Client = ClientSummary.extend({
   keepAliveSeconds: z.number().optional(),
   sessionExpirySeconds: z.number().nullable().describe('`null` if the session never expires.'),
   oldestQueuedMessageAt: timestamp.optional().describe('The publish time of the oldest queued message.'),
-  subscriptions: z.array(Subscription.omit({ clientId: true, sessionNodeId: true })),
+  subscriptions: z.array(
+    Subscription.omit({ clientId: true, sessionNodeId: true }).extend({
+      groupQueuedMessages: z
+        .number()
+        .optional()
+        .describe(
+          'For a shared subscription, the messages that no member has acknowledged. An upper bound if there are very many.',
+        ),
+    }),
+  ),
   willMessage: z
     .object({ topic: z.string(), qos, retain: z.boolean(), payload: Payload.optional() })
     .optional()

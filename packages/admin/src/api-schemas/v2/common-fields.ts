@@ -93,6 +93,10 @@ export const Preview = z.object({
   wouldDelete: z
     .record(z.string(), z.number())
     .describe('What would be lost, by kind, such as `{"queuedMessages": 1000}`. Empty if nothing would be lost.'),
+  incomplete: z
+    .boolean()
+    .optional()
+    .describe('True if more may be lost than `wouldDelete` counts. `warnings` says why.'),
   warnings: z.array(z.string()).optional(),
 });
 export type Preview = z.infer<typeof Preview>;

@@ -1,0 +1,58 @@
+// The reload of the node that receives the request.
+
+import { type Node, runningBroker } from '@robustmq/roles';
+import { type Preview, ReloadResult } from '../api-schemas/v2/index.js';
+import { plural } from '../peer-queries/status-descriptions.js';
+import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
+import { type Context, defineOperation } from './operation.js';
+import { OperationError, unavailable } from './operation-error.js';
+
+export const reloadConfiguration = defineOperation({
+  summary: 'Reloads the configuration of this node',
+  method: 'POST',
+  path: '/configs/reload',
+  role: 'admin',
+  needs: 'node',
+  output: ReloadResult,
+  preview: (_input, context) => previewReload(context),
+  run: async (_input, { node, audit }) => {
+    const { applied, pending, waiting, failures, say } = await reloadOf(node)('dashboard').catch(asRefusal);
+    await audit(`reloaded the configuration of node ${node.config.node_id}`); // also if only some changes were applied
+    const message = `Node ${node.config.node_id}: ${say}.`;
+    if (failures.length > 0) throw new OperationError('INVALID_CONFIG', message);
+    return { message, applied: [...applied], pending: [...pending], restartRequired: [...waiting] };
+  },
+  audit: () => undefined,
+});
+
+async function previewReload({ node, cluster }: Context<'node'>): Promise<Omit<Preview, 'dryRun'>> {
+  const { config, applied, waiting } = await reloadOf(node).preview().catch(asRefusal);
+  const [nodeId, broker] = [node.config.node_id, runningBroker(node)];
+  const expiring = (await broker?.admin.deletionPreview.ofStreams(config.mqtt.topics.streams)) ?? [];
+  const sentences = [
+    `Node ${nodeId} would ${applied.length > 0 ? `apply ${applied.join(', ')}` : 'reload its files, and change no setting'}.`,
+    ...(waiting.length > 0 ? [`A restart is required for ${waiting.join(', ')}.`] : []),
+    ...expiring.map(
+      ({ stream, messages, isExact }) =>
+        `The lower retention of the stream ${stream} would expire ${isExact ? '' : 'about '}${plural(messages, 'stored message')} at once.`,
+    ),
+  ];
+  const streamMessages = expiring.reduce((sum, { messages }) => sum + messages, 0);
+  let preview = { message: sentences.join(' '), wouldDelete: { streamMessages } };
+  if (streamMessages > 0) {
+    const deletion = await previewDeletion({ change: 'trim', ends: expiring }, cluster);
+    preview = withDeletion(preview, deletion, 'Subscribers read their queues from the stream.');
+  }
+  if (broker === undefined || !applied.includes('mqtt.acl.rules')) return preview;
+  const rules = [...config.mqtt.acl.rules];
+  return withDeletion(preview, await previewDeletion({ change: 'rules', rules }, cluster, nodeId), ON_RECONNECT);
+}
+
+function reloadOf({ facts }: Node): NonNullable<Node['facts']['reload']> {
+  if (facts.reload === undefined) throw unavailable('This node is still starting.');
+  return facts.reload;
+}
+
+function asRefusal(error: Error): never {
+  throw new OperationError('INVALID_CONFIG', `The configuration was not reloaded: ${error.message}`);
+}
