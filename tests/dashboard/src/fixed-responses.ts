@@ -207,7 +207,7 @@ const MESSAGES = {
       }),
     ),
     pendingConfigChanges: [
-      { nodeId: 1, changes: ['add logs'], message: 'node 3 has other streams configured than this node' },
+      { nodeId: 1, changes: ['add logs'], message: 'node 3 has a different stream configuration' },
     ],
     unreachableNodes: [],
   }),
@@ -257,6 +257,10 @@ const MESSAGES = {
   'DELETE /watched-topics': DONE,
   'DELETE /sessions/{clientId} dryRun': preview('812 queued messages would be deleted.', { queuedMessages: 812 }),
   'DELETE /sessions/{clientId}': DONE,
+  'DELETE /clients/{clientId} dryRun': preview('This would delete 40 queued messages.', { queuedMessages: 40 }),
+  'POST /bans dryRun': preview('This would delete 41 queued messages.', { queuedMessages: 41 }),
+  'POST /bans': DONE,
+  'POST /configs/reload dryRun': preview('This would expire 42 stored messages.', { streamMessages: 42 }),
   'POST /sessions/{clientId}/rewind dryRun': checked(api.RewindPreview, {
     ...REWIND,
     dryRun: true,

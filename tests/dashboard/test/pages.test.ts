@@ -262,6 +262,33 @@ inBrowser('the everyday jobs', () => {
     await page.context().close();
   });
 
+  test('a disconnect, a ban and a reload show what they delete before they are sent', async () => {
+    server.show('garden');
+    const { page, faults } = await open(browser, server.url, desk);
+    const changes: string[] = [];
+    page.on('request', (request) => {
+      const url = request.url();
+      if (request.method() !== 'GET' && /clients|bans|reload/.test(url) && !url.includes('dryRun')) changes.push(url);
+    });
+    for (const [view, name, loss] of [
+      ['clients?id=app-9', 'Disconnect…', '40 queued'],
+      ['clients?id=app-9', 'Ban…', '41 queued'],
+      ['nodes', 'Reload configuration…', '42 stored'],
+    ] as const) {
+      await page.goto(`${server.url}/#/${view}`);
+      await page.getByRole('button', { name }).click();
+      await page.getByText(loss).waitFor();
+    }
+    await page.goto(`${server.url}/#/access?of=bans`);
+    await page.getByLabel('Value').fill('app-9');
+    await page.getByRole('button', { name: 'Ban', exact: true }).click();
+    await page.getByText('41 queued').waitFor();
+    expect([changes, faults]).toEqual([[], []]);
+    await Promise.all([page.waitForResponse(/bans$/), page.getByRole('button', { name: 'Ban anyway' }).click()]);
+    expect(changes).toHaveLength(1);
+    await page.context().close();
+  });
+
   test('a change whose preview fails cannot be confirmed', async () => {
     server.show('garden');
     const { page } = await open(browser, server.url, desk);

@@ -17,10 +17,15 @@ interface ConfirmProps {
   readonly act: (form: FormData, preview: Preview | undefined) => Promise<string>;
   /** Content below the description. Its form fields are passed to `act`. */
   readonly more?: JSX.Element;
+  /** Renders the fields that the operation adds to its preview. */
+  details?(preview: Preview): JSX.Element | null;
   readonly isDestructive?: boolean;
   /** Renders a borderless button, for table rows. */
   readonly isPlain?: boolean;
 }
+
+export const deletesData = ({ wouldDelete, incomplete }: Preview): boolean =>
+  incomplete === true || Object.keys(wouldDelete).length > 0;
 
 /** A button with an inline confirmation. */
 export function Confirm(props: ConfirmProps): JSX.Element {
@@ -73,6 +78,7 @@ function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Eleme
     event.stopPropagation();
     onCancel();
   };
+  const isDangerous = isDestructive || (preview !== undefined && deletesData(preview));
   const isPending = of.preview !== undefined && preview === undefined;
   return (
     <form class="sure" aria-label="Confirm" onKeyDown={leave} onSubmit={submit}>
@@ -83,10 +89,11 @@ function Confirmation({ of, onConfirm, onCancel }: ConfirmationProps): JSX.Eleme
           {preview?.message} {question}
         </p>
         <Warnings warnings={preview?.warnings} />
+        {preview && of.details?.(preview)}
       </div>
       {more}
       <div class="row">
-        <button type="submit" class={isDestructive ? 'danger' : 'main'} disabled={isBusy || isPending}>
+        <button type="submit" class={isDangerous ? 'danger' : 'main'} disabled={isBusy || isPending}>
           {verb}
         </button>
         <button type="button" ref={cancel} onClick={onCancel}>

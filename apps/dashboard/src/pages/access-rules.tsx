@@ -1,11 +1,11 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { RulePreview, ruleSetRequest } from '../components/acl-change-preview.js';
+import { PermissionChanges, previewRuleSet, RulePreview, ruleSetRequest } from '../components/acl-change-preview.js';
 import { Confirm } from '../components/confirm-button.js';
 import { ErrorText } from '../components/error-text.js';
 import { ChangeForm, fieldValue, Input } from '../components/submit-form.js';
 import { change } from '../data/api-client.js';
-import type { RuleSet, RuleSetList } from '../data/api-types.js';
+import type { RuleSet, RuleSetList, RuleSetPreview } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
 
 const NEW_SET = '50-dashboard';
@@ -43,12 +43,13 @@ type SetAll = (name: string, rules: readonly string[]) => Promise<string>;
 
 /** The form for a new rule. The first submit previews the affected clients, and the second adds the rule. */
 function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly onSet: SetAll }): JSX.Element {
-  const [previewed, setPreviewed] = useState<RuleSet>();
+  const [previewed, setPreviewed] = useState<{ readonly set: RuleSet; readonly preview: RuleSetPreview }>();
   const act = async (form: FormData): Promise<string | undefined> => {
     const name = fieldValue(form, 'name') ?? NEW_SET;
     const before = sets.find((one) => one.name === name)?.rules ?? [];
     const wanted = { name, rules: [...before, fieldValue(form, 'rule') ?? ''] };
-    if (JSON.stringify(wanted) !== JSON.stringify(previewed)) return void setPreviewed(wanted);
+    if (JSON.stringify(wanted) !== JSON.stringify(previewed?.set))
+      return void setPreviewed({ set: wanted, preview: await previewRuleSet(wanted) });
     setPreviewed(undefined);
     return await onSet(wanted.name, wanted.rules);
   };
@@ -80,7 +81,7 @@ function AddRule({ sets, onSet }: { readonly sets: readonly RuleSet[]; readonly 
           ))}
         </datalist>
       </ChangeForm>
-      {previewed && <RulePreview {...previewed} />}
+      {previewed && <RulePreview preview={previewed.preview} />}
     </>
   );
 }
@@ -130,7 +131,8 @@ function RuleTable({ configured, sets, onSet }: RuleTableProps): JSX.Element {
                   label="Remove…"
                   isPlain
                   question={`Rule ${number + 1} will be removed on every node: ${rule}`}
-                  more={<RulePreview name={from.name} rules={left} />}
+                  preview={() => previewRuleSet({ name: from.name, rules: left })}
+                  details={PermissionChanges}
                   verb="Remove the rule"
                   act={() => onSet(from.name, left)}
                   isDestructive

@@ -1,11 +1,12 @@
 import type { JSX } from 'preact';
-import { Confirm } from '../components/confirm-button.js';
+import { useState } from 'preact/hooks';
+import { Confirm, deletesData } from '../components/confirm-button.js';
 import { nowMs } from '../components/current-time.js';
 import { type Column, DataTable } from '../components/data-table.js';
-import { ErrorText } from '../components/error-text.js';
+import { ErrorText, Warnings } from '../components/error-text.js';
 import { ChangeForm, fieldValue, Input, Select } from '../components/submit-form.js';
-import { change } from '../data/api-client.js';
-import type { Ban, BanList } from '../data/api-types.js';
+import { change, dryRun } from '../data/api-client.js';
+import type { Ban, BanList, Preview } from '../data/api-types.js';
 import { useWholeList } from '../data/use-polling.js';
 import { clockTime } from '../format.js';
 
@@ -21,10 +22,16 @@ const LENGTHS = [
 export function Bans(): JSX.Element {
   const { data, error, refetch } = useWholeList<BanList>('/bans');
   const items = data?.items ?? [];
-  const add = (form: FormData): Promise<string> => {
+  // A ban that deletes messages is added by a second submit.
+  const [asked, setAsked] = useState<{ readonly target: string; readonly preview: Preview }>();
+  const add = async (form: FormData): Promise<string | undefined> => {
     const [kind, value, reason] = [form.get('kind'), fieldValue(form, 'value'), fieldValue(form, 'reason')];
     const durationSeconds = Number(form.get('duration')) || undefined;
-    return change('POST', '/bans', { kind, value, reason, durationSeconds }).finally(refetch);
+    const [ban, target] = [{ kind, value, reason, durationSeconds }, `${kind} ${value}`];
+    const preview = asked?.target === target ? undefined : await dryRun('POST', '/bans', ban);
+    if (preview && deletesData(preview)) return void setAsked({ target, preview });
+    setAsked(undefined);
+    return change('POST', '/bans', ban).finally(refetch);
   };
   const remove = ({ kind, value }: Ban): JSX.Element => (
     <Confirm
@@ -56,12 +63,18 @@ export function Bans(): JSX.Element {
       {data && items.length === 0 && <p class="dim">No bans.</p>}
       <section>
         <h2>Add a ban</h2>
-        <ChangeForm verb="Ban" act={add}>
+        <ChangeForm verb={asked ? 'Ban anyway' : 'Ban'} act={add}>
           <Select label="Type" name="kind" choices={Object.entries(KINDS)} />
-          <Input label="Value" name="value" spellcheck={false} required />
+          <Input label="Value" name="value" spellcheck={false} required onInput={() => setAsked(undefined)} />
           <Select label="Duration" name="duration" choices={LENGTHS} />
           <Input label="Reason" name="reason" />
         </ChangeForm>
+        {asked && (
+          <p class="lost-t" role="status">
+            {asked.preview.message}
+          </p>
+        )}
+        <Warnings warnings={asked?.preview.warnings} />
       </section>
     </>
   );

@@ -105,6 +105,12 @@ function ClientFacts({ client }: { client: Client }): JSX.Element {
   const since = age(connected ? client.connectedAt : client.disconnectedAt);
   const keepAlive = keepAliveSeconds ? `, keep alive ${keepAliveSeconds} s` : ', no keep alive';
   const oldest = oldestQueuedMessageAt ? `, the oldest is ${age(oldestQueuedMessageAt)} old` : '';
+  const queues = [
+    ...(queuedMessages ? [`${plural(queuedMessages, 'message')}${oldest}`] : []),
+    ...client.subscriptions.flatMap(({ topicFilter, groupQueuedMessages: count }) =>
+      count ? `${plural(count, 'message')} for the group ${topicFilter}` : [],
+    ),
+  ];
   return (
     <Facts
       rows={[
@@ -116,7 +122,7 @@ function ClientFacts({ client }: { client: Client }): JSX.Element {
         ['Protocol', protocolVersion && `MQTT ${protocolVersion}${keepAliveSeconds === undefined ? '' : keepAlive}`],
         ['Publishing', rateText(client.publishedPerSecond)],
         ['Receiving', rateText(client.deliveredPerSecond)],
-        ['Queued', queuedMessages ? `${plural(queuedMessages, 'message')}${oldest}` : 'none'],
+        ['Queued', queues.join('; ') || 'none'],
         ['Session', sessionText(client.sessionExpirySeconds)],
         ['Will', will && `${will.topic}, QoS ${will.qos}${will.retain ? ', retained' : ''}`],
       ]}
@@ -159,12 +165,14 @@ async function trace(client: string): Promise<void> {
 }
 
 function Actions({ client: { clientId: id, connected } }: { client: Client }): JSX.Element {
+  const ban = { kind: 'client', value: id, durationSeconds: BAN_SECONDS };
   return (
     <div class="row">
       {connected && (
         <Confirm
           label="Disconnect…"
-          question={`${id} will be disconnected. It may reconnect after 3 seconds, which most clients do automatically.`}
+          preview={() => dryRun('DELETE', '/clients/{clientId}', { clientId: id })}
+          question="The client may reconnect after 3 seconds, which most clients do automatically."
           verb="Disconnect client"
           act={() => change('DELETE', '/clients/{clientId}', { clientId: id })}
         />
@@ -178,9 +186,10 @@ function Actions({ client: { clientId: id, connected } }: { client: Client }): J
       />
       <Confirm
         label="Ban…"
-        question={`${id} will be disconnected and cannot reconnect for 12 hours.`}
+        preview={() => dryRun('POST', '/bans', ban)}
+        question="The ban lasts 12 hours."
         verb="Ban client"
-        act={() => change('POST', '/bans', { kind: 'client', value: id, durationSeconds: BAN_SECONDS })}
+        act={() => change('POST', '/bans', ban)}
         isDestructive
       />
       <button type="button" onClick={() => void trace(id)}>

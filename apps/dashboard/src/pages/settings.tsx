@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { Confirm } from '../components/confirm-button.js';
 import { type Column, DataTable } from '../components/data-table.js';
 import { ErrorText } from '../components/error-text.js';
-import { change } from '../data/api-client.js';
+import { change, dryRun } from '../data/api-client.js';
 import type { SettingList } from '../data/api-types.js';
 import { usePolling } from '../data/use-polling.js';
 
@@ -15,20 +15,17 @@ const COLUMNS: readonly Column<SettingList['items'][number]>[] = [
 /** The explicit settings of the node that serves the dashboard. */
 export function Settings(): JSX.Element {
   const { data, error, refetch } = usePolling<SettingList>('/configs');
-  const [status, setStatus] = useState('');
-  const reload = async (): Promise<void> => {
-    setStatus(await change('POST', '/configs/reload').catch((failed: Error) => failed.message));
-    refetch();
-  };
   return (
     <section>
-      <div class="title">
-        <h2>Settings{data && ` of node ${data.respondingNodeId}`}</h2>
-        <button type="button" class="plain push" onClick={reload}>
-          Reload configuration
-        </button>
+      <h2>Settings{data && ` of node ${data.respondingNodeId}`}</h2>
+      <div class="row">
+        <Confirm
+          label="Reload configuration…"
+          preview={() => dryRun('POST', '/configs/reload')}
+          verb="Reload"
+          act={() => change('POST', '/configs/reload').finally(refetch)}
+        />
       </div>
-      <p role="status">{status}</p>
       <ErrorText error={error} />
       {data?.items.length === 0 && <p class="dim">All settings have their default values.</p>}
       <DataTable class="stack" columns={COLUMNS} items={data?.items ?? []} keyOf={({ key }) => key} />
