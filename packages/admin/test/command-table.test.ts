@@ -172,7 +172,8 @@ describe.each([
 
       if (operation?.preview !== undefined && operation.method === 'DELETE')
         expect(Object.keys(flags)).toEqual(expect.arrayContaining(['yes', 'dry-run']));
-      const isChange = operation?.audit !== undefined && !/^(losses confirm|brokers balance)/.test(line); // no-ops here
+      const isNoOp = line === 'brokers balance' || printed.confirmed?.length === 0;
+      const isChange = operation?.audit !== undefined && !isNoOp;
       const latest = await latestEntry();
       if (isChange) expect([latest?.id === before?.id, latest?.who]).toEqual([false, user]);
       else expect(latest).toEqual(before);
