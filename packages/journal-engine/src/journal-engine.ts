@@ -366,6 +366,7 @@ export class JournalEngine {
         const { segments } = log;
         await this.#deps.registry.deleteShard(registration.current);
         log.markDeleted();
+        for (const listener of this.replication.left) listener(id);
         this.replication.replicator.resign(log);
         for (const segment of segments) this.disks.forget(segment);
         this.shards.remove(handle);

@@ -6,6 +6,7 @@ import {
   type AppendResult,
   type Capabilities,
   type Claim,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -16,6 +17,7 @@ import {
   type ShardDescription,
   type ShardId,
   ShardStorage,
+  StorageError,
   type StoredRecord,
   type TagQuery,
   type WriterClaim,
@@ -23,12 +25,14 @@ import {
 import type { JournalEngine } from './journal-engine.js';
 import { refusalOf } from './shard/writer-fencing.js';
 
+/** The shards that this node writes. In a cluster, a call for another node's shard fails with NOT_LEADER. */
 export class JournalShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #engine: JournalEngine;
   /** The claim made through this storage, if any. */
   #own: Claim | undefined;
 
+  /** @internal */
   constructor(engine: JournalEngine, own?: Claim) {
     super();
     this.#engine = engine;
@@ -42,6 +46,7 @@ export class JournalShardStorage extends ShardStorage {
       idempotentAppend: true,
       groupGenerations: true,
       manyWriters: true,
+      offsetDeletion: true,
       denseOffsets: true,
     };
   }
@@ -64,8 +69,21 @@ export class JournalShardStorage extends ShardStorage {
     return this.#engine.createShard(shard, config, this.#own);
   }
 
-  protected override _deleteShard(shard: ShardId): Promise<void> {
-    return this.#engine.deleteShard(shard, this.#own);
+  protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
+    await this.#engine.deleteShard(shard, this.#own);
+    if (!options.keepOffsets) await this.#engine.claims.offsetsOf(this.#own).deleteShard(shard);
+  }
+
+  protected override _onShardGone(shard: ShardId, listener: (error: StorageError) => void): () => void {
+    const { shards, replication } = this.#engine;
+    const onReleased = (released: ShardId): void => {
+      if (released !== shard) return;
+      if (shards.find(shard)?.log.isDeleted)
+        listener(new StorageError('SHARD_NOT_FOUND', `shard ${shard} was deleted`));
+      else listener(new StorageError('NOT_LEADER', `this node has stopped writing shard ${shard}`));
+    };
+    replication.left.add(onReleased);
+    return () => replication.left.delete(onReleased);
   }
 
   protected override async _listShards(prefix: string): Promise<ShardId[]> {

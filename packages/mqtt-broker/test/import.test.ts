@@ -301,7 +301,7 @@ function holdReads(): () => void {
   });
   const read = broker.storage.read.bind(broker.storage);
   broker.storage.read = async (id, range) => {
-    if (id.endsWith('/messages/0') && range.from === 0) await promise;
+    if (id.endsWith('/messages/0') && range?.from === 0) await promise;
     return await read(id, range);
   };
   return release;

@@ -111,7 +111,8 @@ function addGap(storage: ShardStorage, id: ShardId, at: number): void {
   };
   storage.read = async (shard, options) => {
     if (shard !== id) return await read(shard, options);
-    const from = (options.from < at ? options.from : Math.max(at, options.from - GAP)) as Offset;
+    const wanted = options?.from ?? 0;
+    const from = wanted < at ? wanted : Math.max(at, wanted - GAP);
     const { records, next, end } = await read(shard, { ...options, from });
     return { records: records.map((one) => ({ ...one, offset: up(one.offset) })), next: up(next), end: up(end) };
   };

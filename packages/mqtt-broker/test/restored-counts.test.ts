@@ -14,7 +14,7 @@ function addGaps(storage: ShardStorage): void {
   };
   storage.read = async (shard, options) => {
     const { end } = await describeShard(shard);
-    if (!hasGap(shard, end) || options.from < end) return await read(shard, options);
+    if (!hasGap(shard, end) || (options?.from ?? 0) < end) return await read(shard, options);
     return { ...(await read(shard, { ...options, from: end })), next: RESTORED_END };
   };
 }

@@ -374,9 +374,9 @@ describe('A QoS 2 packet id', () => {
     const clock = new ManualClock();
     let kept: Promise<void> | undefined;
     class SlowRetained extends MemoryShardStorage {
-      protected override async _append(...given: Parameters<MemoryShardStorage['append']>) {
+      protected override async _append(...given: Parameters<MemoryShardStorage['_append']>) {
         if (given[0].endsWith('/retained')) await kept;
-        return super._append(given[0], given[1], given[2] ?? {});
+        return super._append(...given);
       }
     }
     await start({ storage: new SlowRetained({ clock }), engine: { trimIntervalMs: 1000 } });

@@ -1,6 +1,7 @@
 export { parseOffset, parseShardId, STORAGE_LIMITS } from './contract/argument-validation.js';
 export type { Capabilities, Durability } from './contract/capabilities.js';
 export { assertEnd } from './contract/conflict-errors.js';
+export type { DriverOptions } from './contract/driver-options.js';
 export { STORAGE_ERRORS, StorageError, type StorageErrorCode, type StorageErrorOptions } from './contract/errors.js';
 export {
   type Admission,
@@ -18,6 +19,7 @@ export {
   SHARD_LIMIT_FIELDS,
   /** @deprecated Use `SHARD_LIMIT_FIELDS`. */
   SHARD_LIMIT_FIELDS as SHARD_BOUNDS,
+  type ShardLimitField,
   shardLimitsOf,
   /** @deprecated Use `shardLimitsOf`. */
   shardLimitsOf as boundsOf,
@@ -25,16 +27,22 @@ export {
 export {
   type AppendOptions,
   type AppendResult,
+  type DeleteShardOptions,
   type EndListener,
+  type FollowOptions,
+  type GroupCommitOptions,
   type GroupOffset,
   type KeyQuery,
   type ReadOptions,
   type ReadResult,
   type ShardConfig,
   type ShardDescription,
+  type ShardDurability,
   ShardStorage,
+  type StorageState,
   type TagQuery,
   TOMBSTONE_MS,
+  type WatchOptions,
 } from './contract/shard-storage.js';
 export type { FollowHandler, FollowListener } from './contract/shard-tailer.js';
 export {
@@ -48,5 +56,5 @@ export {
 } from './contract/writer-fencing-rules.js';
 export type { LevelStorageOptions } from './level/level-options.js';
 export { LevelShardStorage, type LevelStorageDeps } from './level/level-shard-storage.js';
-export { MemoryShardStorage } from './memory/memory-shard-storage.js';
+export { MemoryShardStorage, type MemoryShardStorageDeps } from './memory/memory-shard-storage.js';
 export { MemoryShards } from './memory/memory-shards.js';

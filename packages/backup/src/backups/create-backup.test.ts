@@ -60,7 +60,7 @@ class Cluster {
       listShards: () => storage.listShards(),
       describeShard: (shard) => storage.describeShard(shard),
       read: async (shard, read) => {
-        await this.beforeRead(shard, read.from);
+        await this.beforeRead(shard as ShardId, read?.from ?? 0);
         return await storage.read(shard, { ...read, maxRecords: 2 });
       },
     };

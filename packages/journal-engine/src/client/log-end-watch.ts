@@ -73,6 +73,11 @@ export class LogEndWatch {
     this.#listeners.advance(shard, end);
   }
 
+  /** Forgets the log end of a deleted shard. */
+  reset(shard: ShardId): void {
+    this.#listeners.reset(shard);
+  }
+
   /** Resubscribes because the shard may have a new writer. The old writer may never send another update. */
   moved(shard: ShardId): void {
     const watched = this.#watched.get(shard);

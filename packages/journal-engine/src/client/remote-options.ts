@@ -6,29 +6,33 @@ import { StorageError } from '@robustmq/storage-adapter';
 export interface RemoteStorageOptions {
   /** Journal nodes reject clients with a different cluster name. */
   readonly clusterName: string;
-  /** The cluster's shared secret, if it has one. */
+  /** The cluster's shared secret, if it has one. Default: none. */
   readonly secret?: string | undefined;
   /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
-  /** How long an append is retried while its journal node is unreachable, in milliseconds. */
+  /** How long an append is retried while its journal node is unreachable, in milliseconds. Default: 30,000. */
   readonly appendTimeoutMs?: number;
   /** @deprecated Use `appendTimeoutMs`. */
   readonly giveUpMs?: number;
-  /** How long other calls are retried, in milliseconds. */
+  /** How long other calls are retried, in milliseconds. Default: 15,000. */
   readonly requestTimeoutMs?: number;
-  /** Timeout for one attempt of a call other than an append, and for opening a stream, in milliseconds. */
+  /**
+   * Timeout for one attempt of a call other than an append, and for opening a stream, in milliseconds. Default: 5,000.
+   */
   readonly attemptTimeoutMs?: number;
-  /** Maximum bytes of pending appends. Further appends fail with OVERLOADED. */
+  /** Maximum bytes of pending appends. Further appends fail with OVERLOADED. Default: 192 MiB. */
   readonly pendingBytesMax?: number;
-  /** Under load, a message is sent when it reaches this size or after lingerMs. */
+  /** Under load, a message is sent when it reaches this size or after lingerMs. Default: 64 KiB. */
   readonly frameBytes?: number;
-  /** How long a message smaller than frameBytes waits while other messages are in flight, in milliseconds. */
+  /**
+   * How long a message smaller than frameBytes waits while other messages are in flight, in milliseconds. Default: 1.
+   */
   readonly lingerMs?: number;
   /** Minimum interval between transactions that commit group offsets to the metadata, in milliseconds. */
   readonly offsetCommitIntervalMs?: number;
   /**
    * The HTTP/2 flow control window for responses, in bytes. Bulk reads are faster if a whole page of records fits into
-   * the window.
+   * the window. Default: 65,535.
    */
   readonly receiveWindowBytes?: number;
 }

@@ -25,6 +25,7 @@ import {
   type AppendResult,
   type Capabilities,
   type Claim,
+  type DeleteShardOptions,
   type EndListener,
   type FollowHandler,
   type GroupOffset,
@@ -173,9 +174,13 @@ export class RemoteShardStorage extends ShardStorage {
         (attempt) => nodes.any(attempt),
         (connection, timeoutMs) => connection.call('describe', {}, timeoutMs),
       );
-      // Trusts the capabilities that the node reports. This client supports group generations itself, because it
-      // commits offsets directly to the metadata.
-      const capabilities: Capabilities = { ...(described as Capabilities), groupGenerations: true };
+      // Trusts the capabilities that the node reports. This client supplies those for groups itself, because it
+      // stores their offsets directly in the metadata.
+      const capabilities: Capabilities = {
+        ...(described as Capabilities),
+        groupGenerations: true,
+        offsetDeletion: true,
+      };
       const storage = new RemoteShardStorage({
         options,
         clock,
@@ -285,7 +290,7 @@ export class RemoteShardStorage extends ShardStorage {
     return chosen === undefined ? await this.#nodes.any() : await this.#nodes.connection(chosen);
   }
 
-  protected override async _deleteShard(shard: ShardId): Promise<void> {
+  protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
     await this.#queues.drain(shard);
     let attempts = 0;
     await this.#calls
@@ -303,6 +308,8 @@ export class RemoteShardStorage extends ShardStorage {
       });
     this.#writers.forget(shard);
     this.#queues.forget(shard);
+    this.#watch.reset(shard);
+    if (!options.keepOffsets) await this.#offsets.deleteShard(shard);
   }
 
   /** Reads the metadata, so the list is complete even while a journal node is down. */
@@ -361,6 +368,7 @@ export class RemoteShardStorage extends ShardStorage {
     const follower = new TailFollower({ shard, from }, listener, {
       clock: this.#clock,
       read: (next) => this.read(shard, { from: next, ...FOLLOWED_PAGE }),
+      uid: () => this.#writers.uidOf(shard),
       findWriter: (id) => this.#findWriter(id),
       forgetWriter: (id) => this.#writers.forget(id),
     });
@@ -393,7 +401,6 @@ export class RemoteShardStorage extends ShardStorage {
     this.#unreached.close();
     await Promise.all([this.#offsets.drain(), this.#queues.close()]);
     this.#watch.close();
-    for (const follower of this.#followers) follower.end();
     this.#nodes.close();
   }
 

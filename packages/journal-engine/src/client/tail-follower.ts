@@ -6,7 +6,7 @@
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
-import { pause } from '@robustmq/stdx/pause';
+import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import {
   type FollowHandler,
   type Offset,
@@ -20,11 +20,15 @@ import type { NodeConnection } from './node-connection.js';
 const CREDIT_BYTES = 1024 * KiB;
 /** Delay before retrying after the stream has ended. */
 const RETRY_MS = 200;
+/** Following continues while the metadata service is down, because no shard can be deleted then. */
+const UID_WAIT_MS = 1_000;
 
 export interface TailFollowerDeps {
   readonly clock: Clock;
   /** Throws StorageError if the shard cannot be read from this offset. */
   readonly read: (from: Offset) => Promise<ReadResult>;
+  /** Looks up the shard's uid. Never rejects. */
+  readonly uid: () => Promise<number | undefined>;
   readonly findWriter: (shard: ShardId) => Promise<NodeConnection>;
   readonly forgetWriter: (shard: ShardId) => void;
 }
@@ -40,6 +44,7 @@ export class TailFollower {
   readonly #listener: FollowHandler;
   readonly #stopped = new AbortController();
   #next: Offset;
+  #uid: number | undefined;
   /** Cancels the current subscription. */
   #unsubscribe = () => {};
 
@@ -61,10 +66,10 @@ export class TailFollower {
   async run(): Promise<void> {
     const { clock, read } = this.#deps;
     const { signal } = this.#stopped;
-    await Promise.resolve();
     try {
+      await this.#assertSameShard();
       while (!signal.aborted) {
-        const page = await read(this.#next);
+        const page = await read(this.#next).finally(() => this.#assertSameShard());
         await this.#take(page);
         if (this.#next < page.end) continue;
         await this.#listen();
@@ -120,6 +125,7 @@ export class TailFollower {
       tail.unsubscribe(id);
       onStreamEnd();
     };
+    await this.#assertSameShard(); // the listener may have taken long since the last read
     for (let taken = 0; ; ) {
       const page = received.shift();
       if (page !== undefined) {
@@ -134,6 +140,15 @@ export class TailFollower {
         });
       } else return;
     }
+  }
+
+  /** Throws if the shard was deleted and created again, because the next offset means nothing in the new one. */
+  async #assertSameShard(): Promise<void> {
+    const lookup = this.#deps.uid();
+    if ((await waitAtMost(this.#deps.clock, UID_WAIT_MS, lookup)) === 'late') return;
+    const uid = (await lookup) ?? this.#uid;
+    this.#uid ??= uid;
+    if (uid !== this.#uid) throw new StorageError('SHARD_NOT_FOUND', `shard ${this.shard} was deleted`);
   }
 
   async #take(page: ReadResult): Promise<void> {

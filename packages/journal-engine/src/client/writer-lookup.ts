@@ -45,6 +45,14 @@ export class WriterLookup {
     return now !== undefined && now !== from;
   }
 
+  /** Returns the number that distinguishes the shard from others that had its name, or undefined if it is unknown. */
+  uidOf(shard: ShardId): Promise<number | undefined> {
+    return this.#meta
+      .get(JOURNAL_KEYS.shard(shard))
+      .then((found) => found && decodeShard(found.key, found.value).uid)
+      .catch(() => undefined);
+  }
+
   forget(shard: ShardId): void {
     const node = this.#known.get(shard);
     if (node === undefined) return;

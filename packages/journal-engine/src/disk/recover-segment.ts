@@ -38,7 +38,7 @@ export async function recoverSegment(
   evidence: SegmentEvidence & { readonly producers: StoredProducers },
 ): Promise<void> {
   const { floor, producers } = evidence;
-  const replayed = batchesFrom(evidence.replayed, floor?.bytes ?? 0);
+  const replayed = untilOffsetGap(batchesFrom(evidence.replayed, floor?.bytes ?? 0), floor);
   const firstReplayed = replayed[0] && readHeader(replayed[0]);
   const mustHold = firstReplayed?.position ?? floor?.bytes ?? 0;
   const mustReach = firstReplayed?.baseOffset ?? floor?.endOffset ?? segment.baseOffset;
@@ -70,6 +70,21 @@ export async function recoverSegment(
 function batchesFrom(batches: readonly Buffer[], position: number): readonly Buffer[] {
   const first = batches.findIndex((batch) => (readHeader(batch)?.position ?? 0) >= position);
   return first < 0 ? [] : batches.slice(first);
+}
+
+/**
+ * Drops the batches from the first one that follows its predecessor's bytes but skips offsets. Version 0.3.0 wrote such
+ * a batch after it had rejected an invalid payload, and crashed instead of acknowledging it.
+ */
+function untilOffsetGap(batches: readonly Buffer[], floor: DurableSegment | undefined): readonly Buffer[] {
+  let previous: Pick<DurableSegment, 'bytes' | 'endOffset'> | undefined = floor;
+  for (const [index, batch] of batches.entries()) {
+    const header = readHeader(batch);
+    if (!header) break;
+    if (header.position === previous?.bytes && header.baseOffset > previous.endOffset) return batches.slice(0, index);
+    previous = { bytes: header.position + batch.length, endOffset: header.baseOffset + header.offsetSpan };
+  }
+  return batches;
 }
 
 interface FilePart extends SegmentEvidence {

@@ -68,6 +68,8 @@ interface Stage {
   readonly commits: Map<string, GroupCommit>;
   /** The callers waiting for each group's deletion. */
   readonly deletions: Map<string, Waiter[]>;
+  /** The deleted shards, whose offsets are removed from all groups. */
+  readonly shards: { readonly shard: ShardId; readonly waiters: Waiter[] }[];
 }
 
 /** The part of a commit that fits into one transaction. */
@@ -143,8 +145,8 @@ export class GroupOffsets {
   /** Returns the group's pending commit for a generation. Rejects a pending commit of a lower generation. */
   #pendingOf(group: string, generation: number): GroupCommit {
     const last = this.#lastStage();
-    // A commit that follows a deletion of the group needs a new stage.
-    const { commits } = last.deletions.has(group) ? this.#addStage() : last;
+    // A commit that follows a deletion of the group or of a shard needs a new stage.
+    const { commits } = last.deletions.has(group) || last.shards.length > 0 ? this.#addStage() : last;
     const pending = commits.get(group);
     if (pending?.generation === generation) return pending;
     if (pending) {
@@ -216,6 +218,13 @@ export class GroupOffsets {
     await this.#written(waiters);
   }
 
+  /** Deletes all groups' offsets for a shard. */
+  async deleteShard(shard: ShardId): Promise<void> {
+    const waiters: Waiter[] = [];
+    this.#lastStage().shards.push({ shard, waiters });
+    await this.#written(waiters);
+  }
+
   /** Resolves when no operation is pending. */
   async drain(): Promise<void> {
     if (this.#state === 'quiet') return;
@@ -236,7 +245,7 @@ export class GroupOffsets {
   }
 
   #addStage(): Stage {
-    const stage = { commits: new Map(), deletions: new Map() };
+    const stage = { commits: new Map(), deletions: new Map(), shards: [] };
     this.#pending.push(stage);
     return stage;
   }
@@ -280,14 +289,16 @@ export class GroupOffsets {
     for (const resolve of idle) resolve();
   }
 
-  async #writeStage({ commits, deletions }: Stage): Promise<void> {
+  async #writeStage({ commits, deletions, shards }: Stage): Promise<void> {
     const waiters = () => [
       ...[...commits.values()].flatMap((commit) => commit.waiters),
       ...[...deletions.values()].flat(),
+      ...shards.flatMap((deleted) => deleted.waiters),
     ];
     try {
       for (const parts of partsOf([...commits.values()])) await this.#putOrSplit(parts);
       await this.#delete([...deletions.keys()]); // later commits for these groups are in the next stage
+      if (shards.length > 0) await this.#deleteShards(new Set(shards.map(({ shard }) => shard)));
       for (const { resolve } of waiters()) resolve();
     } catch (error) {
       const refused = toStorageError(error);
@@ -299,6 +310,19 @@ export class GroupOffsets {
   async #delete(groups: readonly string[]): Promise<void> {
     for (const then of deletionsOf(groups)) await this.#change(() => ({ when: [], then, look: [] }));
     for (const group of groups) this.#generations.cache(group, undefined);
+  }
+
+  async #deleteShards(shards: ReadonlySet<string>): Promise<void> {
+    const prefix: string = JOURNAL_KEYS.offsets;
+    for (let after: string | undefined = prefix; after !== undefined; ) {
+      const { kvs }: RangeResult = await this.#meta.range({ prefix }, { after, limit: PAGE_KEYS });
+      const stale = kvs.filter(({ key }) => shards.has(key.slice(key.indexOf('/', prefix.length) + 1)));
+      while (stale.length > 0) {
+        const then = stale.splice(0, OPERATIONS_MAX).map(({ key }) => ({ delete: { key } }));
+        await this.#change(() => ({ when: [], then, look: [] }));
+      }
+      after = kvs[PAGE_KEYS - 1]?.key;
+    }
   }
 
   /**

@@ -174,7 +174,7 @@ class ServedJournal implements JournalService {
       ),
       deleteShard: this.#unary(async ({ shard }: { shard: string }, storage) => {
         const id = parseShardId(shard);
-        await storage.deleteShard(id);
+        await storage.deleteShard(id, { keepOffsets: true }); // the client deletes them, in order with its commits
         for (const stream of this.#tails) stream.onShardDeleted(id);
         return {};
       }),

@@ -27,7 +27,7 @@ import type {
   ShardConfig,
   ShardId,
 } from '@robustmq/storage-adapter';
-import { assertEnd, StorageError } from '@robustmq/storage-adapter';
+import { StorageError } from '@robustmq/storage-adapter';
 import { encodeBody, producerBytes, recordBytes } from '../batch/batch-encoder.js';
 import { BATCH_HEADER_BYTES } from '../batch/batch-format.js';
 import { assertProducer } from '../batch/producer-codec.js';
@@ -340,7 +340,8 @@ export class ShardLog implements BatchSource {
     this.makeBatch();
     // Call this before admit(). It may write an opening batch, whose producer table must not include this append yet.
     this.#beginBatch();
-    if (!producer || !this.producers.isDuplicate(producer, records.length)) assertEnd(this.id, this.#nextOffset, ifEnd);
+    const hasMoved = ifEnd !== undefined && ifEnd !== this.#nextOffset;
+    if (hasMoved && !(producer && this.producers.isDuplicate(producer, records.length))) return this.#endMoved(ifEnd);
     const admission = producer && this.producers.admit(producer, records.length, this.#nextOffset);
     if (admission?.kind === 'repeated') return this.commits.repeat(resultOf(admission.firstOffset, records.length));
     const accepted = this.#accept(records, bytes);
@@ -348,11 +349,18 @@ export class ShardLog implements BatchSource {
     return accepted;
   }
 
+  /** Rejects once the earlier appends are readable. Otherwise a caller that reads and retries would never yield. */
+  async #endMoved(ifEnd: number): Promise<never> {
+    const text = `shard ${this.id} ends at ${this.#nextOffset}, not at ${ifEnd}: nothing was appended`;
+    await this.settled();
+    throw new StorageError('END_MOVED', text);
+  }
+
   #accept(records: readonly AppendRecord[], bytes: number): Promise<AppendResult> {
     if (!this.#gathered.hasRoomFor(records)) this.makeBatch();
     const firstOffset = this.#nextOffset;
-    this.#nextOffset += records.length;
     this.#writer.budget.reserve(bytes);
+    this.#nextOffset += records.length;
     return this.#gathered.add(records, firstOffset, bytes);
   }
 

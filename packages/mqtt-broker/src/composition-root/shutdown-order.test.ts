@@ -10,7 +10,8 @@ import { startBroker } from './start-broker.js';
 const DAY_SECONDS = 86_400;
 
 /** Excludes the read of the newest record, with which a start checks the clock. */
-const isRetainedLoad = (shard: string, { maxRecords }: ReadOptions) => shard.endsWith('/retained') && maxRecords > 1000;
+const isRetainedLoad = (shard: string, { maxRecords = 0 }: Partial<ReadOptions<number>> = {}) =>
+  shard.endsWith('/retained') && maxRecords > 1000;
 
 it('A closed broker leaves no repeating or long timer [alone: it counts the timers of the clock]', async () => {
   const broker = await TestBroker.start({ sysIntervalMs: 1000, engine: { watch: ['sensors/#'] } });
@@ -97,7 +98,7 @@ it('A retained store that fails to load deletes no message afterwards [alone: it
   const read = storage.read.bind(storage);
   storage.read = async (id, options) => {
     if (!isRetainedLoad(id, options)) return await read(id, options);
-    if (options.from > 0) throw new RangeError('read error');
+    if (options?.from !== 0) throw new RangeError('read error');
     return firstPage;
   };
 

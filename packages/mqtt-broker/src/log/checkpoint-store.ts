@@ -66,7 +66,7 @@ export class CheckpointStore {
   }
 
   async remove(epoch: number): Promise<void> {
-    await this.#storage.deleteShard(this.#idOf(epoch)).catch((error: unknown) => {
+    await this.#storage.deleteShard(this.#idOf(epoch), { keepOffsets: true }).catch((error: unknown) => {
       // A peer may have deleted it first.
       if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
     });

@@ -43,7 +43,7 @@ export async function removeRetired(
   const needed = written + holds.lastIndexOf(true) + 1;
   const left = (await agreement?.agreeOnSpread(existing, needed)) ?? needed;
   assert(left >= needed && left <= existing, 'a needed shard must not be removed');
-  await Promise.all(from(left).map((shard) => unlessDeleted(storage.deleteShard(idOf(shard)))));
+  await Promise.all(from(left).map((shard) => unlessDeleted(storage.deleteShard(idOf(shard), { keepOffsets: true }))));
   return left;
 }
 

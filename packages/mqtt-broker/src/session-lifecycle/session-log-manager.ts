@@ -99,7 +99,7 @@ export class SessionLogManager {
     const name = this.#nameOf(epoch);
     for (const id of await storage.listShards(name))
       if (id === name)
-        await storage.deleteShard(id).catch((error: unknown) => {
+        await storage.deleteShard(id, { keepOffsets: true }).catch((error: unknown) => {
           // A peer may have deleted it first.
           if (!(error instanceof StorageError) || error.code !== 'SHARD_NOT_FOUND') throw error;
         });

@@ -8,6 +8,7 @@ import {
   type AppendRecord,
   type AppendResult,
   type Capabilities,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -95,8 +96,8 @@ export class KillableStorage extends ShardStorage {
       await this.#inner.createShard(shard, config);
     });
   }
-  protected override _deleteShard(shard: ShardId): Promise<void> {
-    return this.#pass(() => this.#inner.deleteShard(shard));
+  protected override _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
+    return this.#pass(() => this.#inner.deleteShard(shard, options));
   }
   protected override _listShards(prefix: string): Promise<ShardId[]> {
     return this.#pass(() => this.#inner.listShards(prefix));

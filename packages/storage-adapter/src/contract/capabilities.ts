@@ -7,7 +7,10 @@
  */
 export type Durability = 'replicated-fsync' | 'single-fsync' | 'bounded-loss' | 'memory';
 
-/** The features that a driver supports. The conformance suite tests them, and other calls fail with NOT_SUPPORTED. */
+/**
+ * The features that a driver supports. The conformance suite tests them, and other calls fail with NOT_SUPPORTED. An
+ * optional feature defaults to false.
+ */
 export interface Capabilities {
   readonly durability: Durability;
   /** Whether shards can be compacted by key (`cleanup: 'compact'`). */
@@ -22,6 +25,8 @@ export interface Capabilities {
   readonly idempotentAppend: boolean;
   /** Whether offset commits are fenced by generation. Otherwise a commit with a generation is rejected. */
   readonly groupGenerations?: boolean;
+  /** Whether deleteShard() also deletes the offsets that groups have committed for the shard. */
+  readonly offsetDeletion?: boolean;
   /** Whether multiple processes can write concurrently, using named claims, fence() and `ifEnd`. */
   readonly manyWriters?: boolean;
   /** Whether a driver without `manyWriters` supports `ifEnd`. */

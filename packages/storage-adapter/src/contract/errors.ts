@@ -3,7 +3,11 @@ import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robust
 export const STORAGE_ERRORS = {
   SHARD_NOT_FOUND: { next: 'never', when: 'no shard of that name exists; create it first' },
   SHARD_EXISTS: { next: 'never', when: 'a shard of that name exists with another configuration' },
-  INVALID_ARGUMENT: { next: 'never', when: 'a name, offset, record or option is out of its legal range' },
+  INVALID_ARGUMENT: {
+    next: 'never',
+    when: 'an argument is missing, has the wrong type or is out of range; the message names it',
+  },
+  DIRECTORY_IN_USE: { next: 'later', when: 'another process or storage has opened the directory' },
   OFFSET_OUT_OF_RANGE: { next: 'never', when: 'the offset is before the log start or beyond the log end' },
   RECORD_TOO_LARGE: { next: 'never', when: 'a record or batch is larger than the configured limit' },
   PRODUCER_FENCED: { next: 'never', when: 'a producer of the same id with a higher epoch has appeared' },
@@ -82,4 +86,8 @@ export function invalidArgument(problem: string): StorageError {
 
 export function shardNotFound(shard: string): StorageError {
   return new StorageError('SHARD_NOT_FOUND', `no shard ${shard}: create it first`);
+}
+
+export function shardDeleted(shard: string): StorageError {
+  return new StorageError('SHARD_NOT_FOUND', `shard ${shard} was deleted`);
 }

@@ -1,11 +1,14 @@
 import type { Offset, StoredRecord } from './record.js';
 
-export interface ReadOptions {
-  readonly from: Offset;
-  /** The maximum number of records to return. */
+/** The range of a read. A caller may omit any field; a driver receives all. */
+export interface ReadOptions<Position extends number = Offset> {
+  /** The first offset to read. Default: the log start. */
+  readonly from: Position;
+  /** The maximum number of records to return. Default: 1,000. */
   readonly maxRecords: number;
   /**
    * The read stops after the record that reaches this payload size, so it returns at least one record if any exists.
+   * Default: 1 MiB.
    */
   readonly maxBytes: number;
 }

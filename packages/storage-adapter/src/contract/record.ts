@@ -6,13 +6,16 @@ export type ShardId = Brand<string, 'ShardId'>;
 /** A record's position in its shard, starting at 0 and increasing. */
 export type Offset = Brand<number, 'Offset'>;
 
-/** A record to append. The payload is opaque to storage. */
-export interface AppendRecord {
-  /** The key for readByKey(). In a compacted shard, the latest record of a key replaces the older ones. */
+/** A record to append. append() also accepts a string or Uint8Array as the payload; a driver receives a Buffer. */
+export interface AppendRecord<Payload = Buffer> {
+  /**
+   * The key for readByKey(). In a compacted shard, the latest record of a key replaces the older ones. Default: none.
+   */
   readonly key?: string;
-  /** The tags for readByTag(). */
+  /** The tags for readByTag(), at most 32. Default: none. */
   readonly tags?: readonly string[];
-  readonly payload: Buffer;
+  /** A string is stored as UTF-8. Do not modify binary data until the append has settled. */
+  readonly payload: Payload;
 }
 
 /** A stored record, with its offset and timestamp. */

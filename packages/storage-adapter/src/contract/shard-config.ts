@@ -1,13 +1,13 @@
-import { isCount, STORAGE_LIMITS } from './argument-validation.js';
-import { invalidArgument, StorageError } from './errors.js';
+import { check, STORAGE_LIMITS } from './argument-validation.js';
+import { StorageError } from './errors.js';
 import type { ShardId } from './record.js';
 
 /**
  * When an append is acknowledged.
  *   strict   once it is durable, as defined by `capabilities.durability`
  *   relaxed  immediately. It is flushed within `ms` (1 to 60,000) or once `bytes` (1 to 64 MiB) are pending, whichever
- *            is first. A crash may lose the unflushed tail, but never leaves a gap. This is a hint: a driver without
- *            support treats the shard as strict.
+ *            is first. A crash may lose the unflushed tail, whose offsets are then skipped. This is a hint: a driver
+ *            without support treats the shard as strict.
  *   memory   immediately. The shard is never written to disk, and is lost when the process exits. This is a guarantee:
  *            a driver without support rejects the shard (NOT_SUPPORTED).
  */
@@ -19,7 +19,7 @@ export type ShardDurability =
 export interface ShardConfig {
   /**
    * The cleanup policy. `delete` removes the oldest records by age and size, `compact` retains the latest record of
-   * each key, and `keep` removes records only through trim().
+   * each key, and `keep` removes records only through trim(). Default in createShard(): `delete`.
    */
   readonly cleanup: 'delete' | 'compact' | 'keep';
   /** With `delete`: the retention period in milliseconds. Unlimited by default. */
@@ -36,21 +36,22 @@ export interface ShardConfig {
   readonly durability?: ShardDurability;
 }
 
-type NumberField = {
-  [Field in keyof ShardConfig]-?: Exclude<ShardConfig[Field], undefined> extends number ? Field : never;
-}[keyof ShardConfig];
+/** The numeric fields of a shard configuration. */
+export type ShardLimitField = Exclude<keyof ShardConfig, 'cleanup' | 'durability'>;
 
-const BOUNDS: Readonly<Record<NumberField, true>> = { retentionMs: true, retentionBytes: true, tombstoneMs: true };
+const LIMITS: Readonly<Record<ShardLimitField, true>> = { retentionMs: true, retentionBytes: true, tombstoneMs: true };
 
 /**
  * All numeric fields of a shard configuration. Validation, comparison, storage and transport all use this list, so that
  * none of them can miss a new field. Values are stored in this order, so append new fields at the end.
  */
-export const SHARD_LIMIT_FIELDS = Object.keys(BOUNDS) as readonly NumberField[]; // the keys of BOUNDS
+export const SHARD_LIMIT_FIELDS = Object.keys(LIMITS) as readonly ShardLimitField[]; // the keys of LIMITS
 
 /** Returns the numeric fields that are set. */
-export function shardLimitsOf(given: Readonly<Partial<Record<NumberField, number | undefined>>>): Partial<ShardConfig> {
-  const found: Partial<Record<NumberField, number>> = {};
+export function shardLimitsOf(
+  given: Readonly<Partial<Record<ShardLimitField, number | undefined>>>,
+): Partial<ShardConfig> {
+  const found: Partial<Record<ShardLimitField, number>> = {};
   for (const bound of SHARD_LIMIT_FIELDS) {
     const value = given[bound];
     if (value !== undefined) found[bound] = value;
@@ -58,22 +59,23 @@ export function shardLimitsOf(given: Readonly<Partial<Record<NumberField, number
   return found;
 }
 
-export function assertConfig(config: ShardConfig): void {
-  if (config.durability?.kind === 'relaxed') assertRelaxed(config.durability);
-  for (const bound of SHARD_LIMIT_FIELDS) {
-    const value = config[bound];
-    if (value !== undefined && !isCount(value))
-      throw invalidArgument(`${bound} is ${value}: expected a whole number from 0 to 2^53 - 1`);
-  }
+/** Validates a configuration, and returns a copy with the defaults applied. */
+export function parseConfig(config: Partial<ShardConfig>): ShardConfig {
+  const { cleanup = 'delete', durability } = check.object('config', config);
+  const limits = shardLimitsOf(config);
+  for (const [field, value] of Object.entries(limits)) check.integer(field, value);
+  const parsed = { cleanup: check.oneOf('cleanup', cleanup, ['delete', 'compact', 'keep']), ...limits };
+  return durability === undefined ? parsed : { ...parsed, durability: parseDurability(durability) };
 }
 
-function assertRelaxed({ ms, bytes }: { readonly ms: number; readonly bytes: number }): void {
-  const { relaxedMsMax, relaxedBytesMax } = STORAGE_LIMITS;
-  const isLegal = (value: number, most: number) => Number.isSafeInteger(value) && value >= 1 && value <= most;
-  if (!isLegal(ms, relaxedMsMax) || !isLegal(bytes, relaxedBytesMax))
-    throw invalidArgument(
-      `relaxed durability within ${ms} ms or ${bytes} bytes: 1 to ${relaxedMsMax} ms and 1 to ${relaxedBytesMax} bytes are legal`,
-    );
+function parseDurability(durability: ShardDurability): ShardDurability {
+  check.oneOf('durability.kind', check.object('durability', durability).kind, ['strict', 'relaxed', 'memory']);
+  if (durability.kind !== 'relaxed') return { kind: durability.kind };
+  return {
+    kind: 'relaxed',
+    ms: check.integer('durability.ms', durability.ms, { low: 1, high: STORAGE_LIMITS.relaxedMsMax }),
+    bytes: check.integer('durability.bytes', durability.bytes, { low: 1, high: STORAGE_LIMITS.relaxedBytesMax }),
+  };
 }
 
 /**

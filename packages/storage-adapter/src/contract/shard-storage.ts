@@ -3,7 +3,8 @@
 // Every driver guarantees the following, as verified by the conformance suite:
 //   - An acknowledged append is as durable as `capabilities.durability` states.
 //   - Offsets increase. Batches are atomic, and concurrent appends do not interleave.
-//   - Readers never see a record that could still be lost.
+//   - A call that is rejected for its arguments has no effect.
+//   - Readers see a record only once it is as durable as an acknowledged one.
 //   - A shard's appends resolve in offset order.
 //   - If an accepted append fails transiently, the appends queued behind it fail too, so that retries preserve the
 //     order. This covers all appends accepted before the caller learned of the failure. Appends with a producer or
@@ -11,29 +12,31 @@
 //   - The log start and log end never decrease.
 //   - Once claim() or fence() has resolved, a storage instance with a lower epoch can no longer write. All records that
 //     this instance has acknowledged are readable. A named claim fences only claims with the same name.
-//   - An append with `ifEnd` is stored at exactly that offset, or has no effect.
-//   - A follower receives each record once, in offset order.
+//   - An append with `ifEnd` is stored at exactly that offset, or has no effect. After END_MOVED, a read returns the
+//     records that moved the end.
+//   - A follower receives each record once, in offset order, and an error if its shard is deleted.
 //   - Once an offset commit has resolved, a lower generation can no longer change the group's offsets.
 
+import { isDate } from 'node:util/types';
+import type { BytesLike } from '@robustmq/stdx/argument-checks';
 import {
-  assertEpoch,
-  findProblem,
-  findProducerProblem,
-  isCount,
-  isName,
-  noName,
-  noOffset,
-  parseOffset,
+  check,
+  parseExistingShard,
+  parseGroup,
+  parseName,
+  parseOffsetArgument,
+  parseProducer,
+  parseReadLimits,
+  parseRecords,
   parseShardId,
-  SHARD_NAME,
-  STORAGE_LIMITS,
 } from './argument-validation.js';
 import type { Capabilities } from './capabilities.js';
 import { StorageError } from './errors.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
-import { assertConfig, type ShardConfig } from './shard-config.js';
+import { parseConfig, type ShardConfig } from './shard-config.js';
 import { type FollowHandler, type FollowListener, ShardTailer, toFollowHandler } from './shard-tailer.js';
+import { type Source, Subscriptions } from './subscriptions.js';
 import type { WriterClaim } from './writer-fencing-rules.js';
 
 export { STORAGE_LIMITS } from './argument-validation.js';
@@ -47,18 +50,22 @@ export interface ShardDescription {
   readonly logStart: Offset;
   /** The log end: the next offset to be assigned. All earlier records are committed and readable. */
   readonly end: Offset;
+  /** Set if a restart has emptied the shard: the offset at which it continued. */
+  readonly restartOffset?: Offset;
 }
 
-export interface AppendOptions {
+export interface AppendOptions<Position extends number = Offset> {
+  /** Makes a retry of the append idempotent. Default: none. */
   readonly producer?: Producer;
   /**
    * Appends only if the log end is still this offset. Otherwise the append fails with END_MOVED and has no effect. The
    * log end includes appends in flight, even those that fail later. A producer's retry returns the original result.
+   * Default: the append is unconditional.
    */
-  readonly ifEnd?: Offset;
+  readonly ifEnd?: Position;
   /**
    * `reclaim` marks a small record that is needed to delete other records. Redis accepts it even when it is out of
-   * memory.
+   * memory. Default: none.
    */
   readonly priority?: 'reclaim' | undefined;
 }
@@ -76,6 +83,22 @@ export interface TagQuery extends ReadOptions {
   readonly tag: string;
 }
 
+export interface DeleteShardOptions {
+  /** Lets the driver keep the groups' offsets for the shard, which saves a scan of all groups. Default: false. */
+  readonly keepOffsets?: boolean;
+}
+
+export interface WatchOptions {
+  /** Ends the iteration without an error. Default: none. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface FollowOptions extends WatchOptions {
+  /** The first offset. Default: the log start. */
+  readonly from?: number | undefined;
+}
+
+/** A consumer group's position in a shard. By convention, it is the next offset to process. */
 export interface GroupOffset {
   readonly shard: ShardId;
   readonly offset: Offset;
@@ -103,12 +126,22 @@ interface OwnClaim {
   fence: StorageError | undefined;
 }
 
+/**
+ * A set of shards, each an ordered log of records. A driver extends this class and implements the protected methods,
+ * which receive validated arguments and report failures as StorageError.
+ *
+ * Besides the errors that it lists, any method can fail with INVALID_ARGUMENT, CLOSED, UNAVAILABLE or FAILED. Any write
+ * can fail with CLAIM_FENCED, DISK_FULL, OVERLOADED or UNKNOWN_OUTCOME.
+ */
 export abstract class ShardStorage implements AsyncDisposable {
+  /** The features of this driver. */
   abstract readonly capabilities: Capabilities;
   #state: StorageState = 'open';
   #claim: OwnClaim | undefined;
   #appendObserver: ((shard: ShardId, appended: Promise<unknown>) => void) | undefined;
+  readonly #subscriptions = new Subscriptions((shard, listener) => this._onShardGone(shard, listener));
 
+  /** Only an `open` storage accepts calls. */
   get state(): StorageState {
     return this.#state;
   }
@@ -117,55 +150,50 @@ export abstract class ShardStorage implements AsyncDisposable {
    * Claims the storage with an epoch that is unique to this process. Rejects with CLAIM_FENCED if a higher epoch was
    * already claimed. If a higher epoch is claimed later, `onFenced` is called once, before the first fenced write
    * rejects; it must not throw. A storage without a claim neither fences nor is fenced.
-   *   an epoch      makes this process the exclusive writer, and fences all lower epochs, including named ones
-   *   a WriterClaim makes it one of several concurrent writers, and fences lower epochs of the same name
+   *
+   * - An epoch makes this process the exclusive writer, and fences all lower epochs, including named ones.
+   * - A WriterClaim makes it one of several concurrent writers, and fences lower epochs of the same name.
+   *
+   * Errors: CLAIM_FENCED, NOT_SUPPORTED.
    */
   async claim(claim: number | WriterClaim, onFenced: (error: StorageError) => void = () => {}): Promise<void> {
     this.#assertOpen();
-    if (typeof claim === 'number') {
-      assertEpoch(claim);
-      await this._claim(claim);
-    } else {
-      this.#assertWriter(claim);
-      await this._claimAs(claim);
-    }
+    check.function('onFenced', onFenced);
+    if (typeof claim === 'object') await this._claimAs(this.#parseWriterClaim(claim));
+    else await this._claim(check.integer('the epoch of the claim', claim, { low: 1 }));
     this.#claim = { onFenced, fence: undefined };
   }
 
   /**
    * Fences the lower epochs of another writer, as if that writer had made this claim itself. Does nothing if a higher
-   * epoch was already claimed. This storage's own claim is unchanged.
+   * epoch was already claimed. This storage's own claim is unchanged. Errors: NOT_SUPPORTED.
    */
   async fence(claim: WriterClaim): Promise<void> {
-    this.#assertWriter(claim);
-    await this.#write(() => this._fence(claim));
+    const parsed = this.#parseWriterClaim(claim);
+    await this.#write(() => this._fence(parsed));
   }
 
-  #assertWriter({ writer, epoch }: WriterClaim): void {
-    if (!SHARD_NAME.test(writer))
-      throw new StorageError(
-        'INVALID_ARGUMENT',
-        `"${writer}" is not a valid writer name: the rules for shard names apply`,
-      );
-    assertEpoch(epoch);
+  #parseWriterClaim(claim: WriterClaim): WriterClaim {
+    const writer = parseName('writer name', check.object('claim', claim).writer);
+    const epoch = check.integer('claim.epoch', claim.epoch, { low: 1 });
     if (!this.capabilities.manyWriters) throw unsupported('multiple concurrent writers');
+    return { writer, epoch };
   }
 
   /**
-   * Creates a shard. An existing shard adopts the given retention and tombstone settings, which also apply to its
-   * existing records. Rejects with SHARD_EXISTS if its cleanup policy differs.
+   * Creates a shard, which by default retains all records. An existing shard adopts the given configuration, which
+   * also applies to its existing records. Errors: SHARD_EXISTS if its cleanup policy differs, NOT_SUPPORTED.
    */
-  async createShard(name: string, config: ShardConfig): Promise<ShardId> {
+  async createShard(name: string, config: Partial<ShardConfig> = {}): Promise<ShardId> {
     this.#assertOpen();
     const shard = parseShardId(name);
-    assertConfig(config);
-    if (config.cleanup === 'compact' && !this.capabilities.compaction) throw unsupported('compaction');
-    await this.#write(() => this._createShard(shard, this.#supportedConfig(config)));
+    await this.#write(() => this._createShard(shard, this.#supportedConfig(parseConfig(config))));
     return shard;
   }
 
   /** Returns the configuration adjusted to this driver's capabilities; see ShardDurability. */
   #supportedConfig(config: ShardConfig): ShardConfig {
+    if (config.cleanup === 'compact' && !this.capabilities.compaction) throw unsupported('compaction');
     const { durability, ...rest } = config;
     if (durability === undefined || durability.kind === 'strict') return rest;
     if (this.capabilities.durability === 'memory') return rest;
@@ -174,153 +202,245 @@ export abstract class ShardStorage implements AsyncDisposable {
     return durability.kind === 'memory' || relaxedShards ? config : rest;
   }
 
-  async deleteShard(shard: ShardId): Promise<void> {
-    await this.#write(() => this._deleteShard(shard));
+  /**
+   * Deletes a shard and ends its followers. With `capabilities.offsetDeletion`, it then deletes the offsets that groups
+   * have committed for the shard. Errors: SHARD_NOT_FOUND.
+   */
+  async deleteShard(shard: string, options: DeleteShardOptions = {}): Promise<void> {
+    const id = this.#target(shard);
+    const keepOffsets = check.boolean('keepOffsets', check.object('options', options).keepOffsets ?? false);
+    await this.#write(() => this._deleteShard(id, { keepOffsets }));
+    this.#subscriptions.onDeleted(id);
   }
 
-  /** Returns the sorted names of the shards with the prefix. */
+  /** Returns the sorted names of the shards with the prefix, by default of all shards. */
   async listShards(prefix = ''): Promise<ShardId[]> {
     this.#assertOpen();
-    return await this._listShards(prefix);
+    return await this._listShards(check.string('prefix', prefix));
   }
 
-  async describeShard(shard: ShardId): Promise<ShardDescription> {
-    this.#assertOpen();
-    return await this._describeShard(shard);
+  /** Returns a shard's configuration, log start and log end. Errors: SHARD_NOT_FOUND. */
+  async describeShard(shard: string): Promise<ShardDescription> {
+    return await this._describeShard(this.#target(shard));
   }
 
-  /** Appends the records atomically. Appends resolve in offset order, once they are durable. */
-  append(shard: ShardId, records: readonly AppendRecord[], options: AppendOptions = {}): Promise<AppendResult> {
-    if (this.#state !== 'open') return Promise.reject(closed());
-    const claim = this.#claim;
-    const problem =
-      claim?.fence ??
-      findProblem(records) ??
-      findProducerProblem(options.producer, records.length) ??
-      this.#findEndProblem(options.ifEnd);
-    if (problem) return Promise.reject(problem);
-    const appended = this._append(shard, records, options);
-    // This handler is attached first, so `onFenced` is called before the caller sees the rejection.
-    if (claim) appended.catch((error: unknown) => noticeFence(claim, error));
-    this.#appendObserver?.(shard, appended);
-    return appended;
+  /**
+   * Appends the records atomically. Appends resolve in offset order, once they are durable. Errors: SHARD_NOT_FOUND,
+   * RECORD_TOO_LARGE; END_MOVED or NOT_SUPPORTED with `ifEnd`; PRODUCER_FENCED or SEQUENCE_GAP with `producer`.
+   */
+  append(
+    shard: string,
+    records: readonly AppendRecord<BytesLike>[],
+    options: AppendOptions<number> = {},
+  ): Promise<AppendResult> {
+    try {
+      const id = this.#target(shard);
+      const claim = this.#claim;
+      if (claim?.fence) throw claim.fence;
+      const appended = this._append(id, parseRecords(records), this.#parseAppendOptions(options, records.length));
+      // This handler is attached first, so `onFenced` is called before the caller sees the rejection.
+      if (claim) appended.catch((error: unknown) => noticeFence(claim, error));
+      this.#appendObserver?.(id, appended);
+      return appended;
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
-  /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. */
-  observeAppends(observer: (shard: ShardId, appended: Promise<unknown>) => void): void {
-    this.#appendObserver = observer;
-  }
-
-  #findEndProblem(ifEnd: Offset | undefined): StorageError | undefined {
-    if (ifEnd === undefined) return undefined;
-    if (!isCount(ifEnd)) return noOffset(ifEnd);
+  #parseAppendOptions(options: AppendOptions<number>, records: number): AppendOptions {
+    const { producer, ifEnd, priority } = check.object('options', options);
+    const parsed: { producer?: Producer; ifEnd?: Offset; priority?: 'reclaim' } = {};
+    if (producer !== undefined) parsed.producer = parseProducer(producer, records);
+    if (priority !== undefined) parsed.priority = check.oneOf('priority', priority, ['reclaim']);
+    if (ifEnd === undefined) return parsed;
+    parsed.ifEnd = parseOffsetArgument('ifEnd', ifEnd);
     const { manyWriters, conditionalAppend } = this.capabilities;
-    return manyWriters || conditionalAppend ? undefined : unsupported('appends that depend on the end of the shard');
+    if (!manyWriters && !conditionalAppend) throw unsupported('appends that depend on the end of the shard');
+    return parsed;
   }
 
-  /** Reads records from an offset. Rejects with OFFSET_OUT_OF_RANGE below the log start or above the log end. */
-  async read(shard: ShardId, options: ReadOptions): Promise<ReadResult> {
-    this.#assertOpen();
-    return await this._read(shard, { ...options, ...readable(options) });
+  /** Passes each valid append to the observer, for monitoring. Replaces the previous observer. It must not throw. */
+  observeAppends(observer: (shard: ShardId, appended: Promise<unknown>) => void): void {
+    this.#appendObserver = check.function('observer', observer);
   }
 
-  /** Returns the first offset appended at or after the time, or the log end if there is none. */
-  async offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset> {
-    this.#assertOpen();
-    if (Number.isNaN(timestampMs)) throw new StorageError('INVALID_ARGUMENT', 'NaN is not a valid time');
+  /**
+   * Reads one page of records. Errors: SHARD_NOT_FOUND, OFFSET_OUT_OF_RANGE below the log start or above the log end.
+   */
+  read(shard: string, options?: Partial<ReadOptions<number>>): Promise<ReadResult>;
+  /** The signature without defaults, from which the types of mocks and wrappers are inferred. */
+  read(shard: ShardId, options: ReadOptions): Promise<ReadResult>;
+  async read(shard: string, options: Partial<ReadOptions<number>> = {}): Promise<ReadResult> {
+    const id = this.#target(shard);
+    const limits = parseReadLimits(check.object('options', options));
+    const from = parseFrom(options) ?? (await this._describeShard(id)).logStart;
+    return await this._read(id, { from, ...limits });
+  }
+
+  /** Returns the first offset appended at or after the time, or else the log end. Errors: SHARD_NOT_FOUND. */
+  async offsetAtTime(shard: string, timestampMs: number | Date): Promise<Offset> {
+    const id = this.#target(shard);
+    const ms = isDate(timestampMs) ? timestampMs.getTime() : timestampMs;
+    if (typeof ms !== 'number' || Number.isNaN(ms)) throw check.error('timestampMs', ms, 'a Date or Unix milliseconds');
     // Record timestamps are non-negative whole milliseconds.
-    const wholeMs = Math.min(Math.max(0, Math.ceil(timestampMs)), Number.MAX_SAFE_INTEGER);
-    return await this._offsetAtTime(shard, wholeMs);
+    return await this._offsetAtTime(id, Math.min(Math.max(0, Math.ceil(ms)), Number.MAX_SAFE_INTEGER));
   }
 
-  /** Returns the latest record with a key. */
-  async readByKey(shard: ShardId, query: KeyQuery): Promise<StoredRecord | undefined> {
-    this.#assertOpen();
+  /** Returns the latest record with a key, if there is one. Errors: SHARD_NOT_FOUND, NOT_SUPPORTED. */
+  async readByKey(shard: string, query: string | KeyQuery): Promise<StoredRecord | undefined> {
+    const id = this.#target(shard);
+    const key = check.string('key', typeof query === 'object' ? query?.key : query);
     if (!this.capabilities.readByKey) throw unsupported('readByKey');
-    return await this._readByKey(shard, query);
+    return await this._readByKey(id, { key });
   }
 
-  /** Reads the records with a tag, starting at an offset. */
-  async readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult> {
-    this.#assertOpen();
+  /** Reads one page of the records with a tag. Errors: SHARD_NOT_FOUND, OFFSET_OUT_OF_RANGE, NOT_SUPPORTED. */
+  async readByTag(shard: string, query: Pick<TagQuery, 'tag'> & Partial<ReadOptions<number>>): Promise<ReadResult> {
+    const id = this.#target(shard);
+    const tag = check.string('tag', check.object('query', query).tag);
+    const limits = parseReadLimits(query);
+    const from = parseFrom(query) ?? (await this._describeShard(id)).logStart;
     if (!this.capabilities.readByTag) throw unsupported('readByTag');
-    return await this._readByTag(shard, { ...query, ...readable(query) });
+    return await this._readByTag(id, { tag, from, ...limits });
   }
 
-  /** Calls the listener whenever the log end advances. Returns an unsubscribe function. */
-  onEnd(shard: ShardId, listener: EndListener): () => void {
-    this.#assertOpen();
-    return this._onEnd(shard, listener);
+  /**
+   * Calls the listener whenever the log end advances. Returns an unsubscribe function. The listener is not told if the
+   * shard is deleted; iterate over watch() for that. Errors: SHARD_NOT_FOUND from a local driver.
+   */
+  onEnd(shard: string, listener: EndListener): () => void {
+    return this._onEnd(this.#target(shard), check.function('listener', listener));
   }
 
   /**
    * Like onEnd(), but a driver may also pass new records to the listener, which saves a read. It may omit any of them,
    * so the listener must read what it has not received. Returns an unsubscribe function.
    */
-  watch(shard: ShardId, listener: AppendListener): () => void {
-    this.#assertOpen();
-    return this._watch(shard, listener);
+  watch(shard: string, listener: AppendListener): () => void;
+  /**
+   * Yields the current log end, and then the latest one whenever it has advanced. Ends when the signal aborts or the
+   * storage is closed. Errors: those of follow().
+   */
+  watch(shard: string, options?: WatchOptions): AsyncIterableIterator<Offset>;
+  watch(shard: string, given: WatchOptions | AppendListener = {}): AsyncIterableIterator<Offset> | (() => void) {
+    const id = this.#target(shard);
+    check.object('options or listener', given);
+    if (isAppendListener(given)) return this._watch(id, check.object('listener', given, APPEND_LISTENER_METHODS));
+    return this.#ends(id, check.signal('signal', given.signal));
   }
 
-  /** Delivers existing and future records from an offset. Returns a function that stops following. */
-  follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
-    this.#assertOpen();
-    return this._follow(shard, parseOffset(from), toFollowHandler(listener));
+  async *#ends(shard: ShardId, signal: AbortSignal | undefined): AsyncGenerator<Offset> {
+    let { end } = await this.describeShard(shard);
+    if (this.#state !== 'open') return;
+    const source: Source<Offset> = (emit, onError) => {
+      const onRecords = (page: ReadResult): void => {
+        if (page.end > end) void emit(page.end);
+        end = page.end;
+      };
+      void emit(end);
+      return this._follow(shard, end, toFollowHandler({ onRecords, onError }));
+    };
+    yield* this.#subscriptions.iterate(shard, source, signal);
   }
 
-  /** Deletes the records before an offset. The log start advances immediately. */
-  async trim(shard: ShardId, before: Offset): Promise<void> {
-    parseOffset(before);
-    await this.#write(() => this._trim(shard, before));
+  /**
+   * Yields existing and future records in order, from all writers. Ends when the signal aborts or the storage is
+   * closed. Errors: SHARD_NOT_FOUND, also if the shard is deleted later; OFFSET_OUT_OF_RANGE, also if retention
+   * overtakes the consumer.
+   */
+  follow(shard: string, options?: FollowOptions): AsyncIterableIterator<StoredRecord>;
+  /** Passes pages of records, and any error, to callbacks instead. Returns a function that stops following. */
+  follow(shard: string, from: number, handler: FollowHandler | FollowListener): () => void;
+  follow(
+    shard: string,
+    given: FollowOptions | number = {},
+    handler?: FollowHandler | FollowListener,
+  ): AsyncIterableIterator<StoredRecord> | (() => void) {
+    const id = this.#target(shard);
+    if (handler === undefined) {
+      if (typeof given === 'number')
+        throw check.error('handler', handler, 'callbacks after an offset, or the options { from } instead of it');
+      return this.#records(id, parseFrom(check.object('options', given)), check.signal('signal', given.signal));
+    }
+    const from = parseOffsetArgument('from', given);
+    const { onRecords, onError } = toFollowHandler(handler);
+    return this.#subscriptions.add(
+      id,
+      (fail) => this._follow(id, from, toFollowHandler({ onRecords, onError: fail })),
+      (error) => error && onError(error),
+    );
+  }
+
+  async *#records(
+    shard: ShardId,
+    from: Offset | undefined,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<StoredRecord> {
+    const start = from ?? (await this.describeShard(shard)).logStart;
+    if (this.#state !== 'open') return;
+    const source: Source<StoredRecord> = (emit, onError) => {
+      const onRecords = async ({ records }: ReadResult): Promise<void> => {
+        for (const record of records) await emit(record);
+      };
+      return this._follow(shard, start, toFollowHandler({ onRecords, onError }));
+    };
+    yield* this.#subscriptions.iterate(shard, source, signal);
+  }
+
+  /**
+   * Deletes the records before an offset. The log start advances immediately. Errors: SHARD_NOT_FOUND,
+   * OFFSET_OUT_OF_RANGE above the log end.
+   */
+  async trim(shard: string, before: number): Promise<void> {
+    await this.#write(() => this._trim(parseExistingShard(shard), parseOffsetArgument('before', before)));
   }
 
   /**
    * Commits a consumer group's offsets. The last commit wins, and offsets may decrease. A commit without offsets just
-   * takes over the group. After that, only this generation or a later one can change the group's offsets. Rejects with
-   * GENERATION_FENCED if the generation is outdated.
+   * takes over the group. After that, only this generation or a later one can change the group's offsets. Errors:
+   * GENERATION_FENCED, NOT_SUPPORTED.
    */
   async commitOffsets(
     group: string,
-    offsets: readonly GroupOffset[],
-    { generation = 0 }: GroupCommitOptions = {},
+    offsets: readonly { readonly shard: string; readonly offset: number }[],
+    options: GroupCommitOptions = {},
   ): Promise<void> {
-    assertGroup(group);
-    for (const { offset } of offsets) parseOffset(offset);
-    if (!isCount(generation))
-      throw new StorageError(
-        'INVALID_ARGUMENT',
-        `generation is ${generation}: expected a whole number from 0 to 2^53 - 1`,
-      );
+    parseGroup(group);
+    const parsed = Array.from(check.array('offsets', offsets), (entry) => ({
+      shard: parseShardId(check.object('one of the offsets', entry).shard),
+      offset: parseOffsetArgument('offset', entry.offset),
+    }));
+    const { generation = 0 } = check.object('options', options);
+    check.integer('generation', generation);
     if (generation > 0 && !this.capabilities.groupGenerations) throw unsupported('generations of groups');
     await this.#write(async () => {
-      if (offsets.length > 0 || generation > 0) await this._commitOffsets(group, offsets, generation);
+      if (parsed.length > 0 || generation > 0) await this._commitOffsets(group, parsed, generation);
     });
   }
 
-  /** Returns a group's committed offsets for all shards. */
+  /** Returns a group's committed offsets for all shards. An unknown group has none. */
   async committedOffsets(group: string): Promise<readonly GroupOffset[]> {
     this.#assertOpen();
-    assertGroup(group);
-    return await this._committedOffsets(group);
+    return await this._committedOffsets(parseGroup(group));
   }
 
   /** Returns the committed offsets of several groups, in order. Drivers may batch the reads. */
   async committedOffsetsOf(groups: readonly string[]): Promise<readonly (readonly GroupOffset[])[]> {
     this.#assertOpen();
-    for (const group of groups) assertGroup(group);
-    return groups.length === 0 ? [] : await this._committedOffsetsOf(groups);
+    const parsed = Array.from(check.array('groups', groups), (group) => parseGroup(group, 'one of the groups'));
+    return parsed.length === 0 ? [] : await this._committedOffsetsOf(parsed);
   }
 
-  /** Deletes a group's offsets and generation. */
+  /** Deletes a group's offsets and generation, if it has any. */
   async deleteGroup(group: string): Promise<void> {
-    assertGroup(group);
-    await this.#write(() => this._deleteGroup(group));
+    await this.#write(() => this._deleteGroup(parseGroup(group)));
   }
 
-  /** Finishes accepted operations and rejects new ones. Idempotent. */
+  /** Finishes accepted operations, ends all followers and rejects new calls. Idempotent. */
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
+    this.#subscriptions.close();
     try {
       await this._close();
     } finally {
@@ -334,6 +454,11 @@ export abstract class ShardStorage implements AsyncDisposable {
 
   #assertOpen(): void {
     if (this.#state !== 'open') throw closed();
+  }
+
+  #target(shard: string): ShardId {
+    this.#assertOpen();
+    return parseExistingShard(shard);
   }
 
   async #write(act: () => Promise<void>): Promise<void> {
@@ -353,45 +478,93 @@ export abstract class ShardStorage implements AsyncDisposable {
     if (this.#claim) noticeFence(this.#claim, refusal);
   }
 
-  /** By default, a driver's data is private to its process, so there is nothing to fence. */
+  /** Stores an exclusive claim. By default, a driver's data is private to its process, so there is nothing to fence. */
   protected async _claim(_epoch: number): Promise<void> {}
 
-  /** Used only if the driver has capabilities.manyWriters. The same applies to _fence(). */
+  /** Stores a named claim and makes it this storage's own. Called only with `capabilities.manyWriters`. */
   protected async _claimAs(_claim: WriterClaim): Promise<void> {
     throw unsupported('multiple concurrent writers');
   }
 
+  /** Raises the claim of another writer. Called only with `capabilities.manyWriters`. */
   protected async _fence(_claim: WriterClaim): Promise<void> {
     throw unsupported('multiple concurrent writers');
   }
 
+  /** Override it to pass new records to the listener. By default, it reports only log ends. */
   protected _watch(shard: ShardId, listener: AppendListener): () => void {
     return this._onEnd(shard, listener.onEnd);
   }
 
+  /** Override it to stream records. By default, it reads a page whenever the log end advances. */
   protected _follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
     const follower = new ShardTailer(this, { shard, from }, toFollowHandler(listener));
     follower.start();
     return () => follower.end();
   }
 
+  /**
+   * Calls the listener if another storage instance deletes the shard or takes it over, which ends its followers.
+   * Returns an unsubscribe function, and must not throw. Only a driver whose instances share shards needs it.
+   */
+  protected _onShardGone(_shard: ShardId, _listener: (error: StorageError) => void): () => void {
+    return () => {};
+  }
+
+  /**
+   * Creates an empty shard. If it exists, stores the new configuration; configChange() throws SHARD_EXISTS if that is
+   * not allowed.
+   */
   protected abstract _createShard(shard: ShardId, config: ShardConfig): Promise<void>;
-  protected abstract _deleteShard(shard: ShardId): Promise<void>;
+  /**
+   * Deletes a shard with its records and producers. With `capabilities.offsetDeletion`, also deletes its group offsets
+   * unless `keepOffsets` is set. Errors: SHARD_NOT_FOUND.
+   */
+  protected abstract _deleteShard(shard: ShardId, options?: DeleteShardOptions): Promise<void>;
+  /** Returns the names that start with the prefix, in code point order. */
   protected abstract _listShards(prefix: string): Promise<ShardId[]>;
+  /** Returns the stored configuration and the readable range. Errors: SHARD_NOT_FOUND. */
   protected abstract _describeShard(shard: ShardId): Promise<ShardDescription>;
+  /**
+   * Stores all records or none, at consecutive offsets in call order, with a timestamp that never decreases. Resolves
+   * and notifies the _onEnd() listeners once they are durable. A producer's duplicate returns its original offsets (see
+   * ProducerTable) before `ifEnd` is checked (see assertEnd()). The caller may reuse the payloads afterwards. Errors:
+   * SHARD_NOT_FOUND, END_MOVED, PRODUCER_FENCED, SEQUENCE_GAP.
+   */
   protected abstract _append(
     shard: ShardId,
     records: readonly AppendRecord[],
     options: AppendOptions,
   ): Promise<AppendResult>;
+  /**
+   * Returns records in order, until one of the limits is reached. A limit may be Infinity. `next` must exceed `from`
+   * unless that is the log end. Errors: SHARD_NOT_FOUND, OFFSET_OUT_OF_RANGE.
+   */
   protected abstract _read(shard: ShardId, options: ReadOptions): Promise<ReadResult>;
+  /** Returns the first readable offset with at least this timestamp, or else the log end. Errors: SHARD_NOT_FOUND. */
   protected abstract _offsetAtTime(shard: ShardId, timestampMs: number): Promise<Offset>;
+  /**
+   * Returns the key's latest readable record, unless that is a tombstone in a compacted shard. Called only with
+   * `capabilities.readByKey`. Errors: SHARD_NOT_FOUND.
+   */
   protected abstract _readByKey(shard: ShardId, query: KeyQuery): Promise<StoredRecord | undefined>;
+  /** Like _read(), but skips records without the tag. Called only with `capabilities.readByTag`. */
   protected abstract _readByTag(shard: ShardId, query: TagQuery): Promise<ReadResult>;
+  /** Adds a listener for the log end, and returns a function that removes it. EndListeners implements this. */
   protected abstract _onEnd(shard: ShardId, listener: EndListener): () => void;
+  /**
+   * Raises the log start to `before`; a lower offset has no effect. Errors: SHARD_NOT_FOUND, OFFSET_OUT_OF_RANGE above
+   * the log end.
+   */
   protected abstract _trim(shard: ShardId, before: Offset): Promise<void>;
+  /**
+   * Stores the offsets, and keeps the group's offsets for other shards. The generation is 0 without
+   * `capabilities.groupGenerations`. Errors: GENERATION_FENCED if the group has a higher generation.
+   */
   protected abstract _commitOffsets(group: string, offsets: readonly GroupOffset[], generation: number): Promise<void>;
+  /** Returns one offset for each shard that the group has committed, in any order. */
   protected abstract _committedOffsets(group: string): Promise<readonly GroupOffset[]>;
+  /** Override it to read many groups in one request. */
   protected async _committedOffsetsOf(groups: readonly string[]): Promise<readonly (readonly GroupOffset[])[]> {
     const found: (readonly GroupOffset[])[] = [];
     for (let i = 0; i < groups.length; i += GROUPS_READ_TOGETHER) {
@@ -401,21 +574,20 @@ export abstract class ShardStorage implements AsyncDisposable {
     return found;
   }
 
+  /** Deletes the group's offsets and generation. An unknown group is not an error. */
   protected abstract _deleteGroup(group: string): Promise<void>;
+  /** Completes the accepted appends, and releases files, connections and timers. Called once. */
   protected abstract _close(): Promise<void>;
 }
 
-function assertGroup(group: string): void {
-  const { groupBytesMax } = STORAGE_LIMITS;
-  if (!isName(group, groupBytesMax)) throw noName('the name of a group', groupBytesMax);
+const APPEND_LISTENER_METHODS = ['onEnd', 'onPage', 'demand'];
+
+function isAppendListener(given: object): given is AppendListener {
+  return APPEND_LISTENER_METHODS.some((method) => method in given);
 }
 
-/** Validates a read and rounds its limits to integers for the backends. The limits may be infinite. */
-function readable({ from, maxRecords, maxBytes }: ReadOptions): ReadOptions {
-  parseOffset(from);
-  if (!(maxRecords >= 1) || !(maxBytes >= 1))
-    throw new StorageError('INVALID_ARGUMENT', 'a read must request at least one record and one byte');
-  return { from, maxRecords: Math.floor(maxRecords), maxBytes: Math.ceil(maxBytes) };
+function parseFrom({ from }: Pick<FollowOptions, 'from'>): Offset | undefined {
+  return from === undefined ? undefined : parseOffsetArgument('from', from);
 }
 
 function noticeFence(claim: OwnClaim, error: unknown): void {

@@ -1,4 +1,5 @@
 import { KiB } from '@robustmq/stdx/byte-size';
+import { check } from './argument-validation.js';
 import { StorageError } from './errors.js';
 import type { EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { Offset, ShardId } from './record.js';
@@ -6,6 +7,7 @@ import type { Offset, ShardId } from './record.js';
 /** The page limits. A single record may exceed the byte limit. */
 const PAGE = { maxRecords: 4_096, maxBytes: 256 * KiB };
 
+/** The callbacks of follow(). */
 export interface FollowHandler {
   /**
    * Receives every record from the start offset in order, from all writers. The next page is read once the returned
@@ -13,8 +15,9 @@ export interface FollowHandler {
    */
   onRecords(page: ReadResult): void | Promise<void>;
   /**
-   * Called once if following fails, but not after the caller has stopped following. To resume, call follow() again with
-   * the `next` offset of the last page. If the error's `next` field is `later`, wait before doing so.
+   * Called once if following fails, but not after the caller has stopped following or closed the storage. To resume,
+   * call follow() again with the `next` offset of the last page. If the error's `next` field is `later`, wait before
+   * doing so. After SHARD_NOT_FOUND the offset is invalid, even if the shard is created again.
    */
   onError(error: StorageError): void;
 }
@@ -27,7 +30,9 @@ export interface FollowListener {
 
 /** Returns a handler with both names of the error callback, because a driver may call either. */
 export function toFollowHandler(given: FollowHandler | FollowListener): FollowHandler & FollowListener {
-  const onError = (error: StorageError) => ('onOver' in given ? given.onOver(error) : given.onError(error));
+  check.object('handler', given, ['onRecords']);
+  const callback = check.function('handler.onError', 'onOver' in given ? given.onOver : given.onError);
+  const onError = (error: StorageError): void => callback.call(given, error);
   return { onRecords: (page) => given.onRecords(page), onError, onOver: onError };
 }
 

@@ -6,6 +6,7 @@ import { StorageError } from '../contract/errors.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from '../contract/record.js';
 import type {
   AppendResult,
+  DeleteShardOptions,
   GroupOffset,
   KeyQuery,
   ReadOptions,
@@ -103,7 +104,9 @@ export interface ExternalEngine {
    */
   claim(epoch: number): Promise<void>;
   createShard(shard: ShardId, config: ShardConfig): Promise<void>;
-  deleteShard(shard: ShardId): Promise<void>;
+  deleteShard(shard: ShardId, options: DeleteShardOptions): Promise<void>;
+  /** Returns a value that differs between successive shards of one name, or undefined for a missing shard. */
+  incarnationOf(shard: ShardId): Promise<string | undefined>;
   listShards(prefix: string): Promise<ShardId[]>;
   describeShard(shard: ShardId): Promise<ShardDescription>;
   /**

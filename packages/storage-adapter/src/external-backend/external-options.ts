@@ -1,24 +1,28 @@
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
+import type { DriverOptions } from '../contract/driver-options.js';
 import { invalidArgument } from '../contract/errors.js';
 
 /** The options shared by all external drivers. */
-export interface ExternalStorageOptions {
-  /** The limit for accepted but unstored bytes. Further appends are rejected with OVERLOADED. */
+export interface ExternalStorageOptions extends DriverOptions {
+  /** The limit for accepted but unstored bytes. Further appends are rejected with OVERLOADED. Default: 192 MiB. */
   readonly pendingBytesMax?: number;
-  /** The retention interval in milliseconds. */
+  /** The retention interval in milliseconds. Default: 30,000, or 300,000 for S3. */
   readonly retentionIntervalMs?: number;
   /** @deprecated Use `retentionIntervalMs`. */
   readonly retentionEveryMs?: number;
-  /** How often shards with listeners are polled for appends by other processes, in milliseconds. */
+  /**
+   * How often shards with listeners are polled for appends by other processes, in milliseconds. Default: 100, or 1,000
+   * for S3.
+   */
   readonly pollIntervalMs?: number;
   /** @deprecated Use `pollIntervalMs`. */
   readonly pollEveryMs?: number;
-  /** How long an append is retried while the backend does not respond, in milliseconds. */
+  /** How long an append is retried while the backend does not respond, in milliseconds. Default: 30,000. */
   readonly appendTimeoutMs?: number;
   /** @deprecated Use `appendTimeoutMs`. */
   readonly giveUpMs?: number;
-  /** The timeout for connecting, and for each Redis or PostgreSQL response, in milliseconds. */
+  /** The timeout for connecting, and for each Redis or PostgreSQL response, in milliseconds. Default: 10,000. */
   readonly connectTimeoutMs?: number;
 }
 

@@ -2,18 +2,21 @@
 
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '@robustmq/stdx/backoff';
-import { type Clock, systemClock, type Timer } from '@robustmq/stdx/clock';
+import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import { createPrng } from '@robustmq/stdx/prng';
+import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
+import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError } from '../contract/errors.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
   type AppendResult,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -24,10 +27,12 @@ import {
   ShardStorage,
   type TagQuery,
 } from '../contract/shard-storage.js';
+import { type FollowHandler, type FollowListener, toFollowHandler } from '../contract/shard-tailer.js';
 import type { WriterClaim } from '../contract/writer-fencing-rules.js';
 import { AppendBatcher } from './append-batcher.js';
 import type { ExternalEngine } from './backend-interface.js';
 import type { ResolvedExternalStorageOptions } from './external-options.js';
+import { followIncarnation } from './follow-incarnation.js';
 import { LogEndPoller } from './log-end-poller.js';
 import { ROLLBACK_MARGIN, type Rollback, RollbackDetector, RollbackError } from './rollback-detector.js';
 
@@ -47,12 +52,19 @@ export interface ExternalStorageDeps {
   readonly firstOffset?: Offset;
 }
 
-/** The default dependencies. */
-export const SYSTEM_DEPS: ExternalStorageDeps = { clock: systemClock };
+/** The second argument of the open functions. Its fields override the options of the same names. */
+export type ExternalStorageOverrides = DriverOptions & Pick<ExternalStorageDeps, 'resumeAt'>;
+
+export function resolveExternalDeps(options: DriverOptions, overrides: ExternalStorageOverrides): ExternalStorageDeps {
+  const deps = { ...overrides, ...resolveDriverOptions(options, overrides) };
+  if (deps.resumeAt !== undefined) check.function('resumeAt', deps.resumeAt);
+  return deps;
+}
 
 /** The approximate per-record overhead. */
 const RECORD_OVERHEAD_BYTES = 64;
 
+/** Stores shards in Redis, PostgreSQL or S3. Create it with the backend's open function. */
 export class ExternalShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #engine: ExternalEngine;
@@ -72,6 +84,7 @@ export class ExternalShardStorage extends ShardStorage {
   #claimAgain: (() => Promise<void>) | undefined;
   readonly #retention: PeriodicTask;
 
+  /** @internal */
   constructor(engine: ExternalEngine, options: ResolvedExternalStorageOptions, deps: ExternalStorageDeps) {
     super();
     const { clock, logger = nullLogger } = deps;
@@ -84,6 +97,7 @@ export class ExternalShardStorage extends ShardStorage {
       groupGenerations: engine.groupGenerations,
       manyWriters: engine.manyWriters !== undefined,
       conditionalAppend: true,
+      offsetDeletion: true,
       denseOffsets: true,
     };
     this.#engine = engine;
@@ -124,6 +138,7 @@ export class ExternalShardStorage extends ShardStorage {
 
   /** Probes the backend once. Rejects with the backend's error, or with UNAVAILABLE on timeout. */
   async probe(timeoutMs: number): Promise<void> {
+    check.integer('timeoutMs', timeoutMs);
     let timer: Timer | undefined;
     const late = new Promise<never>((_, reject) => {
       const text = `${this.#engine.name} did not respond within ${timeoutMs} ms`;
@@ -136,8 +151,9 @@ export class ExternalShardStorage extends ShardStorage {
     }
   }
 
-  /** See ExternalEngine.diagnose(). Also undefined on timeout, which probe() reports. */
+  /** Explains why the backend accepts no writes. Undefined if no reason is known, or on timeout. */
   async diagnose(timeoutMs: number): Promise<string | undefined> {
+    check.integer('timeoutMs', timeoutMs);
     const diagnosis = Promise.resolve(this.#engine.diagnose?.()).catch(() => undefined);
     return (await waitAtMost(this.#clock, timeoutMs, diagnosis)) === 'done' ? await diagnosis : undefined;
   }
@@ -166,10 +182,11 @@ export class ExternalShardStorage extends ShardStorage {
     this.#detector?.recordEnd(shard, Math.max(end, resumeAt));
   }
 
-  protected override async _deleteShard(shard: ShardId): Promise<void> {
+  protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
     await this.#appends.get(shard)?.drain();
     this.#detector?.forget(shard);
-    await this.#engine.deleteShard(shard);
+    await this.#engine.deleteShard(shard, options);
+    this.#ends.reset(shard);
   }
 
   protected override _listShards(prefix: string): Promise<ShardId[]> {
@@ -269,6 +286,15 @@ export class ExternalShardStorage extends ShardStorage {
 
   protected override _onEnd(shard: ShardId, listener: EndListener): () => void {
     return this.#ends.listen(shard, listener);
+  }
+
+  protected override _follow(shard: ShardId, from: Offset, handler: FollowHandler | FollowListener): () => void {
+    return followIncarnation({ shard, from }, toFollowHandler(handler), {
+      engine: this.#engine,
+      ends: this.#ends,
+      clock: this.#clock,
+      pollIntervalMs: this.#options.pollIntervalMs,
+    });
   }
 
   protected override _trim(shard: ShardId, before: Offset): Promise<void> {

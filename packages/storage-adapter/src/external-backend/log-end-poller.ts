@@ -45,6 +45,11 @@ export class LogEndPoller {
     this.#listeners.advance(shard, end);
   }
 
+  /** Forgets the log end of a deleted shard. */
+  reset(shard: ShardId): void {
+    this.#listeners.reset(shard);
+  }
+
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#timer?.cancel();
@@ -68,7 +73,10 @@ export class LogEndPoller {
       if (this.#state === 'stopped') return;
       for (const [i, shard] of shards.entries()) {
         const now = ends[i];
-        if (now === undefined) continue; // the shard was deleted
+        if (now === undefined) {
+          this.reset(shard);
+          continue;
+        }
         this.#onPolled(shard, now);
         // The first poll may report a log end that the listener already knows. That is better than missing earlier
         // records.

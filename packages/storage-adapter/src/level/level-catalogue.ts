@@ -85,14 +85,14 @@ export class LevelCatalogue {
   }
 
   /**
-   * Deletes a shard. Must run exclusively in the commit queue. One batch removes the name and marks the shard as
-   * deleted. The shard's data is removed afterwards, at the latest when the database is next opened.
+   * Deletes a shard. Must run exclusively in the commit queue. One batch removes the name and the group offsets, and
+   * marks the shard as deleted. The shard's data is removed afterwards, at the latest when the database is next opened.
    */
-  async delete(shard: LevelShard): Promise<void> {
+  async delete(shard: LevelShard, offsetKeys: readonly Buffer[]): Promise<void> {
     if (shard.state === 'deleted') throw new StorageError('SHARD_NOT_FOUND', `shard ${shard.name} was deleted`);
     await this.#database.write(
       [
-        { type: 'del', key: shardKey(shard.name) },
+        ...[shardKey(shard.name), ...offsetKeys].map((key) => ({ type: 'del', key }) as const),
         { type: 'put', key: deletingKey(shard.number), value: NOTHING },
       ],
       'durable',

@@ -50,6 +50,11 @@ export class LevelConsumerGroups {
     }));
   }
 
+  /** Returns the keys of all groups' offsets for a shard. */
+  async keysOf(shard: ShardId): Promise<Buffer[]> {
+    return (await this.#database.keys(kindRange('G'), -1)).filter((key) => shardOfGroupKey(key) === shard);
+  }
+
   async delete(group: string): Promise<void> {
     const generation = this.#generations.get(group);
     // Forget the generation now, before the deletion runs. Commits that arrive from now on are queued behind the

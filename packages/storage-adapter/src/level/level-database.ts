@@ -40,7 +40,9 @@ export class LevelDatabase {
   #triedMs = 0;
   #reopening: Promise<void> | undefined;
 
-  /** Opens a database. Rejects with UNAVAILABLE if another process has locked it, and with FAILED if it is damaged. */
+  /**
+   * Opens a database. Rejects with DIRECTORY_IN_USE if another process has locked it, and with FAILED if it is damaged.
+   */
   static async open(options: LevelDatabaseOptions, clock: Clock, levelClass?: typeof Level): Promise<LevelDatabase> {
     const chosen = levelClass ?? (await loadLevel());
     // LevelDB would create a world-readable directory.
@@ -187,7 +189,7 @@ export function storageErrorOf(error: unknown, what: string): StorageError {
   if (/no space left|quota exceeded/i.test(text))
     return new StorageError('DISK_FULL', `${what}: no space left. Free some`, options);
   if (codes.has('LEVEL_LOCKED'))
-    return new StorageError('UNAVAILABLE', `${what}: another process holds it. Stop that process`, options);
+    return new StorageError('DIRECTORY_IN_USE', `${what}: another process holds it. Stop that process`, options);
   if (codes.has('LEVEL_CORRUPTION') || /corruption/i.test(text))
     return new StorageError('FAILED', `${what}: it is damaged (${text}). Restore it from a backup`, options);
   return new StorageError('UNAVAILABLE', `${what}: ${text}`, options);

@@ -313,7 +313,7 @@ describe('a failing LevelDB', () => {
 describe('the directory', () => {
   it('belongs to one process', async () => {
     await expect(LevelShardStorage.open({ directory }, { clock })).rejects.toMatchObject({
-      code: 'UNAVAILABLE',
+      code: 'DIRECTORY_IN_USE',
       message: expect.stringMatching(/another process/),
     });
   });

@@ -118,7 +118,7 @@ export function groupOfGenerationKey(key: Buffer): string {
 }
 
 /** Returns the key range of all shards (S), pending deletions (D) or group generations (F). */
-export function kindRange(kind: 'S' | 'D' | 'F'): KeyRange {
+export function kindRange(kind: 'S' | 'D' | 'F' | 'G'): KeyRange {
   return { gte: Buffer.from([code(kind)]), lt: Buffer.from([code(kind) + 1]) };
 }
 

@@ -1,19 +1,23 @@
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
+import { check } from '../contract/argument-validation.js';
+import type { DriverOptions } from '../contract/driver-options.js';
 import { invalidArgument } from '../contract/errors.js';
 
-export interface LevelStorageOptions {
+export interface LevelStorageOptions extends DriverOptions {
   /** The database directory. It is created if missing. */
   readonly directory: string;
-  /** The limit for accepted but not yet durable bytes. Further appends are rejected with OVERLOADED. */
+  /**
+   * The limit for accepted but not yet durable bytes. Further appends are rejected with OVERLOADED. Default: 192 MiB.
+   */
   readonly pendingBytesMax?: number;
-  /** The retention interval in milliseconds. */
+  /** The retention interval in milliseconds. Default: 30,000. */
   readonly retentionIntervalMs?: number;
   /** @deprecated Use `retentionIntervalMs`. */
   readonly retentionEveryMs?: number;
-  /** LevelDB's block cache, in bytes. */
+  /** LevelDB's block cache, in bytes. Default: 8 MiB. */
   readonly cacheBytes?: number;
-  /** LevelDB's memtable size in bytes. */
+  /** LevelDB's memtable size in bytes. Default: 16 MiB. */
   readonly writeBufferBytes?: number;
 }
 
@@ -33,6 +37,6 @@ const RANGES = {
 } satisfies Record<string, OptionRange>;
 
 export function resolveLevelStorageOptions(options: LevelStorageOptions): ResolvedLevelStorageOptions {
-  if (options.directory === '') throw invalidArgument('level storage needs a directory');
+  check.nonEmptyString('directory', options.directory);
   return { directory: options.directory, ...resolveRanges(RANGES, options, invalidArgument) };
 }

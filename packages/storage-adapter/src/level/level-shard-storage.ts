@@ -8,12 +8,15 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { PeriodicTask } from '@robustmq/stdx/periodic-task';
 import type { Level } from 'level';
+import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
+import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
 import { StorageError, shardNotFound } from '../contract/errors.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import {
   type AppendOptions,
   type AppendResult,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -39,6 +42,7 @@ import type { LevelShard } from './level-shard-state.js';
 import { LevelTrimming } from './level-trimming.js';
 import { decodeNewest, encodeRecord } from './level-values.js';
 
+/** Overrides the options of the same names. */
 export interface LevelStorageDeps {
   readonly clock: Clock;
   readonly logger?: Logger;
@@ -48,9 +52,7 @@ export interface LevelStorageDeps {
   readonly level?: typeof Level;
 }
 
-/** A tag's or group's length is stored in two bytes. */
-const NAME_BYTES_MAX = 65_535;
-
+/** Stores shards in a LevelDB database, which one process can open at a time. */
 export class LevelShardStorage extends ShardStorage {
   readonly capabilities: Capabilities = {
     durability: 'single-fsync',
@@ -60,6 +62,7 @@ export class LevelShardStorage extends ShardStorage {
     idempotentAppend: true,
     groupGenerations: true,
     conditionalAppend: true,
+    offsetDeletion: true,
     denseOffsets: true,
   };
 
@@ -73,10 +76,15 @@ export class LevelShardStorage extends ShardStorage {
   readonly #retention: PeriodicTask;
 
   /**
-   * Opens or creates the database. Rejects with INVALID_ARGUMENT, UNAVAILABLE (locked by another process), DISK_FULL,
+   * Opens or creates the database. Rejects with INVALID_ARGUMENT, DIRECTORY_IN_USE, UNAVAILABLE, DISK_FULL,
    * or FAILED (damaged or unknown format).
    */
-  static async open(given: LevelStorageOptions, deps: LevelStorageDeps): Promise<LevelShardStorage> {
+  static async open(
+    given: LevelStorageOptions,
+    overrides: Partial<Omit<LevelStorageDeps, 'logger'>> & DriverOptions = {},
+  ): Promise<LevelShardStorage> {
+    const deps = { ...overrides, ...resolveDriverOptions(given, overrides) };
+    if (deps.level !== undefined) check.function('level', deps.level);
     const options = resolveLevelStorageOptions(given);
     const database = await LevelDatabase.open(options, deps.clock, deps.level);
     try {
@@ -116,9 +124,12 @@ export class LevelShardStorage extends ShardStorage {
     await this.#queue.runExclusive(() => this.#catalogue.create(shard, config));
   }
 
-  protected override async _deleteShard(shard: ShardId): Promise<void> {
+  protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
     const target = this.#shard(shard);
-    await this.#queue.runExclusive(() => this.#catalogue.delete(target));
+    await this.#queue.runExclusive(async () => {
+      const offsetKeys = options.keepOffsets ? [] : await this.#groups.keysOf(shard);
+      await this.#catalogue.delete(target, offsetKeys);
+    });
   }
 
   protected override async _listShards(prefix: string): Promise<ShardId[]> {
@@ -139,7 +150,6 @@ export class LevelShardStorage extends ShardStorage {
       const target = this.#shard(shard);
       const encoded = records.map((record) => {
         const { key, tags = [], payload } = record;
-        for (const tag of tags) assertNameFits('a tag', tag);
         return { key, tags, payloadBytes: payload.length, bytes: encodeRecord(record) };
       });
       return this.#queue.append({ shard: target, records: encoded, producer, ifEnd });
@@ -196,17 +206,14 @@ export class LevelShardStorage extends ShardStorage {
     offsets: readonly GroupOffset[],
     generation: number,
   ): Promise<void> {
-    assertNameFits('a group', group);
     await this.#groups.commit(group, offsets, generation);
   }
 
   protected override async _committedOffsets(group: string): Promise<readonly GroupOffset[]> {
-    assertNameFits('a group', group);
     return await this.#groups.committed(group);
   }
 
   protected override async _deleteGroup(group: string): Promise<void> {
-    assertNameFits('a group', group);
     await this.#groups.delete(group);
   }
 
@@ -232,9 +239,4 @@ export class LevelShardStorage extends ShardStorage {
     if (!found) throw shardNotFound(shard);
     return found;
   }
-}
-
-function assertNameFits(what: string, name: string): void {
-  if (Buffer.byteLength(name) > NAME_BYTES_MAX)
-    throw new StorageError('INVALID_ARGUMENT', `${what} of more than ${NAME_BYTES_MAX} bytes`);
 }

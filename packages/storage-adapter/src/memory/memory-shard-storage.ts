@@ -5,15 +5,18 @@ import { firstWhere } from '@robustmq/stdx/binary-search';
 import { BufferSlabAllocator, ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { appendResult } from '../contract/append-result.js';
+import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { assertEnd, assertGeneration } from '../contract/conflict-errors.js';
-import { StorageError, shardNotFound } from '../contract/errors.js';
+import { type DriverOptions, resolveDriverOptions } from '../contract/driver-options.js';
+import { StorageError, shardDeleted, shardNotFound } from '../contract/errors.js';
 import { ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import {
   type AppendOptions,
   type AppendResult,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -28,17 +31,12 @@ import {
 import { type Claim, fencingError, type WriterClaim, withClaim } from '../contract/writer-fencing-rules.js';
 import { type MemoryGroup, type MemoryShard, MemoryShards } from './memory-shards.js';
 
-export interface MemoryShardStorageDeps {
-  readonly clock: Clock;
-  /**
-   * The first offset of new shards; default 0. If offsets outlive this process, pass a higher value at each startup.
-   * Old offsets then fall below the log start and are not reused.
-   */
-  readonly firstOffset?: Offset;
+export interface MemoryShardStorageDeps extends DriverOptions {
   /** Shards to share with other storages. By default each storage has its own. */
   readonly shards?: MemoryShards;
 }
 
+/** Keeps shards in memory, for tests and for data that may be lost when the process exits. */
 export class MemoryShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #clock: Clock;
@@ -50,10 +48,14 @@ export class MemoryShardStorage extends ShardStorage {
   readonly #users: 'one' | 'many';
   #own: Claim | undefined;
 
-  constructor(deps: MemoryShardStorageDeps) {
+  /** Errors: INVALID_ARGUMENT. */
+  constructor(deps: MemoryShardStorageDeps = {}) {
     super();
-    this.#clock = deps.clock;
-    this.#firstOffset = deps.firstOffset ?? 0;
+    const { clock, firstOffset } = resolveDriverOptions(deps);
+    if (deps.shards !== undefined && !(deps.shards instanceof MemoryShards))
+      throw check.error('shards', deps.shards, 'a MemoryShards');
+    this.#clock = clock;
+    this.#firstOffset = firstOffset;
     this.#users = deps.shards ? 'many' : 'one';
     this.#common = deps.shards ?? new MemoryShards();
     this.#shards = this.#common.shards;
@@ -67,6 +69,7 @@ export class MemoryShardStorage extends ShardStorage {
       groupGenerations: true,
       manyWriters: this.#users === 'many',
       conditionalAppend: true,
+      offsetDeletion: true,
       denseOffsets: true,
     };
   }
@@ -116,13 +119,21 @@ export class MemoryShardStorage extends ShardStorage {
       tombstones: new Map(),
       producers: new ProducerTable(),
       listeners: new Set(),
+      deletionListeners: new Set(),
     });
   }
 
-  protected override async _deleteShard(shard: ShardId): Promise<void> {
+  protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
     this.#assertMayWrite();
-    this.#shard(shard);
+    const { deletionListeners } = this.#shard(shard);
     this.#shards.delete(shard);
+    if (!options.keepOffsets) for (const { offsets } of this.#groups.values()) offsets.delete(shard);
+    for (const listener of deletionListeners) listener(shardDeleted(shard));
+  }
+
+  protected override _onShardGone(shard: ShardId, listener: (error: StorageError) => void): () => void {
+    const listeners = this.#shards.get(shard)?.deletionListeners.add(listener);
+    return () => listeners?.delete(listener);
   }
 
   protected override async _listShards(prefix: string): Promise<ShardId[]> {

@@ -1,4 +1,5 @@
 import type { BufferSlabAllocator } from '@robustmq/stdx/buffer-slab-allocator';
+import type { StorageError } from '../contract/errors.js';
 import type { ProducerTable } from '../contract/idempotent-producer-table.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { EndListener, ShardConfig } from '../contract/shard-storage.js';
@@ -19,6 +20,7 @@ export interface MemoryShard {
   readonly tombstones: Map<string, number>;
   readonly producers: ProducerTable;
   readonly listeners: Set<EndListener>;
+  readonly deletionListeners: Set<(error: StorageError) => void>;
 }
 
 export interface MemoryGroup {
@@ -30,7 +32,10 @@ export interface MemoryGroup {
  * Shards shared by several MemoryShardStorage instances that simulate separate processes. They outlive the instances.
  */
 export class MemoryShards {
+  /** @internal */
   readonly shards = new Map<ShardId, MemoryShard>();
+  /** @internal */
   readonly groups = new Map<string, MemoryGroup>();
+  /** @internal */
   claimed: ClaimedEpochs = {};
 }

@@ -1,4 +1,5 @@
 import { inRange } from '@robustmq/stdx/option-ranges';
+import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
 import {
   type ExternalStorageOptions,
@@ -27,10 +28,11 @@ export interface ResolvedPostgresStorageOptions extends ResolvedExternalStorageO
 
 export function resolvePostgresStorageOptions(given: PostgresStorageOptions): ResolvedPostgresStorageOptions {
   const { url, schema = 'robustmq', connectionsMax = 4 } = given;
-  if (!/^postgres(ql)?:\/\/.+/.test(url)) throw invalidArgument('a PostgreSQL url must start with postgres://');
+  if (!/^postgres(ql)?:\/\/.+/.test(check.string('url', url)))
+    throw invalidArgument('a PostgreSQL url must start with postgres://');
   checkServerUrl(url);
   // The name is interpolated into SQL.
-  if (!/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(schema))
+  if (!/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(check.string('schema', schema)))
     throw invalidArgument(`schema "${schema}": 1 to 63 of a-z 0-9 _, no digit and no pg_ first`);
   inRange('connectionsMax', connectionsMax, { low: 1, high: 1000 }, invalidArgument);
   return { ...resolveExternalStorageOptions(given), url: withPlainSslMode(url), schema, connectionsMax };

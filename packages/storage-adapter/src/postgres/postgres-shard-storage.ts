@@ -9,6 +9,7 @@ import { StorageError } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import {
+  type DeleteShardOptions,
   type GroupOffset,
   type KeyQuery,
   type ReadOptions,
@@ -29,8 +30,8 @@ import type {
 } from '../external-backend/backend-interface.js';
 import {
   ExternalShardStorage,
-  type ExternalStorageDeps,
-  SYSTEM_DEPS,
+  type ExternalStorageOverrides,
+  resolveExternalDeps,
 } from '../external-backend/external-shard-storage.js';
 import { appendInTransaction, hashOf, lockShard, type ShardRow, shardOf } from './postgres-append.js';
 import {
@@ -53,8 +54,9 @@ const PAGE_RECORDS_MAX = 10_000;
 /** Opens storage in a PostgreSQL database. Rejects with CLIENT_MISSING, UNAVAILABLE or ENGINE_UNFIT. */
 export async function openPostgresStorage(
   given: PostgresStorageOptions,
-  deps: ExternalStorageDeps = SYSTEM_DEPS,
+  overrides: ExternalStorageOverrides = {},
 ): Promise<ExternalShardStorage> {
+  const deps = resolveExternalDeps(given, overrides);
   const options = resolvePostgresStorageOptions(given);
   const connections = await PostgresConnectionPool.open(options, deps.logger ?? nullLogger);
   try {
@@ -161,11 +163,17 @@ class PostgresEngine implements ExternalEngine {
     });
   }
 
-  async deleteShard(shard: ShardId): Promise<void> {
+  async deleteShard(shard: ShardId, { keepOffsets }: DeleteShardOptions): Promise<void> {
     await this.#change(async (query) => {
       const deleted = await query('DELETE FROM shard WHERE name = $1 RETURNING id', [shard]);
       if (deleted.length === 0) shardOf(shard, undefined);
+      if (!keepOffsets) await query('DELETE FROM group_offset WHERE shard = $1', [shard]);
     }, 'day');
+  }
+
+  async incarnationOf(shard: ShardId): Promise<string | undefined> {
+    const [row] = await this.#connections.query(`SELECT id FROM ${this.#schema}.shard WHERE name = $1`, [shard]);
+    return row && String(row['id']);
   }
 
   async listShards(prefix: string): Promise<ShardId[]> {

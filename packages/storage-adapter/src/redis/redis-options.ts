@@ -1,3 +1,4 @@
+import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
 import {
   type ExternalStorageOptions,
@@ -9,7 +10,7 @@ import { checkServerUrl } from '../external-backend/server-url.js';
 export interface RedisSentinelOptions {
   /** At least one address. Connections use TLS if the URL starts with `rediss://`. */
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
-  /** The credentials for the Sentinels, which are separate from the master's. */
+  /** The credentials for the Sentinels, which are separate from the master's. Default: none. */
   readonly username?: string | undefined;
   readonly password?: string | undefined;
 }
@@ -17,7 +18,7 @@ export interface RedisSentinelOptions {
 export interface RedisStorageOptions extends ExternalStorageOptions {
   /** `redis://user:password@host:port/database`, or `rediss://` for TLS. Redis Cluster is not supported. */
   readonly url: string;
-  /** Resolves the master through Sentinel. The host in `url` is then the master's name in Sentinel. */
+  /** Resolves the master through Sentinel. The host in `url` is then the master's name in Sentinel. Default: none. */
   readonly sentinel?: RedisSentinelOptions | undefined;
   /** The prefix of all keys, so that the server can be shared. Default `robustmq:`. */
   readonly prefix?: string;
@@ -38,7 +39,14 @@ export interface ResolvedRedisStorageOptions extends ResolvedExternalStorageOpti
 
 export function resolveRedisStorageOptions(given: RedisStorageOptions): ResolvedRedisStorageOptions {
   const { url, sentinel, prefix = 'robustmq:', settingsCheck = 'required' } = given;
-  if (!/^rediss?:\/\/.+/.test(url)) throw invalidArgument('a Redis url must start with redis:// or rediss://');
+  if (!/^rediss?:\/\/.+/.test(check.string('url', url)))
+    throw invalidArgument('a Redis url must start with redis:// or rediss://');
+  check.string('prefix', prefix);
+  check.oneOf('settingsCheck', settingsCheck, ['required', 'skipped']);
+  for (const address of sentinel === undefined ? [] : check.array('sentinel.addresses', sentinel?.addresses)) {
+    check.nonEmptyString('a host in sentinel.addresses', address?.host);
+    check.integer('a port in sentinel.addresses', address.port, { low: 1, high: 65_535 });
+  }
   checkServerUrl(url, { hasSentinels: sentinel !== undefined });
   if (sentinel?.addresses.length === 0) throw invalidArgument('the list of Sentinels is empty');
   return { ...resolveExternalStorageOptions(given), sentinel, url, prefix, settingsCheck };

@@ -1,7 +1,8 @@
 // The Lua scripts of the Redis driver. Each script runs atomically.
 //
 // A shard's keys all start with KEYS[1], which is `<prefix>{<shard>}`:
-//   :h  hash    config (JSON), end, logStart, lastMs (last timestamp), bytes (total payload size)
+//   :h  hash    config (JSON), end, logStart, lastMs (last timestamp), bytes (total payload size),
+//               id (unique to each creation; may be absent)
 //   :r  stream  one entry per record, with id `<offset>-1` (0-0 is not a valid id); fields t (time), d (payload),
 //               k (key, if any), g (once per tag)
 //   :k  hash    key -> offset of its latest record
@@ -65,6 +66,12 @@ local generation, newest = tonumber(ARGV[1]), tonumber(redis.call('HGET', KEYS[1
 if newest > generation then return {'REPLACED', string.format('%.0f', newest)} end
 if newest < generation then redis.call('HSET', KEYS[1], '', ARGV[1]) end
 for i = 2, #ARGV - 2, 2 do redis.call('HSET', KEYS[1], ARGV[i], ARGV[i + 1]) end
+return {'OK'}
+`;
+
+/** Deletes the offsets of a shard. KEYS: the groups. ARGV: shard. */
+export const DELETE_OFFSETS = `${MAINTENANCE}
+for i = 1, #KEYS - 1 do redis.call('HDEL', KEYS[i], ARGV[1]) end
 return {'OK'}
 `;
 
@@ -310,11 +317,11 @@ if gone > 0 then redis.call('HSET', H, 'logStart', num(logStart), 'bytes', num(b
 return {'OK', gone >= limit and '1' or '0'}
 `;
 
-/** Creates a shard. KEYS: base, shard set. ARGV: name, config. Reply: OK, or EXISTS and the existing config. */
+/** Creates a shard. KEYS: base, shard set. ARGV: name, config, id. Reply: OK, or EXISTS and the existing config. */
 export const CREATE = `${MAINTENANCE}
 local existing = redis.call('HGET', KEYS[1]..':h', 'config')
 if existing then return {'EXISTS', existing} end
-redis.call('HSET', KEYS[1]..':h', 'config', ARGV[2], 'end', '0', 'logStart', '0', 'lastMs', '0', 'bytes', '0')
+redis.call('HSET', KEYS[1]..':h', 'config', ARGV[2], 'id', ARGV[3], 'end', '0', 'logStart', '0', 'lastMs', '0', 'bytes', '0')
 redis.call('SADD', KEYS[2], ARGV[1])
 return {'OK'}
 `;

@@ -1,6 +1,7 @@
 // The Redis Streams driver (keys: redis-scripts.ts). It is fast, but its durability is only `bounded-loss`. Whatever
 // the settings, a failover can lose acknowledged records.
 
+import { randomUUID } from 'node:crypto';
 import { at } from '@robustmq/stdx/at';
 import { type Clock, timeAgo } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -9,6 +10,7 @@ import { StorageError, shardNotFound } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import {
+  type DeleteShardOptions,
   type GroupOffset,
   type KeyQuery,
   type ReadOptions,
@@ -32,8 +34,8 @@ import {
 } from '../external-backend/backend-interface.js';
 import {
   ExternalShardStorage,
-  type ExternalStorageDeps,
-  SYSTEM_DEPS,
+  type ExternalStorageOverrides,
+  resolveExternalDeps,
 } from '../external-backend/external-shard-storage.js';
 import { RedisConnection, type RedisReply } from './redis-connection.js';
 import { diagnoseRedis } from './redis-diagnosis.js';
@@ -54,8 +56,9 @@ const STEP_RECORDS = 500;
  */
 export async function openRedisStorage(
   given: RedisStorageOptions,
-  deps: ExternalStorageDeps = SYSTEM_DEPS,
+  overrides: ExternalStorageOverrides = {},
 ): Promise<ExternalShardStorage> {
+  const deps = resolveExternalDeps(given, overrides);
   const options = resolveRedisStorageOptions(given);
   const { logger = nullLogger, clock } = deps;
   const connection = await RedisConnection.open(options, { clock, logger });
@@ -125,7 +128,7 @@ class RedisEngine implements ExternalEngine {
     const wanted = JSON.stringify(config);
     for (;;) {
       const keys = [this.#base(shard), this.#shards];
-      const [outcome, existing] = await this.#change(scripts.CREATE, keys, [shard, wanted]);
+      const [outcome, existing] = await this.#change(scripts.CREATE, keys, [shard, wanted, randomUUID()]);
       if (String(outcome) === 'OK') return;
       const found = String(existing);
       if (configChange(shard, JSON.parse(found) as ShardConfig, config) === 'none') return; // written by this method
@@ -134,9 +137,25 @@ class RedisEngine implements ExternalEngine {
     }
   }
 
-  async deleteShard(shard: ShardId): Promise<void> {
+  async deleteShard(shard: ShardId, { keepOffsets }: DeleteShardOptions): Promise<void> {
     const [outcome] = await this.#change(scripts.DELETE, [this.#base(shard), this.#shards], [shard]);
     if (String(outcome) !== 'OK') throw shardNotFound(shard);
+    if (keepOffsets) return;
+    const pattern = `${this.#group('').replace(/[\\*?[\]]/g, '\\$&')}*`;
+    let cursor = '0';
+    do {
+      const [next, found] = listOf(
+        await this.#connection.call('SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000', 'TYPE', 'hash'),
+      );
+      const groups = listOf(found ?? []).map(String);
+      if (groups.length > 0) await this.#change(scripts.DELETE_OFFSETS, groups, [shard]);
+      cursor = String(next);
+    } while (cursor !== '0');
+  }
+
+  async incarnationOf(shard: ShardId): Promise<string | undefined> {
+    const [config, id] = listOf(await this.#connection.call('HMGET', `${this.#base(shard)}:h`, 'config', 'id'));
+    return config ? String(id ?? '') : undefined;
   }
 
   async listShards(prefix: string): Promise<ShardId[]> {

@@ -2,6 +2,7 @@
 // matches a route's prefix goes to that route's storage. All other shards go to `fallback`. A name exists in only one
 // storage. Committed offsets are stored with their shard.
 
+import { check } from '../contract/argument-validation.js';
 import type { Capabilities } from '../contract/capabilities.js';
 import { StorageError } from '../contract/errors.js';
 import type { AppendListener } from '../contract/read-types.js';
@@ -9,6 +10,7 @@ import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/re
 import {
   type AppendOptions,
   type AppendResult,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -19,7 +21,7 @@ import {
   ShardStorage,
   type TagQuery,
 } from '../contract/shard-storage.js';
-import type { FollowHandler } from '../contract/shard-tailer.js';
+import type { FollowHandler, FollowListener } from '../contract/shard-tailer.js';
 import type { WriterClaim } from '../contract/writer-fencing-rules.js';
 
 export interface StorageRoute {
@@ -29,12 +31,15 @@ export interface StorageRoute {
 }
 
 export interface RoutedStorageParts {
+  /** The storage for shards that match no route. */
   readonly fallback: ShardStorage;
   /** The storage for shards with `memory` durability. Without it, they are rejected. */
   readonly memory?: ShardStorage;
+  /** Default: none. */
   readonly routes?: readonly StorageRoute[];
 }
 
+/** Combines several storages, and keeps each shard and its group offsets in one of them. */
 export class RoutedShardStorage extends ShardStorage {
   /**
    * The capabilities common to all storages. The reported durability is that of `fallback`, although each shard is as
@@ -46,9 +51,16 @@ export class RoutedShardStorage extends ShardStorage {
   readonly #routes: readonly StorageRoute[];
   readonly #inMemory = new Set<ShardId>();
 
-  /** Takes ownership of the storages, and closes them when it is closed. */
-  constructor({ fallback, memory, routes = [] }: RoutedStorageParts) {
+  /** Takes ownership of the storages, and closes them when it is closed. Errors: INVALID_ARGUMENT. */
+  constructor(parts: RoutedStorageParts) {
     super();
+    const { fallback, memory, routes = [] } = check.object('parts', parts);
+    check.object('fallback', fallback, ['append']);
+    if (memory !== undefined) check.object('memory', memory, ['append']);
+    for (const [i, route] of check.array('routes', routes).entries()) {
+      check.string(`routes[${i}].prefix`, route?.prefix);
+      check.object(`routes[${i}].storage`, route.storage, ['append']);
+    }
     this.#fallback = fallback;
     this.#memory = memory;
     this.#routes = routes;
@@ -64,6 +76,7 @@ export class RoutedShardStorage extends ShardStorage {
       groupGenerations: claims.every(({ groupGenerations }) => groupGenerations === true),
       manyWriters: claims.every(({ manyWriters }) => manyWriters === true),
       conditionalAppend: claims.every((one) => one.manyWriters === true || one.conditionalAppend === true),
+      offsetDeletion: claims.every(({ offsetDeletion }) => offsetDeletion === true),
       denseOffsets: claims.every(({ denseOffsets }) => denseOffsets),
     };
   }
@@ -93,8 +106,8 @@ export class RoutedShardStorage extends ShardStorage {
     this.#inMemory.add(shard);
   }
 
-  protected override async _deleteShard(shard: ShardId): Promise<void> {
-    await this.#of(shard).deleteShard(shard);
+  protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
+    await this.#of(shard).deleteShard(shard, options);
     this.#inMemory.delete(shard);
   }
 
@@ -141,7 +154,7 @@ export class RoutedShardStorage extends ShardStorage {
     return this.#of(shard).watch(shard, listener);
   }
 
-  protected override _follow(shard: ShardId, from: Offset, listener: FollowHandler): () => void {
+  protected override _follow(shard: ShardId, from: Offset, listener: FollowHandler | FollowListener): () => void {
     return this.#of(shard).follow(shard, from, listener);
   }
 

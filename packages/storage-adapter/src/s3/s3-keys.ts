@@ -51,6 +51,11 @@ export function keysBelow(prefix: string) {
             value: `${offset} ${shard}`,
           };
     },
+    /** The two prefixes of all group offsets, each with the shard's name in its keys. */
+    offsetsOf: (shard: ShardId) => [
+      { prefix: `${prefix}groups/`, name: of(shard) },
+      { prefix: `${prefix}long-groups/`, name: digestOf(shard) },
+    ],
     claims: `${prefix}claims/`,
   };
 }

@@ -1,4 +1,5 @@
 import { inRange } from '@robustmq/stdx/option-ranges';
+import { check } from '../contract/argument-validation.js';
 import { invalidArgument } from '../contract/errors.js';
 import {
   type ExternalStorageOptions,
@@ -49,15 +50,20 @@ export function resolveS3StorageOptions(given: S3StorageOptions): ResolvedS3Stor
     prefix = 'robustmq/',
     credentials,
     socketTimeoutMs = given.silenceMs ?? SOCKET_TIMEOUT_MS,
-  } = given;
+  } = check.object('options', given);
   const region = given.region ?? (endpoint === undefined ? undefined : DEFAULT_REGION);
-  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket))
+  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(check.string('bucket', bucket)))
     throw invalidArgument(`"${bucket}" is not a valid bucket name: 3 to 63 of a-z 0-9 . -`);
   // S3 Express buckets, for which Amazon reserves this suffix, list objects unordered, but the driver needs key order.
   if (bucket.endsWith('--x-s3') && (endpoint === undefined || /\bamazonaws\./.test(endpoint)))
     throw invalidArgument(`"${bucket}" is a directory bucket; a general purpose bucket is needed`);
-  if (endpoint !== undefined && !/^https?:\/\/.+/.test(endpoint))
+  if (endpoint !== undefined && !/^https?:\/\/.+/.test(check.string('endpoint', endpoint)))
     throw invalidArgument('the endpoint of an object store must start with http:// or https://');
+  check.string('prefix', prefix);
+  if (region !== undefined) check.string('region', region);
+  if (credentials !== undefined && typeof credentials !== 'function')
+    for (const field of ['accessKeyId', 'secretAccessKey'] as const)
+      check.string(`credentials.${field}`, credentials?.[field]);
   inRange('socketTimeoutMs', socketTimeoutMs, { low: 1, high: Number.MAX_SAFE_INTEGER }, invalidArgument);
   const common = {
     pollIntervalMs: given.pollEveryMs ?? POLL_EVERY_MS,

@@ -6,6 +6,7 @@ import { StorageError, shardNotFound } from '../contract/errors.js';
 import type { Offset, ShardId, StoredRecord } from '../contract/record.js';
 import { configChange } from '../contract/shard-config.js';
 import type {
+  DeleteShardOptions,
   GroupOffset,
   KeyQuery,
   ReadOptions,
@@ -18,7 +19,8 @@ import type { AppendOutcome, Attempt, ExternalEngine, GroupedAppend } from '../e
 import {
   ExternalShardStorage,
   type ExternalStorageDeps,
-  SYSTEM_DEPS,
+  type ExternalStorageOverrides,
+  resolveExternalDeps,
 } from '../external-backend/external-shard-storage.js';
 import { S3Bucket } from './s3-bucket-client.js';
 import { probeConditionalPut } from './s3-conditional-put-check.js';
@@ -37,8 +39,9 @@ import { S3WriterFencing } from './s3-writer-fencing.js';
  */
 export async function openS3Storage(
   given: S3StorageOptions,
-  deps: ExternalStorageDeps = SYSTEM_DEPS,
+  overrides: ExternalStorageOverrides = {},
 ): Promise<ExternalShardStorage> {
+  const deps = resolveExternalDeps(given, overrides);
   const options = resolveS3StorageOptions(given);
   const bucket = await S3Bucket.load(options);
   try {
@@ -111,7 +114,7 @@ class S3Engine implements ExternalEngine {
   }
 
   /** Deletes a shard. It also completes an interrupted or unacknowledged deletion, because the name is removed last. */
-  async deleteShard(shard: ShardId): Promise<void> {
+  async deleteShard(shard: ShardId, { keepOffsets }: DeleteShardOptions): Promise<void> {
     let wasLive = false;
     const { meta } = this.#open(shard);
     await meta.update((newest) => {
@@ -119,6 +122,10 @@ class S3Engine implements ExternalEngine {
       return newest?.meta.state === 'live' ? { ...newest.meta, state: 'deleted' } : undefined;
     });
     if (!wasLive && !(await this.#bucket.get(this.#keys.name(shard)))) throw shardNotFound(shard);
+    for (const { prefix, name } of keepOffsets ? [] : this.#keys.offsetsOf(shard)) {
+      const keys = (await this.#bucket.list(prefix)).map(({ key }) => key);
+      await this.#bucket.delete(keys.filter((key) => key.split('/').at(-2) === name));
+    }
     await this.#removeObjects(shard);
   }
 
@@ -128,6 +135,11 @@ class S3Engine implements ExternalEngine {
       await this.#bucket.delete((await this.#bucket.list(prefix)).map(({ key }) => key));
     await this.#bucket.delete([this.#keys.name(shard)]);
     this.#shards.delete(shard);
+  }
+
+  async incarnationOf(shard: ShardId): Promise<string | undefined> {
+    const newest = await this.#open(shard).meta.newest();
+    return newest?.meta.state === 'live' ? String(newest.meta.incarnation) : undefined;
   }
 
   async listShards(prefix: string): Promise<ShardId[]> {

@@ -7,7 +7,7 @@ import { resolveS3StorageOptions, type S3StorageOptions } from './s3-options.js'
 
 export type S3ObjectStoreOptions = Pick<
   S3StorageOptions,
-  'bucket' | 'endpoint' | 'region' | 'credentials' | 'connectTimeoutMs' | 'socketTimeoutMs'
+  'bucket' | 'endpoint' | 'region' | 'credentials' | 'connectTimeoutMs' | 'socketTimeoutMs' | 'silenceMs'
 > & {
   /** The prefix of all keys. Keys in arguments and results are relative to it. */
   readonly prefix: string;

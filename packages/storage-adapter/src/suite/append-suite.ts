@@ -1,7 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
 import { createPrng } from '@robustmq/stdx/prng';
 import { type AppendRecord, type Offset, type ShardId, STORAGE_LIMITS } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 /** Tests appending, reading and log end notifications. */
 export function appendSuite(context: SuiteContext): void {
@@ -158,6 +158,16 @@ export function appendSuite(context: SuiteContext): void {
       stop();
       await context.append(shard, 'd');
       expect(await Promise.all(seen)).toEqual([['b'], ['c']]);
+    });
+
+    it('reports END_MOVED only once the winning append is readable', async () => {
+      const { storage } = context;
+      if (!storage.capabilities.conditionalAppend && !storage.capabilities.manyWriters) return;
+      const shard = await context.shard();
+      const winner = storage.append(shard, [record('winner')], { ifEnd: 0 });
+      expect(await codeOf(storage.append(shard, [record('loser')], { ifEnd: 0 }))).toBe('END_MOVED');
+      expect(texts(await context.readAll(shard))).toEqual(['winner']);
+      await winner;
     });
   });
 }

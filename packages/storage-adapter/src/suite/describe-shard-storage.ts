@@ -1,6 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
+import { check } from '../contract/argument-validation.js';
 import { ShardStorage } from '../contract/shard-storage.js';
 import { appendSuite } from './append-suite.js';
+import { argumentSuite } from './argument-suite.js';
 import { claimSuite } from './fencing-suite.js';
 import { followSuite } from './follow-suite.js';
 import { findSuite } from './key-tag-lookup-suite.js';
@@ -8,21 +9,25 @@ import { lifecycleSuite } from './lifecycle-suite.js';
 import { manyWritersSuite } from './many-writers-suite.js';
 import { rangeSuite } from './numeric-limits-suite.js';
 import { producerSuite } from './producer-suite.js';
-import { SuiteContext, type SuiteOptions } from './suite-context.js';
+import { SuiteContext } from './suite-context.js';
+import type { SuiteOptions } from './suite-options.js';
+import { describe, expect, it, useRunner } from './test-runner.js';
 
 const HALVES = {
-  first: [appendSuite, findSuite, producerSuite, claimSuite],
+  first: [appendSuite, argumentSuite, findSuite, producerSuite, claimSuite],
   second: [manyWritersSuite, followSuite, lifecycleSuite, rangeSuite],
 } as const;
 
 /**
- * The conformance suite for drivers. Call it in a jest test file:
+ * The conformance suite for drivers. Call it in a Jest or Vitest test file:
  *
  *     describeShardStorage('my engine', { open: (directory) => openMyEngine(directory), persistent: true });
  *
  * It tests every capability that the driver declares, and checks that all others are rejected with NOT_SUPPORTED.
+ * Errors: INVALID_ARGUMENT.
  */
 export function describeShardStorage(name: string, options: SuiteOptions): void {
+  useRunner(check.object('options', options, ['open']).runner);
   describe(`shard storage on ${name}`, () => {
     const context = new SuiteContext(options);
 

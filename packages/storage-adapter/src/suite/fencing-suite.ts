@@ -1,7 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import type { ShardStorage } from '../contract/shard-storage.js';
 import { codeOf, nextTurn, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 const keep = { cleanup: 'keep' } as const;
 

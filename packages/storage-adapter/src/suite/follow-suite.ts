@@ -1,7 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
 import type { ShardId } from '../contract/record.js';
 import type { FollowHandler } from '../contract/shard-tailer.js';
-import { offset, record, type SuiteContext, texts } from './suite-context.js';
+import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 /** Tests follow(). */
 export function followSuite(context: SuiteContext): void {
@@ -85,6 +85,65 @@ export function followSuite(context: SuiteContext): void {
         ['SHARD_NOT_FOUND'],
         [],
       ]);
+    });
+
+    it('ends when the shard is deleted, even if it is created again', async () => {
+      const [one = context.storage, other = one] = await context.openMany(2);
+      for (const [i, deleter] of [one, other, other].entries()) {
+        const shard = await context.shard(`shard-${i}`);
+        await context.append(shard, 'old', 'old');
+        const { seen, over } = follow(shard, 0);
+        await eventually(shard, () => seen.length === 2);
+        await deleter.deleteShard(shard);
+        await deleter.createShard(shard);
+        await deleter.append(shard, Array(i + 1).fill(record('new'))); // a lower, the same and a higher log end
+        await eventually(shard, () => over.length > 0);
+        expect({ seen, over }).toEqual({ seen: ['old', 'old'], over: ['SHARD_NOT_FOUND'] });
+      }
+    });
+
+    it('works with for await, until the signal aborts', async () => {
+      const shard = await context.shard();
+      await context.append(shard, 'trimmed', 'a');
+      await context.storage.trim(shard, 1);
+      const abort = new AbortController();
+      const seen: string[] = [];
+      const consume = async (): Promise<void> => {
+        for await (const { payload } of context.storage.follow(shard, { signal: abort.signal })) {
+          if (seen.push(`${payload}`) === 1) await context.append(shard, 'b', 'not delivered');
+          else abort.abort();
+        }
+      };
+      await Promise.all([consume(), eventually(shard, () => abort.signal.aborted)]);
+      expect(seen).toEqual(['a', 'b']);
+    });
+
+    it('ends a waiting iterator on abort and close, and fails it on deletion', async () => {
+      const { storage } = context;
+      const [shard, deleted] = [await context.shard(), await context.shard('deleted')];
+      const abort = new AbortController();
+      const aborted = storage.follow(shard, { from: 0, signal: abort.signal }).next();
+      const closed = storage.follow(shard, { from: 0 }).next();
+      const failed = codeOf(storage.follow(deleted, { from: 0 }).next());
+      await storage.deleteShard(deleted);
+      expect(await failed).toBe('SHARD_NOT_FOUND');
+      abort.abort();
+      expect((await aborted).done).toBe(true);
+      await storage.close();
+      expect((await closed).done).toBe(true);
+    });
+
+    it('yields log ends from watch()', async () => {
+      const shard = await context.shard();
+      const ends: number[] = [];
+      const consume = async (): Promise<void> => {
+        for await (const end of context.storage.watch(shard)) {
+          if (ends.push(end) === 2) break;
+          await context.append(shard, 'a', 'b');
+        }
+      };
+      await Promise.all([consume(), eventually(shard, () => ends.length === 2)]);
+      expect(ends).toEqual([0, 2]);
     });
   });
 }

@@ -1,2 +1,2 @@
 export { describeShardStorage } from './describe-shard-storage.js';
-export type { SuiteOptions } from './suite-context.js';
+export type { SuiteOptions, TestRunner } from './suite-options.js';

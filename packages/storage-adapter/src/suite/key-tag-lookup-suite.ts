@@ -1,6 +1,6 @@
-import { describe, expect, it } from '@jest/globals';
 import type { ShardConfig } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 /**
  * Longer than the time by which eventually() advances the clock, so that a tombstone does not expire before it is

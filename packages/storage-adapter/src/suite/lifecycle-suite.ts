@@ -1,8 +1,8 @@
-import { describe, expect, it } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { ManualClock } from '@robustmq/stdx/clock';
 import type { ShardConfig } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 /** Tests the shard lifecycle, trimming, group offsets, retention, closing and reopening. */
 export function lifecycleSuite(context: SuiteContext): void {
@@ -91,6 +91,20 @@ export function lifecycleSuite(context: SuiteContext): void {
         const producer = { id: 'p', epoch: 0, sequence: 0 };
         expect(await context.storage.append(shard, [record('first')], { producer })).toMatchObject({ firstOffset: 1 });
       }
+    });
+
+    it('are deleted with their group offsets if the driver declares that capability', async () => {
+      const { storage } = context;
+      if (!storage.capabilities.offsetDeletion) return;
+      const shards = [await context.shard('a/jobs'), await context.shard('b/a/jobs')] as const;
+      const groups = ['workers', `long/${'x'.repeat(5000)}`];
+      for (const group of groups)
+        await storage.commitOffsets(
+          group,
+          shards.map((shard) => ({ shard, offset: 3 })),
+        );
+      await storage.deleteShard(shards[0]);
+      expect(await storage.committedOffsetsOf(groups)).toEqual(groups.map(() => [{ shard: shards[1], offset: 3 }]));
     });
 
     it('reject invalid names', async () => {

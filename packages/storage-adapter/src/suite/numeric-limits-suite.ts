@@ -1,6 +1,6 @@
-import { describe, expect, it } from '@jest/globals';
 import { type Offset, SHARD_LIMIT_FIELDS, type ShardConfig, type ShardId, STORAGE_LIMITS } from '../index.js';
 import { codeOf, offset, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 /** The largest number that any field may hold. */
 const MOST = Number.MAX_SAFE_INTEGER;

@@ -1,6 +1,6 @@
-import { describe, expect, it } from '@jest/globals';
 import { at } from '@robustmq/stdx/at';
 import { codeOf, record, type SuiteContext, texts } from './suite-context.js';
+import { describe, expect, it } from './test-runner.js';
 
 const WRITERS = 16;
 const writers = Array.from({ length: WRITERS }, (_, writer) => writer);

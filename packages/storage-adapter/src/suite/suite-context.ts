@@ -1,48 +1,13 @@
 import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, expect } from '@jest/globals';
 import { assert } from '@robustmq/stdx/assert';
 import { ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { parseOffset } from '../contract/argument-validation.js';
 import type { AppendRecord, Offset, ShardId, StoredRecord } from '../contract/record.js';
 import type { ReadOptions, ShardConfig, ShardStorage } from '../contract/shard-storage.js';
-
-export interface SuiteOptions {
-  /** Opens storage in a directory. It is called again with the same directory to reopen it. */
-  readonly open: (directory: string, clock: ManualClock) => Promise<ShardStorage>;
-  /** Whether data survives close and reopen. */
-  readonly persistent: boolean;
-  /**
-   * Whether the driver uses the given clock for time and timers. Retention and exact timestamps are tested only with
-   * `given`. Default `own`.
-   */
-  readonly clock?: 'given' | 'own';
-  /**
-   * Whether `open` may be called on a directory that is already open, as by another process. With `many`, racing
-   * writers use separate storages. Default `one`.
-   */
-  readonly openers?: 'one' | 'many';
-  /**
-   * Whether compaction removes replaced records within a test's time span. With `later`, the driver accepts compacted
-   * shards but may retain all records. Default `promptly`.
-   */
-  readonly compacts?: 'promptly' | 'later';
-  /** The largest payload to test, for storage that is too slow for the maximum in STORAGE_LIMITS. */
-  readonly largestPayloadBytes?: number;
-  /** Shard and group names that the backend cannot store. The driver must reject them with INVALID_ARGUMENT. */
-  readonly unsupportedNames?: readonly string[];
-  /** @deprecated Use `unsupportedNames`. */
-  readonly refusedNames?: readonly string[];
-  /** Opens storage whose shards start at an offset, if the driver supports that. */
-  readonly openAt?: (first: Offset, clock: ManualClock) => Promise<ShardStorage>;
-  /** The number of writer takeovers to test. Default 20. */
-  readonly claimRounds?: number;
-  /** The number of rounds in the race of 16 writers. Lower it for slow backends. Default 200. */
-  readonly raceRounds?: number;
-  /** Runs only half of the tests, to split a slow storage across two test files. */
-  readonly half?: 'first' | 'second';
-}
+import type { SuiteOptions } from './suite-options.js';
+import { afterEach, beforeEach, expect } from './test-runner.js';
 
 /** Creates a record from text. */
 export function record(text: string, more: Partial<AppendRecord> = {}): AppendRecord {

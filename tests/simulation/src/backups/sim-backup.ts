@@ -145,7 +145,7 @@ export class SimBackup {
           if (error instanceof StorageError && error.code === 'OFFSET_OUT_OF_RANGE') this.counts.trimmedDuringCopy++;
           throw error;
         });
-        say(`has read ${shard} from ${options.from} to ${page.next}; it ends at ${page.end}`);
+        say(`has read ${shard} from ${options?.from} to ${page.next}; it ends at ${page.end}`);
         return page;
       },
     };

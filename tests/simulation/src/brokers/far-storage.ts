@@ -10,6 +10,7 @@ import {
   type AppendRecord,
   type AppendResult,
   type Capabilities,
+  type DeleteShardOptions,
   type EndListener,
   type GroupOffset,
   type KeyQuery,
@@ -197,8 +198,8 @@ class FarStorage extends ShardStorage {
       await this.#records.createShard(shard, config);
     });
   }
-  protected override _deleteShard(shard: ShardId): Promise<void> {
-    return this.#calls.call(() => this.#records.deleteShard(shard));
+  protected override _deleteShard(shard: ShardId, options?: DeleteShardOptions): Promise<void> {
+    return this.#calls.call(() => this.#records.deleteShard(shard, options));
   }
   protected override _listShards(prefix: string): Promise<ShardId[]> {
     return this.#calls.call(() => this.#records.listShards(prefix));
