@@ -7,6 +7,7 @@ import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
 import type { Claim, ShardConfig, ShardId } from '@robustmq/storage-adapter';
 import { configChange, StorageError } from '@robustmq/storage-adapter';
@@ -36,6 +37,7 @@ import { Segment } from './segment/segment.js';
 import type { SegmentFiles } from './segment/segment-file-handles.js';
 import { TieredSegmentReader } from './segment/tiered-segment-reader.js';
 import { ShardMover } from './shard/move-to-healthy-disk.js';
+import { releaseReservations, syncReserved, withReservation } from './shard/offset-reservation.js';
 import { type HomeDisk, OpenShardHandles, type ShardHandle } from './shard/open-shard-handles.js';
 import { SegmentRoller } from './shard/segment-roller.js';
 import { ShardLog } from './shard/shard-log.js';
@@ -61,6 +63,8 @@ const DISK_ERROR_CODES: ReadonlySet<string> = new Set(['DISK_FULL', 'FAILED']);
 const SMALLEST_SEGMENT_BYTES = 64 * KiB;
 /** How long close() waits for the object store: a quarter of the graceful shutdown timeout. */
 const STORE_TIMEOUT_MS = 5_000;
+/** How long close() waits for the metadata service to release reserved offsets. */
+const RELEASE_TIMEOUT_MS = 2_000;
 
 export interface JournalEngineDeps {
   readonly options: ResolvedJournalOptions;
@@ -322,7 +326,7 @@ export class JournalEngine {
     const first: SegmentRecord = { epoch, state: 'open', base: firstOffset, generation: 0, replicas };
     const shared = writer ? { replication, writer } : {};
     const record = { name: id, config, epoch, logStart: firstOffset, ...shared };
-    const created = await registry.createShard(record, first, by);
+    const created = await registry.createShard(withReservation(record), first, by);
     // If the response was delayed, this node may have taken the shard over in the meantime.
     if (!created || this.shards.find(id)) return await this.#adopt(id, { config, by });
     const handle = this.#addNew(created, disk);
@@ -336,7 +340,7 @@ export class JournalEngine {
     if (configChange(log.id, log.config, config) === 'none') return;
     await registration.change((record) => {
       assertClaim(record, by);
-      return { to: { ...record, config }, put: [], drop: [], tombstones: [] };
+      return { to: withReservation({ ...record, config }), put: [], drop: [], tombstones: [] };
     });
     log.configure(config, segmentBytesOf(config, this.#deps.options));
   }
@@ -489,7 +493,8 @@ export class JournalEngine {
     const timeout = this.#deps.clock.setTimer(STORE_TIMEOUT_MS, () => this.#objects?.abort());
     for (const disk of disks) disk.stopLooking();
     for (const { writer } of disks) writer.makeBatches();
-    for (const { log } of this.shards.all()) log.commits.submitUnsynced();
+    const synced = await syncReserved(this.shards.all());
+    if (synced.length > 0) await waitAtMost(this.#deps.clock, RELEASE_TIMEOUT_MS, releaseReservations(synced));
     await this.replication.stop();
     await this.claims.drain();
     this.roller.stop();

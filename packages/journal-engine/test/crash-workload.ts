@@ -69,6 +69,8 @@ export class CrashWorkload {
   #clock = new ManualClock();
   #values = 0;
   #lives = 0;
+  /** The ranges that the relaxed shard has skipped, from start to end. */
+  readonly #gaps = new Map<number, number>();
   /** The number of records that the relaxed shard lost in crashes. */
   lost = 0;
   /** How often a full disk's shards moved to the other disk. */
@@ -119,7 +121,7 @@ export class CrashWorkload {
         { disk: this.#mounts, clock: this.#clock, meta: this.#client, prng: createPrng(this.#lives), ...stored },
       );
       for (const [name, config] of Object.entries(SHARDS)) await this.#journal.storage.createShard(name, config);
-      await this.#forgetLost();
+      await this.#noteLost();
       return true;
     } catch (error) {
       if (this.disk.halted) return false;
@@ -127,14 +129,16 @@ export class CrashWorkload {
     }
   }
 
-  /** Forgets the records that the relaxed shard lost in a crash, because their offsets are reused. */
-  async #forgetLost(): Promise<void> {
+  /** Notes the offsets that the relaxed shard skipped after a crash. They must follow its surviving records. */
+  async #noteLost(): Promise<void> {
     const model = this.#model('relaxed');
-    const { end } = await this.#running.storage.describeShard('relaxed' as ShardId);
-    assert(end >= model.flushedEnd, `relaxed ends at ${end}, ${model.flushedEnd} was flushed`);
-    for (const offset of [...model.values.keys()]) if (offset >= end) model.values.delete(offset);
-    this.lost += Math.max(0, model.acknowledgedEnd - end);
-    model.acknowledgedEnd = Math.min(model.acknowledgedEnd, end);
+    const { records, end } = await this.#running.storage.read('relaxed', { maxRecords: Infinity, maxBytes: Infinity });
+    const { logStart } = await this.#running.storage.describeShard('relaxed');
+    const from = Math.max(model.flushedEnd, logStart, (records.at(-1)?.offset ?? -1) + 1);
+    this.#gaps.set(from, end);
+    this.lost += Math.max(0, model.acknowledgedEnd - from);
+    assert(end >= model.acknowledgedEnd, 'an acknowledged offset is not reused');
+    model.acknowledgedEnd = end;
     model.flushedEnd = end;
   }
 
@@ -338,8 +342,11 @@ export class CrashWorkload {
       for (const [key, { offset, value }] of model.newestByKey)
         assert(found.get(offset) === value, `${name} lost the newest of ${key} at ${offset}`);
     } else {
-      for (let offset = range.logStart; offset < range.end; offset++)
-        assert(found.has(offset), `${name} has a gap at ${offset}`);
+      for (let offset = range.logStart; offset < range.end; offset++) {
+        const gap = name === 'relaxed' && [...this.#gaps].find(([from, to]) => from <= offset && offset < to);
+        if (gap) offset = gap[1] - 1;
+        else assert(found.has(offset), `${name} has a gap at ${offset}`);
+      }
     }
   }
 

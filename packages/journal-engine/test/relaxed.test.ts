@@ -3,6 +3,7 @@ import type { Offset, ShardConfig } from '@robustmq/storage-adapter';
 import { readAll, SimulatedJournal, texts } from './simulated-journal.js';
 
 const RELAXED: ShardConfig = { cleanup: 'keep', durability: { kind: 'relaxed', ms: 1000, bytes: 100_000 } };
+const GAP = 65_536;
 const payload = (i: number) => `${i}-${'x'.repeat(100)}`;
 
 describe('a relaxed shard', () => {
@@ -21,9 +22,54 @@ describe('a relaxed shard', () => {
     await journal.storage.append(shard, texts('c'));
     await journal.close();
     journal = await world.start();
-    expect(await readAll(journal, shard)).toEqual(['0:a', '1:c']);
+    expect(await readAll(journal, shard)).toEqual(['0:a', `${1 + GAP}:c`]);
+    expect(await readAll(journal, shard, 2)).toEqual([`${1 + GAP}:c`]); // a reader that had seen b
+    expect((await journal.storage.describeShard(shard)).end).toBe(2 + GAP); // no gap after close()
     await journal.close();
   });
+
+  it('keeps a reader in range if a crash loses every record, also after retention and a trim into the gap', async () => {
+    const world = new SimulatedJournal();
+    let journal = await world.start();
+    const shard = await journal.storage.createShard('s');
+    await journal.storage.createShard('s', { ...RELAXED, cleanup: 'delete', retentionMs: 60_000 });
+    for (let crashes = 0; crashes < 2; crashes++) {
+      await journal.storage.append(shard, texts('lost'));
+      journal = await world.killAndStart();
+      await journal.runMaintenance();
+      expect(await readAll(journal, shard, 1)).toEqual([]);
+    }
+    await journal.storage.append(shard, [{ payload: 'new', key: 'k', tags: ['t'] }]);
+    await journal.runMaintenance();
+    await journal.storage.trim(shard, 5);
+    expect(await readAll(journal, shard, 5)).toEqual([`${2 * GAP}:new`]);
+    expect((await journal.storage.readByTag(shard, { tag: 't' })).records).toEqual([
+      await journal.storage.readByKey(shard, 'k'),
+    ]);
+    await journal.close();
+  });
+
+  it.each(['resumes', 'fails'])(
+    'exposes no more offsets than a crash skips while a sync hangs and then %s',
+    async (outcome) => {
+      const world = new SimulatedJournal({ walFileBytes: 1 << 21 });
+      const { storage, close } = await world.start();
+      const shard = await storage.createShard('s', RELAXED);
+      let release = () => {};
+      const gate = new Promise<void>((resolve, reject) => {
+        release =
+          outcome === 'resumes' ? resolve : () => reject(Object.assign(new Error('I/O error'), { code: 'EIO' }));
+      });
+      world.disk.before = ({ kind, path }) => (kind === 'datasync' && path.includes('/wal/') ? gate : undefined);
+      await storage.append(shard, Array(GAP).fill({ payload: Buffer.alloc(0) }));
+      const held = storage.append(shard, texts('held')).catch((error: unknown) => error);
+      await world.clock.advanceAndSettle(10);
+      expect((await storage.describeShard(shard)).end).toBe(GAP);
+      release();
+      expect(await held).toMatchObject(outcome === 'resumes' ? { firstOffset: GAP } : { code: 'FAILED' });
+      await close();
+    },
+  );
 
   it('records no segment end in the metadata that a crash could undo', async () => {
     const world = new SimulatedJournal({ segmentBytes: 4096, flushBytes: 1 << 20 });

@@ -194,6 +194,7 @@ interface ServerOptions extends TestBrokerOptions {
   readonly partitions?: number;
   /** Whether the Kafka server can reach its metadata at the start. */
   readonly hasMetadata?: boolean;
+  readonly restoredMs?: number;
   readonly kafkaLimits?: Partial<Limits>;
 }
 
@@ -201,6 +202,7 @@ export async function startMemoryServer({
   partitions = 1,
   kafkaLimits = {},
   hasMetadata,
+  restoredMs = 0,
   ...options
 }: ServerOptions = {}) {
   const mqtt = await TestBroker.start({
@@ -223,7 +225,7 @@ export async function startMemoryServer({
       advertise: {},
       defaultHost: '',
       partitions: new Map([['sensors', partitions]]),
-      restoredMs: 0,
+      restoredMs,
     },
     {
       broker: {

@@ -153,6 +153,21 @@ describe('Fetch', () => {
     expect(await client.fetch(2)).toMatchObject({ offsets: [2], logStartOffset: 2 });
   });
 
+  it.each(['restart', 'restore'])('continues at the start from an offset before a %s', async (cause) => {
+    class Restarted extends MemoryShardStorage {
+      protected override async _describeShard(shard: ShardId) {
+        return { ...(await super._describeShard(shard)), restartOffset: (cause === 'restart' ? 5000 : 0) as Offset };
+      }
+    }
+    const storage = new Restarted({ clock: new ManualClock(), firstOffset: 5000 });
+    await using server = await startMemoryServer({ storage, restoredMs: cause === 'restore' ? 5 : 0 });
+    await server.publish(devices(3));
+    await storage.trim(SHARD, 5001);
+    const client = server.connect();
+    expect((await client.fetch(100)).offsets).toEqual([5001, 5002]);
+    expect((await client.fetch(5000)).errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE);
+  });
+
   it('asks the writer before it reports an offset beyond the end, and retries after storage failures', async () => {
     await using server = await startMemoryServer();
     const { storage } = server.mqtt;

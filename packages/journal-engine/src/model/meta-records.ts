@@ -187,6 +187,8 @@ export interface ShardRecord {
   /** The highest epoch claimed by each named, concurrent writer. */
   readonly claims?: Readonly<Record<string, number>>;
   readonly logStart: number;
+  /** The number of offsets beyond the durable end that readers may have seen (shard/offset-reservation.ts). */
+  readonly reservedOffsets?: number;
   /** The periods that the shard spent in a backup, oldest first. */
   readonly pauses?: readonly RetentionPause[];
 }
@@ -293,8 +295,10 @@ export function decodeShard(key: string, value: Buffer): ShardRecord {
   const record = parse(key, value) as Partial<ShardRecord>; // validated below
   if (typeof record.name !== 'string' || !isCount(record.uid) || !isCount(record.epoch) || !isCount(record.logStart))
     throw unreadable(key);
-  if (typeof record.config?.cleanup !== 'string') throw unreadable(key);
-  return record as ShardRecord; // validated above
+  if (!record.config) throw unreadable(key);
+  // Version 0.3.0 accepted a configuration without a cleanup policy.
+  const config = typeof record.config.cleanup === 'string' ? record.config : { ...record.config, cleanup: 'delete' };
+  return { ...record, config } as ShardRecord; // validated above
 }
 
 export function decodeSegment(key: string, value: Buffer): SegmentRecord {

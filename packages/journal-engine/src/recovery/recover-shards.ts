@@ -6,12 +6,14 @@
 //   - Recovered data is synced before its end is recorded in the metadata. Only then is the WAL released.
 //   - Files unknown to the metadata are reported and left in place. Files with a tombstone are deleted.
 //   - Data on a lost disk becomes a hole. Its offsets are not reused, and readers skip them.
+//   - After a crash, a relaxed shard continues beyond its reserved offsets.
 
 import { assert } from '@robustmq/stdx/assert';
 import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { parseShardId } from '@robustmq/storage-adapter';
+import { readHeader } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
 import type { OpenDisk } from '../disk/open-disk.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
@@ -33,6 +35,7 @@ import { closedRecord } from '../segment/closed-segment-metadata.js';
 import { decodeSidecar, matchesSegment } from '../segment/index-sidecar.js';
 import { filesOfSegment, parseSegmentFileName, Segment, segmentFileName, sidecarFileName } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
+import { withoutReservation, withReservation } from '../shard/offset-reservation.js';
 import type { ShardLogState } from '../shard/shard-log-initial-state.js';
 import { assignDisks } from './disk-assignment.js';
 
@@ -140,11 +143,10 @@ async function recoverChain(
   let end = registered.record.logStart;
   for (const [index, record] of records.entries()) {
     context.onProgress(`opening the shard ${registered.record.name}, ${index} of ${records.length} segments so far`);
-    let segment = new Segment(
-      { shardUid: registered.record.uid, epoch: record.epoch, generation: record.generation },
-      record.state === 'prepared' ? end : record.base,
-    );
     const home = diskOf(context, record);
+    const name = { shardUid: registered.record.uid, epoch: record.epoch, generation: record.generation };
+    const base = record.state === 'prepared' ? baseOfPrepared(home?.replayed.of(name) ?? [], end) : record.base;
+    let segment = new Segment(name, base);
     if (!home && isLost(context, record)) {
       segment = replaceWithHole(context, chain, { base: segment.baseOffset, record });
     } else if (record.state === 'closed') {
@@ -157,7 +159,19 @@ async function recoverChain(
     end = segment.endOffset;
   }
   if (chain.reopened.every((segment) => segment.isEmpty)) await loadProducers(context, chain);
-  return { ...chain, end };
+  const { name: shard, reservedOffsets = 0 } = registered.record;
+  if (reservedOffsets > 0)
+    context.logger.warn(
+      { shard, from: end, to: end + reservedOffsets },
+      'a relaxed shard was not closed and may have lost its newest records: it continues after a gap in its offsets',
+    );
+  return { ...chain, end: end + reservedOffsets };
+}
+
+/** Normally the end of the previous segment. Version 0.3.0 skipped offsets after it had rejected an invalid payload. */
+function baseOfPrepared([first]: readonly Buffer[], previousEnd: number): number {
+  const header = first && readHeader(first);
+  return header?.kind === 'opening' ? Math.max(previousEnd, header.baseOffset) : previousEnd;
 }
 
 function diskOf({ disks }: RecoveryContext, { replicas }: SegmentRecord): OpenDisk | undefined {
@@ -268,7 +282,7 @@ function changeOf({ registered, reopened, dropped, holes, end }: Chain, replica:
   const next: SegmentRecord = { epoch, state: 'open', base: end, generation: 0, replicas: [replica] };
   return {
     from: registered,
-    to: { ...record, epoch },
+    to: withReservation({ ...withoutReservation(record), epoch }),
     put: [...holes, ...closed, next],
     drop: dropped.filter(({ epoch: dead }) => !closed.some((segment) => segment.epoch === dead)),
     tombstones: [],

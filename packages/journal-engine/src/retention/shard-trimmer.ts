@@ -13,6 +13,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import type { Claim } from '@robustmq/storage-adapter';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
+import { OFFSETS_OF_SEGMENT_MAX } from '../lost-nodes/node-loss-plan.js';
 import { JournalError } from '../model/errors.js';
 import type { SegmentRecord } from '../model/meta-records.js';
 import { retentionCutoff } from '../model/retention-pauses.js';
@@ -108,7 +109,7 @@ export class ShardTrimmer {
     await this.enforceSize(handle);
     const { cleanup, retentionMs } = handle.log.config;
     if (cleanup === 'delete' && retentionMs !== undefined)
-      await this.trim(handle, await this.#youngerThan(handle, retentionMs));
+      await this.trim(handle, beforeGap(handle.log, await this.#youngerThan(handle, retentionMs)));
   }
 
   /** Removes the oldest segments that exceed the shard's size limit, if it has one. */
@@ -182,4 +183,14 @@ export class ShardTrimmer {
     );
     return log.segments.slice(0, stays < 0 ? log.segments.length : stays);
   }
+}
+
+/**
+ * Returns the start of the gap that ends at an offset, if there is one. A reader in the gap has missed no record, so it
+ * must stay in range. The huge gap after a restore is not kept, because some readers step through every offset.
+ */
+function beforeGap({ segments, logStart }: ShardLog, offset: number): number {
+  const index = segments.findIndex(({ baseOffset }) => baseOffset === offset);
+  const start = index < 0 ? offset : (segments[index - 1]?.endOffset ?? logStart);
+  return offset - start < OFFSETS_OF_SEGMENT_MAX ? Math.min(start, offset) : offset;
 }

@@ -39,6 +39,8 @@ export class BatchCommits<Log extends CommittingLog> {
   #end: number;
   /** The acknowledged batches of a relaxed shard that are not yet durable. */
   #unsynced: UnsyncedBatches | undefined;
+  /** The uncommitted batches that wait until those are durable. */
+  readonly #held: { readonly batch: StoredBatch; readonly waiting: WaitingAppends }[] = [];
   /** The number of rollbacks. */
   #rollbacks = 0;
   #isDeleted = false;
@@ -86,6 +88,10 @@ export class BatchCommits<Log extends CommittingLog> {
       this.#replication.send(batch, waiting);
       return;
     }
+    if (this.#mustHold(batch)) {
+      if (this.#held.push({ batch, waiting }) === 1) this.#sendHeldAfterSync();
+      return;
+    }
     const unsynced = this.#queueFor(batch);
     if (unsynced) {
       // Hold the batch's memory until the WAL has stored the batch, because the cache may evict the batch before then.
@@ -101,6 +107,26 @@ export class BatchCommits<Log extends CommittingLog> {
       if (error) this.#refuse(waiting.appends, error);
       else this.#commit(batch, waiting.appends, rollbacks);
     });
+  }
+
+  /** Whether the unsynced batches must be durable first, because they are too many or the shard has become strict. */
+  #mustHold(batch: StoredBatch): boolean {
+    if (this.#held.length > 0) return true;
+    return this.hasUnsynced && (this.#durability?.kind !== 'relaxed' || !this.#unsynced?.hasRoomFor(batch));
+  }
+
+  #sendHeldAfterSync(): void {
+    void this.settleUnsynced().then(
+      () => {
+        for (const { batch, waiting } of this.#held.splice(0)) this.send(batch, waiting);
+      },
+      (error: StorageError) => {
+        for (const { waiting } of this.#held.splice(0)) {
+          this.#deps.writer.budget.release(waiting.bytes);
+          this.#refuse(waiting.appends, error);
+        }
+      },
+    );
   }
 
   /** Called when a batch of a replicated shard is durable locally. */
@@ -177,15 +203,12 @@ export class BatchCommits<Log extends CommittingLog> {
     this.#unsynced?.drop();
   }
 
-  /**
-   * Returns the queue for a batch that is committed before it is durable. A shard that is no longer relaxed uses the
-   * queue until it is empty, which preserves the order.
-   */
+  /** Returns the queue for a batch that is committed before it is durable. */
   #queueFor({ segment, position, baseOffset }: StoredBatch): UnsyncedBatches | undefined {
     const durability = this.#durability;
     if (durability?.kind !== 'relaxed') {
-      if (this.#unsynced?.isEmpty) this.#unsynced = undefined;
-      return this.#unsynced;
+      this.#unsynced = undefined;
+      return undefined;
     }
     // A shard that has just become relaxed must first wait for its in-flight strict batches.
     const isNext = position === segment.bytes && baseOffset === this.#end;

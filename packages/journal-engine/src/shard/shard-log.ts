@@ -4,7 +4,7 @@
 //   - Offsets are assigned in the order in which appends are accepted. Batches reach the WAL, and appends resolve, in
 //     the same order.
 //   - Readers see only offsets below committedEnd, and those are durable.
-//   - Segments are contiguous: each starts where the previous one ends.
+//   - Each segment starts where the previous one ends, unless a recovery has skipped offsets.
 //   - If a batch is rejected (disk full), all later batches are rejected too and the shard rolls back to committedEnd.
 //     No offset is skipped, and no later batch becomes durable.
 //   - A replicated shard commits what a quorum has stored (replication/quorum-writer.ts). When it rolls, uncommitted
@@ -404,7 +404,7 @@ export class ShardLog implements BatchSource {
     for (const segment of this.segments) {
       if (segment.sealEnd === undefined || segment.sealEnd <= committedEnd) continue;
       segment.seal(committedEnd, this.producers.encode());
-      this.#writer.sealed(this, segment);
+      if (!this.commits.hasUnsynced) this.#writer.sealed(this, segment); // otherwise its last sync closes it
     }
   }
 }

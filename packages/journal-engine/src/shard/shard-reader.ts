@@ -5,7 +5,7 @@
 //   - Data from a file is verified before it is returned. A corrupt range causes an error that names it, never a silent
 //     gap.
 //   - Data that is missing or corrupt locally is read from another replica, or else from the object store.
-//   - Gaps left by compaction or a restore are skipped. `next` is the offset at which to continue.
+//   - Gaps left by compaction, a restore or the crash of a relaxed shard are skipped. `next` is the offset at which to continue.
 //   - The returned `end` is the log end when the read completes. Compaction may drop a record during the read. The
 //     newer record that superseded it is then below the returned `end`.
 
@@ -114,6 +114,10 @@ export class ShardReader {
 
   /** Adds records from one segment, from page.next until the page is full or the segment ends. */
   async #readFile(log: ShardLog, page: ReadResultBuilder, maxBytes: number): Promise<void> {
+    const first = log.segments.find(({ state, endOffset }) => state !== 'closed' || endOffset > log.logStart);
+    // The log start is in a gap.
+    if (first && page.next >= log.logStart && page.next < first.baseOffset)
+      return page.skipTo(Math.min(first.baseOffset, page.end));
     const segment = segmentOf(log, page.next);
     const isDamaged = segment.corrupt.some(({ from, to }) => page.next >= from && page.next < to);
     if (this.#remote && segment.holders.length > 0 && (!segment.isLocal || isDamaged)) {

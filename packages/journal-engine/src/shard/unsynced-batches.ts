@@ -5,11 +5,15 @@
 //   - Batches reach the WAL in order and without gaps, so a crash leaves a prefix of the log.
 //   - The queue is written when it reaches the shard's age limit or size limit, whichever comes first.
 //   - The batches count as in flight until they are durable, so the write budget bounds them.
+//   - The queue spans at most UNSYNCED_OFFSETS_MAX offsets, which recovery skips (shard/offset-reservation.ts).
 
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { StorageError } from '@robustmq/storage-adapter';
+import { STORAGE_LIMITS, type StorageError } from '@robustmq/storage-adapter';
 import type { StoredBatch } from './pending-batch-types.js';
+
+/** The smallest limit that any batch fits. */
+export const UNSYNCED_OFFSETS_MAX: number = STORAGE_LIMITS.batchRecordsMax;
 
 export interface UnsyncedLimits {
   readonly ms: number;
@@ -35,6 +39,8 @@ export class UnsyncedBatches {
   limits: UnsyncedLimits;
   #waiting: Unsynced[] = [];
   #waitingBytes = 0;
+  /** The number of offsets in the waiting and in-flight batches. */
+  #offsets = 0;
   /** The number of batches in flight to the WAL. */
   #inFlight = 0;
   #refused: { readonly batches: Unsynced[]; readonly error: StorageError } | undefined;
@@ -50,7 +56,13 @@ export class UnsyncedBatches {
     return this.#waiting.length === 0 && this.#inFlight === 0;
   }
 
+  hasRoomFor({ baseOffset, endOffset }: StoredBatch): boolean {
+    return this.isEmpty || this.#offsets + endOffset - baseOffset <= UNSYNCED_OFFSETS_MAX;
+  }
+
   add(batch: StoredBatch, bytes: number): void {
+    this.#offsets += batch.endOffset - batch.baseOffset;
+    assert(this.#offsets <= UNSYNCED_OFFSETS_MAX, 'a crash loses only reserved offsets');
     const last = this.#waiting.at(-1)?.batch;
     assert(last === undefined || last.endOffset === batch.baseOffset, 'the queued batches are contiguous');
     this.#waiting.push({ batch, bytes });
@@ -84,7 +96,7 @@ export class UnsyncedBatches {
   drop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const { batch, bytes } of this.#waiting.splice(0)) this.#deps.onReleased(batch, bytes);
+    for (const one of this.#waiting.splice(0)) this.#release(one);
     this.#waitingBytes = 0;
     this.#resolveWatchers();
   }
@@ -95,7 +107,7 @@ export class UnsyncedBatches {
       this.#refused.batches.push(one);
     } else {
       assert(!this.#refused, 'no batch becomes durable after a rejected one');
-      this.#deps.onReleased(one.batch, one.bytes);
+      this.#release(one);
     }
     this.#inFlight--;
     assert(this.#inFlight >= 0, 'a batch settles once');
@@ -108,6 +120,11 @@ export class UnsyncedBatches {
     if (this.isEmpty) this.#resolveWatchers();
   }
 
+  #release({ batch, bytes }: Unsynced): void {
+    this.#offsets -= batch.endOffset - batch.baseOffset;
+    this.#deps.onReleased(batch, bytes);
+  }
+
   /** Requeues rejected batches. Retries on a full disk, but not on a failed one. */
   #requeue({ batches, error }: { readonly batches: Unsynced[]; readonly error: StorageError }): void {
     this.#waiting = [...batches, ...this.#waiting];
@@ -117,10 +134,10 @@ export class UnsyncedBatches {
     this.#timer ??= this.#deps.clock.setTimer(this.limits.ms, () => this.submit());
   }
 
-  /** Submits the queue if it has reached the size limit, and otherwise starts the timer for the age limit. */
+  /** Submits the queue if it is large enough, and otherwise starts the timer for the age limit. */
   #schedule(): void {
     assert(this.#waitingBytes > 0, 'the timer is set only for a non-empty queue');
-    if (this.#waitingBytes >= this.limits.bytes) this.submit();
+    if (this.#waitingBytes >= this.limits.bytes || this.#offsets >= UNSYNCED_OFFSETS_MAX / 2) this.submit();
     else this.#timer ??= this.#deps.clock.setTimer(this.limits.ms, () => this.submit());
   }
 

@@ -30,8 +30,6 @@ export interface GroupDeps extends TopicDeps {
   readonly forward: (to: { node: number; rpc: string }, request: string, signal: AbortSignal) => Promise<string>;
   /** Returns an id that cannot be guessed. */
   readonly randomId: () => string;
-  /** When the cluster was restored from a backup, or 0. The time before does not count toward expiry. */
-  readonly restoredMs: number;
 }
 
 export class Group {

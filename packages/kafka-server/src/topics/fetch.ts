@@ -41,6 +41,8 @@ const MARKERS_SINCE_VERSION = 5;
 /** Wrappers of librdkafka choose their own names, so this lists the other clients. Old ones send no name. */
 const MARKER_CLIENTS = ['', 'apache-kafka-java', 'kafka-python', 'sarama'];
 const TOPIC_IDS_SINCE_VERSION = 13;
+/** The offsets of a restored cluster start at the time of the restore, in microseconds. */
+const RESTORED_OFFSETS_PER_MS = 1000;
 const WAIT_MS_MAX = 30_000;
 /** A consumer that has caught up would send one Fetch per append, so it waits this long for further ones. */
 const LINGER_MS = 5;
@@ -156,7 +158,11 @@ class PendingFetch {
     try {
       // This broker may lag behind the writer, and a client that is told "out of range" resets its position.
       const isAhead = cursors.some(({ position }) => position > streams.endOf(topic));
-      requested.start = (await topics.bounds(topic, isAhead ? 'current' : 'recent')).start;
+      const { start, restartOffset = 0 } = await topics.bounds(topic, isAhead ? 'current' : 'recent');
+      // A position from before a restart or restore continues at the start. A reset could skip the new records.
+      const resumedAt = Math.min(start, Math.max(restartOffset, this.#deps.restoredMs * RESTORED_OFFSETS_PER_MS));
+      for (const cursor of cursors) if (cursor.position >= 0 && cursor.position < resumedAt) cursor.position = start;
+      requested.start = start;
       requested.end = streams.endOf(topic);
     } catch (error) {
       return this.#fail(cursors, topics.failed(topic, error));

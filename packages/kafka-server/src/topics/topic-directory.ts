@@ -20,6 +20,8 @@ export interface TopicDeps extends Runtime {
   readonly streams: StreamReader;
   readonly nodes: NodeDirectory;
   readonly topics: TopicDirectory;
+  /** When the cluster was restored from a backup, or 0. The time before does not count toward expiry. */
+  readonly restoredMs: number;
 }
 
 /** Every client retries this error after it has refreshed its metadata. */

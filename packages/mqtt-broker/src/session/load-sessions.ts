@@ -1,8 +1,8 @@
 // Loads the stored sessions at startup and corrects offsets that are beyond the log end.
 //
-// Storage with relaxed durability (a stream with store=relaxed or memory) may lose its newest messages in a restart and
-// reuse their offsets. Before any message is written, every offset beyond the end of its shard is therefore lowered to
-// that end and persisted. Otherwise the session would skip the new messages.
+// A storage driver that loses its newest messages in a restart may reuse their offsets. Before any message is written,
+// every offset beyond the end of its shard is therefore lowered to that end and persisted. Otherwise the session would
+// skip the new messages.
 //
 // A shard that does not exist ends at 0, because a stream that is added later takes its number.
 

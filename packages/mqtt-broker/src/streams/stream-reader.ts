@@ -37,6 +37,8 @@ export interface StreamBounds {
   readonly start: number;
   /** The offset of the next message. */
   readonly end: number;
+  /** Set for a stream in memory: the offset at which it continued after the last restart. */
+  readonly restartOffset?: number;
 }
 
 /** Decodes its fields only on demand, so a reader can copy the topic and the payload from `bytes` instead. */
@@ -117,7 +119,8 @@ export class StreamReader {
   async bounds({ shard }: StreamInfo): Promise<StreamBounds> {
     const description = await this.#deps.storage.describeShard(at(this.#deps.ids, shard));
     if (description.end >= (this.#described.get(shard)?.end ?? 0)) this.#described.set(shard, description);
-    return { start: description.logStart, end: description.end };
+    const { logStart: start, end, restartOffset } = description;
+    return { start, end, ...(restartOffset !== undefined && { restartOffset }) };
   }
 
   /** Returns the first offset appended at or after the time, or the end if there is none. Errors: StorageError. */

@@ -4,13 +4,7 @@ import { chmod } from 'node:fs/promises';
 import { RemoteShardStorage } from '@robustmq/journal-engine/client';
 import { type CheckResult, type Config, otherStorages, RuntimeError } from '@robustmq/node-runtime';
 import { unreachable } from '@robustmq/stdx/assert';
-import {
-  LevelShardStorage,
-  MemoryShardStorage,
-  parseOffset,
-  type ShardStorage,
-  StorageError,
-} from '@robustmq/storage-adapter';
+import { LevelShardStorage, parseOffset, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import {
   ExternalShardStorage,
   openPostgresStorage,
@@ -28,6 +22,7 @@ import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageRollbackDetector } from './storage-rollback-detector.js';
+import { VolatileStorage } from './volatile-storage.js';
 
 type StorageType = Config['storage']['type'];
 
@@ -48,11 +43,6 @@ export interface StorageRoleDeps {
 
 /** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
 const BLOCKED_MS_MAX = 300_000;
-/**
- * The first offset of an in-memory storage is the wall-clock time multiplied by this number. No stream appends this
- * many records per millisecond, so offsets are not reused after a restart.
- */
-const OFFSETS_PER_MS = 1000;
 
 const JOURNAL_ADVICE =
   'Start more nodes that store messages (broker-only, or the journal role): a majority of journal.replication_factor must run';
@@ -105,7 +95,7 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
     const others: Partial<Record<StorageType, ShardStorage>> = {};
     for (const name of otherStorages(config)) {
       // A `-` prefix discards the messages in that storage.
-      const other = rules.includes(`-${name}`) ? volatileStorage(node) : await open(name);
+      const other = await open(rules.includes(`-${name}`) ? 'memory' : name);
       others[name] = other;
       const health = new StorageHealth(name, other, node.clock);
       deps.instance.checks.bind(
@@ -113,7 +103,9 @@ export async function startStorageRole(node: Node, deps: StorageRoleDeps, signal
         cachedProbe(async () => asDegraded(await health.check()), node.clock),
       );
     }
-    return { storage: withMemoryStreams(node, main), others, [Symbol.asyncDispose]: close };
+    const hasMemoryStreams = config.mqtt.topics.streams.some((line) => / store=memory /.test(line));
+    const storage = hasMemoryStreams ? new RoutedShardStorage({ fallback: main, memory: await open('memory') }) : main;
+    return { storage, others, [Symbol.asyncDispose]: close };
   } catch (error) {
     await close();
     throw error;
@@ -129,20 +121,6 @@ export function withSetting(error: unknown, table: string): unknown {
     : new StorageError(error.code, text, { cause: error });
 }
 
-/**
- * Creates an in-memory storage. Its first offset rises with every restart, so that a reader with an old offset detects
- * that messages were lost.
- */
-function volatileStorage({ clock }: Node): MemoryShardStorage {
-  return new MemoryShardStorage({ clock, firstOffset: parseOffset(Math.floor(clock.wallTime()) * OFFSETS_PER_MS) });
-}
-
-/** Routes streams with store=memory to an in-memory storage, and everything else to `storage`. */
-function withMemoryStreams(node: Node, storage: ShardStorage): ShardStorage {
-  if (!node.config.mqtt.topics.streams.some((line) => / store=memory /.test(line))) return storage;
-  return new RoutedShardStorage({ fallback: storage, memory: volatileStorage(node) });
-}
-
 /** Each cluster uses its own prefix or schema, because the storage service may be shared. */
 async function openStorage(
   node: Node,
@@ -155,9 +133,9 @@ async function openStorage(
 ): Promise<ShardStorage> {
   const { clock, log, config } = node;
   if (type === 'journal') return await openRemoteJournal(node, instance, meta);
-  if (type === 'memory') return volatileStorage(node);
   const { storage } = config;
   const restore = await readRestoreRecord(meta.client);
+  if (type === 'memory') return new VolatileStorage({ meta: meta.client, clock, restoredOffset: restore.firstOffset });
   const namespaces = storageNamespaces(config, restore);
   const logger = log.child({ part: 'storage' });
   if (restore.storageId !== undefined && type !== 'level')

@@ -107,11 +107,12 @@ export class MemoryShardStorage extends ShardStorage {
       this.#enforceRetention(existing);
       return;
     }
+    const firstOffset = this._firstOffset(shard);
     this.#shards.set(shard, {
       config,
       records: [],
-      logStart: this.#firstOffset,
-      end: this.#firstOffset,
+      logStart: firstOffset,
+      end: firstOffset,
       payloadBytes: 0,
       packed: new BufferSlabAllocator(),
       lastTimestampMs: 0,
@@ -121,6 +122,11 @@ export class MemoryShardStorage extends ShardStorage {
       listeners: new Set(),
       deletionListeners: new Set(),
     });
+  }
+
+  /** Returns the offset at which a new shard starts. Default: the `firstOffset` option. */
+  protected _firstOffset(_shard: ShardId): number {
+    return this.#firstOffset;
   }
 
   protected override async _deleteShard(shard: ShardId, options: DeleteShardOptions = {}): Promise<void> {
