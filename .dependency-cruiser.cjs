@@ -132,7 +132,18 @@ module.exports = {
       'routed',
     ]),
     layer('meta-raft', ['stdx', 'wal'], 'the metadata service knows no storage and no MQTT'),
-    layer('journal-engine', ['stdx', 'wal', 'storage-adapter', META_CLIENT], 'the journal knows no Raft and no MQTT'),
+    layer(
+      'journal-engine',
+      ['stdx', 'wal', 'storage-adapter', META_CLIENT, ...OWN_META],
+      'the journal knows no Raft and no MQTT',
+    ),
+    {
+      name: 'journal-engine-own-metadata',
+      severity: 'error',
+      comment: 'only a journal that is given no metadata opens its own; all other files use the client',
+      from: { path: inside('journal-engine'), pathNot: [production.pathNot, '/own-metadata\\.ts$'] },
+      to: { path: OWN_META.map((one) => `^packages/${one}`) },
+    },
     ...order('journal-engine', [
       'model',
       'batch',

@@ -19,9 +19,19 @@ export {
   JOURNAL_SERVICES,
   type JournalRpcMount,
   type JournalService,
+  type JournalServiceDeps,
+  type JournalServiceOptions,
   mountJournalService,
+  type ServedClaims,
 } from './service/journal-grpc-server.js';
-export { type JournalDeps, type RunningJournal, type StartJournalDeps, startJournal } from './start-journal.js';
+export {
+  type JournalDeps,
+  type JournalOverrides,
+  type RunningJournal,
+  type StartJournalDeps,
+  type StartJournalOptions,
+  startJournal,
+} from './start-journal.js';
 export {
   JOURNAL_NODE_SERVICES,
   type JournalNodeDeps,

@@ -29,12 +29,14 @@ import { refusalOf } from './shard/writer-fencing.js';
 export class JournalShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #engine: JournalEngine;
+  readonly #onClosed: (() => Promise<void>) | undefined;
   /** The claim made through this storage, if any. */
   #own: Claim | undefined;
 
   /** @internal */
-  constructor(engine: JournalEngine, own?: Claim) {
+  constructor(engine: JournalEngine, own?: Claim, onClosed?: () => Promise<void>) {
     super();
+    this.#onClosed = onClosed;
     this.#engine = engine;
     this.#own = own;
     this.capabilities = {
@@ -154,6 +156,6 @@ export class JournalShardStorage extends ShardStorage {
   }
 
   protected override _close(): Promise<void> {
-    return this.#engine.close();
+    return this.#engine.close().finally(this.#onClosed);
   }
 }

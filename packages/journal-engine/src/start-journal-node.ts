@@ -1,10 +1,23 @@
 // Starts a member of a replicated journal whose nodes have fixed addresses.
 
-import { systemClock } from '@robustmq/stdx/clock';
-import { JournalError } from './model/errors.js';
-import type { JournalOptions } from './model/options.js';
-import { JOURNAL_SERVICES, type JournalRpcMount, mountJournalService } from './service/journal-grpc-server.js';
-import { type RunningJournal, type StartJournalDeps, startJournal } from './start-journal.js';
+import { assert } from '@robustmq/stdx/assert';
+import { check, JournalError } from './model/errors.js';
+import { resolveJournalOptions } from './model/options.js';
+import { startOwnMetadata } from './own-metadata.js';
+import {
+  JOURNAL_SERVICES,
+  type JournalRpcMount,
+  type JournalService,
+  mountJournalService,
+} from './service/journal-grpc-server.js';
+import {
+  type JournalOverrides,
+  openJournal,
+  type RunningJournal,
+  resolveJournalDeps,
+  type StartJournalDeps,
+  type StartJournalOptions,
+} from './start-journal.js';
 import {
   GrpcReplicaTransport,
   type GrpcReplicaTransportOptions,
@@ -18,10 +31,12 @@ const DEFAULT_REPLICAS = 3;
 export const JOURNAL_NODE_SERVICES: typeof JOURNAL_SERVICES = [...JOURNAL_SERVICES, ...REPLICA_SERVICES];
 
 export interface JournalNodeOptions
-  extends JournalOptions,
+  extends StartJournalOptions,
     Pick<GrpcReplicaTransportOptions, 'secret' | 'credentials'> {
-  readonly clusterName: string;
+  /** This node's key in `peers`. */
   readonly nodeId: number;
+  /** The host:port on which the node listens. Default: its address in `peers`. */
+  readonly bind?: string;
   /** The gRPC host:port of every journal node by its id, including this node. */
   readonly peers: Readonly<Record<number, string>>;
   /** The number of replicas of each new shard. Default: 3, or the number of peers if there are fewer. */
@@ -29,38 +44,72 @@ export interface JournalNodeOptions
 }
 
 export interface JournalNodeDeps extends Omit<StartJournalDeps, 'transport'> {
-  /** The gRPC server that listens on this node's address in `peers`. */
+  /**
+   * The gRPC server that listens on this node's address in `peers`. Required with `meta`. Default: the node opens its
+   * own.
+   */
   readonly rpc: JournalRpcMount;
 }
 
 /**
- * Starts a journal that replicates to its peers and serves RemoteShardStorage clients. Throws the errors of
- * startJournal().
+ * Starts a node that replicates to its peers and serves RemoteShardStorage clients. By default it is also a member of
+ * the metadata service, so the first start of a cluster waits for all peers.
+ *
+ * ```js
+ * const node = await startJournalNode({ nodeId, peers, secret, directory: './orders-data' });
+ * ```
+ *
+ * Errors: those of startJournal().
  */
-export async function startJournalNode(options: JournalNodeOptions, deps: JournalNodeDeps): Promise<RunningJournal> {
-  const { peers, secret, credentials, ...journalOptions } = options;
-  const { clusterName, nodeId } = options;
-  const { rpc, clock = systemClock } = deps;
-  if (peers?.[nodeId] === undefined)
-    throw new JournalError('INVALID_OPTION', `peers has no address for node ${nodeId}: list every node, this one too`);
-  const { replicationFactor = Math.min(DEFAULT_REPLICAS, Object.keys(peers).length) } = options;
+export async function startJournalNode(
+  options: JournalNodeOptions,
+  overrides: Omit<JournalOverrides, 'transport'> & Partial<Pick<JournalNodeDeps, 'rpc'>> = {},
+): Promise<RunningJournal> {
+  const deps = resolveJournalDeps(options, overrides);
+  const { disk, clock, logger, metrics } = deps;
+  const { nodeId, peers, secret, credentials, signal } = options;
+  const resolved = resolveJournalOptions(options);
+  const { clusterName } = resolved;
+  const address = peers?.[nodeId];
+  if (address === undefined)
+    throw new JournalError(
+      'INVALID_OPTION',
+      `peers has no address for nodeId ${nodeId}: list every node, this one too`,
+    );
+  const { replicationFactor = Math.min(DEFAULT_REPLICAS, Object.keys(peers).length), bind = address } = options;
+  if (deps.meta) check.object('rpc', overrides.rpc);
+
+  const server = overrides.rpc ? { rpc: overrides.rpc } : { services: JOURNAL_NODE_SERVICES };
+  const own = deps.meta
+    ? undefined
+    : await startOwnMetadata(
+        resolved,
+        { peers, secret, credentials, bind },
+        { disk, clock, logger, ...server, ...(signal && { signal }) },
+      );
+  const [meta, rpc] = [deps.meta ?? own?.client, overrides.rpc ?? own?.rpc];
+  assert(meta && rpc, 'a node has a metadata client and a gRPC server');
+
   const transport = new GrpcReplicaTransport(
     { clusterName, nodeId, secret, credentials },
     { clock, addressOf: async (node) => peers[node] },
   );
   rpc.mount(REPLICA_SERVICE, transport.service);
-  const journal = await startJournal({ ...journalOptions, replicationFactor }, { ...deps, transport }).catch(
-    async (error: unknown) => {
-      await transport.close();
-      throw error;
-    },
-  );
+  let service: JournalService | undefined;
+  const journal = await openJournal({ ...options, replicationFactor }, { ...deps, meta, transport }, async () => {
+    service?.close();
+    await transport.close();
+    await own?.close();
+  });
   const { storage, claims, onShardReleased, close: closeJournal } = journal;
-  const service = mountJournalService({ clusterName, nodeId }, { ...deps, storage, claims, onShardReleased, clock });
-  const close = async (): Promise<void> => {
+  service = mountJournalService(
+    { clusterName, nodeId },
+    { storage, claims, onShardReleased, clock, rpc, ...(metrics && { metrics }) },
+  );
+  journal.close = async () => {
     await journal.handOver();
     service.close();
-    await closeJournal().finally(() => transport.close());
+    await closeJournal();
   };
-  return Object.assign(journal, { close, [Symbol.asyncDispose]: close });
+  return journal;
 }

@@ -3,9 +3,11 @@
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
+import { onAbort } from '@robustmq/stdx/on-abort';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
+import { withoutUndefined } from '@robustmq/stdx/without-undefined';
 import type { ShardId } from '@robustmq/storage-adapter';
 import { type Disk, nodeDisk } from '@robustmq/wal';
 import { metricsByDisk } from './disk/disk-metrics.js';
@@ -20,9 +22,11 @@ import { JournalShardStorage } from './journal-shard-storage.js';
 import { assertNotGivenUp } from './lost-nodes/declare-nodes-lost.js';
 import { registerJournalMetrics } from './metrics.js';
 import type { DiskStatus } from './model/disk-state.js';
-import { JournalError } from './model/errors.js';
+import { check, JournalError } from './model/errors.js';
+import { checkOptions } from './model/option-checks.js';
 import { type JournalOptions, type ResolvedJournalOptions, resolveJournalOptions } from './model/options.js';
 import { noPeers, type ReplicaTransport } from './model/replica-transport.js';
+import { startOwnMetadata } from './own-metadata.js';
 import { enableReplication } from './recovery/enable-replication.js';
 import { recoverShards } from './recovery/recover-shards.js';
 import { JournalMetadataStore } from './registry/journal-metadata-store.js';
@@ -31,10 +35,25 @@ import type { ObjectStore } from './segment/object-store.js';
 import type { ServedClaims } from './service/journal-grpc-server.js';
 import { WriterFencing } from './shard/writer-fencing.js';
 
+export interface StartJournalOptions extends JournalOptions {
+  /** `console` or a pino logger. Default: nothing is logged. */
+  readonly logger?: LoggerOption | undefined;
+  /** Default: the system clock. */
+  readonly clock?: Clock | undefined;
+  /** Closes the journal. A startup rejects with the signal's reason, after any recovery in progress. Default: none. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The replaceable dependencies of a journal. Most applications need none of them. */
 export interface JournalDeps {
+  /** Default: the file system. */
   readonly disk: Disk;
+  /** Default: the `clock` option. */
   readonly clock: Clock;
-  /** The metadata store for shards and segments. Used to create, roll and trim shards, never for an append. */
+  /**
+   * The metadata store for shards and segments. Used to create, roll and trim shards, never for an append. Close it
+   * after the journal. Default: the journal runs its own, in `meta/` in its first directory.
+   */
   readonly meta: MetaClient;
   /**
    * The metadata store for consumer group offsets. It can be a separate store, because offsets share no transaction
@@ -50,16 +69,25 @@ export interface JournalDeps {
    * closes it after the journal.
    */
   readonly objects?: ObjectStore;
+  /** Default: the `logger` option. */
   readonly logger?: Logger;
+  /** Default: no metrics are recorded. */
   readonly metrics?: MetricsRegistry;
-  /** Called with a human-readable progress message during recovery. */
+  /** Called with a human-readable progress message during recovery. Default: none. */
   readonly onProgress?: (text: string) => void;
 }
 
 /** The disk and the clock default to the system's. */
 export type StartJournalDeps = Omit<JournalDeps, 'disk' | 'clock'> & Partial<Pick<JournalDeps, 'disk' | 'clock'>>;
 
+/** The second argument of startJournal(), in which every dependency is optional. */
+export type JournalOverrides = Partial<Omit<JournalDeps, 'logger'>> & Pick<StartJournalOptions, 'logger'>;
+
+/** A started journal. Its methods reject a wrong argument with INVALID_ARGUMENT. */
 export interface RunningJournal extends AsyncDisposable {
+  /** The client of the journal's metadata service. Keys outside `journal/` are free for the application. */
+  readonly meta: MetaClient;
+  /** The shards that this node writes. Closing it closes the journal. */
   readonly storage: JournalShardStorage;
   /** Handles the claims of remote clients; pass it to mountJournalService(). */
   readonly claims: ServedClaims;
@@ -67,11 +95,11 @@ export interface RunningJournal extends AsyncDisposable {
   readonly status: DiskStatus;
   /** The state of each disk. A failed disk affects only its own shards. */
   readonly disks: readonly DiskReport[];
-  /** Runs age-based rolling, retention, compaction and tiering immediately. */
+  /** Runs age-based rolling, retention, compaction and tiering immediately. Errors: CLOSED. */
   runMaintenance(): Promise<void>;
   /** @deprecated Use `runMaintenance()`. */
   houseKeep(): Promise<void>;
-  /** Verifies every local closed segment now, limited to scrubBytesPerSecond. */
+  /** Verifies every local closed segment now, limited to scrubBytesPerSecond. Errors: CLOSED. */
   scrub(): Promise<void>;
   /** The number of known corrupt ranges on this node. */
   readonly corruptRanges: number;
@@ -88,12 +116,12 @@ export interface RunningJournal extends AsyncDisposable {
   onShardReleased(listener: (shard: ShardId) => void): void;
   /** @deprecated Use `onShardReleased()`. */
   onLeft(listener: (shard: ShardId) => void): void;
-  /** Writes all durable batches to the segment files and releases the WAL. */
+  /** Writes all durable batches to the segment files and releases the WAL. Errors: CLOSED, or the disk's error. */
   checkpoint(): Promise<void>;
   /**
    * Sets the node's mode. `drains` moves its shards and replicas to other nodes, provided that enough nodes remain. The
-   * node can be shut down permanently once no metadata record refers to it. `serves` cancels the drain. Throws
-   * JournalError UNAVAILABLE.
+   * node can be shut down permanently once no metadata record refers to it. `serves` cancels the drain. Errors:
+   * UNAVAILABLE, CLOSED.
    */
   setMode(mode: 'serves' | 'drains'): Promise<void>;
   /**
@@ -103,21 +131,79 @@ export interface RunningJournal extends AsyncDisposable {
    * receive all data before the handover ends.
    */
   handOver(removed?: () => readonly number[]): Promise<void>;
+  /** Completes the accepted appends, and closes everything that the start function opened. Idempotent. */
   close(): Promise<void>;
 }
 
 /**
- * Starts a journal and resolves when all shards of this node accept appends. Throws JournalError (INVALID_OPTION,
- * DIRECTORY_FOREIGN, FORMAT_UNSUPPORTED, DISK_REPLACED, DISK_MISSING, DISK_UNREGISTERED, DISK_GIVEN_UP, DISK_FULL,
- * CORRUPT, FENCED, UNAVAILABLE) or WalError (DIRECTORY_IN_USE, CORRUPT).
+ * Starts a standalone journal, and resolves when all its shards accept appends.
+ *
+ * ```js
+ * const { storage } = await startJournal({ directory: './orders-data' });
+ * ```
+ *
+ * Errors: INVALID_ARGUMENT, INVALID_OPTION, DIRECTORY_IN_USE, DIRECTORY_FOREIGN, FORMAT_UNSUPPORTED, DISK_REPLACED,
+ * DISK_MISSING, DISK_UNREGISTERED, DISK_GIVEN_UP, DISK_FULL, CORRUPT, FENCED, UNAVAILABLE, and those of startMeta().
  */
-export async function startJournal(given: JournalOptions, deps: StartJournalDeps): Promise<RunningJournal> {
-  if (typeof deps?.meta?.transact !== 'function')
+export async function startJournal(
+  options: StartJournalOptions,
+  overrides: JournalOverrides = {},
+): Promise<RunningJournal> {
+  const deps = resolveJournalDeps(options, overrides);
+  const { meta, disk, clock, logger } = deps;
+  if (meta) return await openJournal(options, { ...deps, meta });
+  const resolved = resolveJournalOptions(options);
+  if (resolved.replicationFactor > 1 || 'peers' in options)
+    throw new JournalError('INVALID_OPTION', 'peers and a replicationFactor above 1 need startJournalNode()');
+  const own = await startOwnMetadata(resolved, {}, { disk, clock, logger });
+  return await openJournal(options, { ...deps, meta: own.client }, () => own.close());
+}
+
+/** Validates the arguments of a start function, and applies the defaults of its dependencies. */
+export function resolveJournalDeps(
+  options: StartJournalOptions,
+  overrides: JournalOverrides,
+): Partial<JournalDeps> & Required<Pick<JournalDeps, 'disk' | 'clock' | 'logger'>> {
+  checkOptions(check, 'options', options);
+  const {
+    meta,
+    disk = nodeDisk(),
+    clock = options.clock ?? systemClock,
+    logger = options.logger,
+  } = check.object('overrides', overrides);
+  const isMisplaced = meta === undefined && ('meta' in options || 'client' in overrides || 'transact' in overrides);
+  if (isMisplaced || (meta !== undefined && typeof meta?.transact !== 'function'))
     throw new JournalError(
       'INVALID_OPTION',
-      'startJournal() needs { meta } as its second argument to register its shards; pass the client from startMeta() of @robustmq/meta-raft',
+      'pass a metadata service in the second argument, as { meta: service.client }',
     );
-  return running(await startEngine(given, { disk: nodeDisk(), clock: systemClock, ...deps }));
+  checkOptions(check, 'overrides', overrides);
+  options.signal?.throwIfAborted();
+  return { ...withoutUndefined(overrides), disk, clock, logger: toLogger(logger) };
+}
+
+/** Calls `release` once the journal has closed, or has failed to start. */
+export async function openJournal(
+  options: StartJournalOptions,
+  deps: JournalDeps,
+  release?: () => Promise<void>,
+): Promise<RunningJournal> {
+  const { signal } = options;
+  const engine = await startEngine(options, deps).catch(async (error: unknown) => {
+    await release?.();
+    throw error;
+  });
+  const close = () =>
+    void journal.close().catch((err: unknown) => deps.logger?.error({ err }, 'closing the journal failed'));
+  const storage = new JournalShardStorage(engine, undefined, async () => {
+    signal?.removeEventListener('abort', close);
+    await release?.();
+  });
+  const journal = running(engine, storage, deps.meta);
+  if (signal?.aborted) await journal.close();
+  signal?.throwIfAborted();
+  if (signal) onAbort(signal, close);
+  return journal;
 }
 
 /**
@@ -174,7 +260,7 @@ async function recoverEngine(
       mode: loaded.node?.mode ?? 'serves',
       configuredFactor: options.replicationFactor,
       ...(options.zone ? { zone: options.zone } : {}),
-      ...(options.leftAlone === 'goes on' ? { leftAlone: options.leftAlone } : {}),
+      ...(options.twoNodePolicy === 'continue' ? { leftAlone: 'goes on' } : {}),
     });
     assert(registered.length >= disks.length, 'every healthy disk is registered');
     const isComplete = registered.length === disks.length;
@@ -213,10 +299,14 @@ async function recoverEngine(
   }
 }
 
-function running(engine: JournalEngine): RunningJournal {
-  const storage = new JournalShardStorage(engine);
+function running(engine: JournalEngine, storage: JournalShardStorage, meta: MetaClient): RunningJournal {
+  let closed: Promise<void> | undefined;
+  const assertOpen = (): void => {
+    if (storage.state !== 'open') throw new JournalError('CLOSED', 'the journal is closed');
+  };
   const journal: RunningJournal = {
     storage,
+    meta,
     claims: {
       storageOf: (claim) => new JournalShardStorage(engine, typeof claim === 'number' ? { epoch: claim } : claim),
       claim: (claim, shard) => engine.claim(typeof claim === 'number' ? { epoch: claim } : claim, shard),
@@ -229,10 +319,14 @@ function running(engine: JournalEngine): RunningJournal {
       return engine.disks.reports;
     },
     runMaintenance: async () => {
+      assertOpen();
       await engine.retentionRounds.rounds.runOnce();
       await engine.tierer?.rounds.runOnce();
     },
-    scrub: () => engine.scrubber.runOnce(),
+    scrub: async () => {
+      assertOpen();
+      await engine.scrubber.runOnce();
+    },
     get corruptRanges() {
       return engine.segmentRepair.corruptRanges;
     },
@@ -245,14 +339,21 @@ function running(engine: JournalEngine): RunningJournal {
     get underReplicatedSegments() {
       return engine.replication.isAuditor ? engine.replication.auditor.belowAttainable : 0;
     },
-    onShardReleased: (listener) => void engine.replication.left.add(listener),
+    onShardReleased: (listener) => void engine.replication.left.add(check.function('listener', listener)),
     checkpoint: async () => {
+      assertOpen();
       for (const { flusher } of engine.disks.all) await flusher.checkpoint();
     },
-    setMode: (mode) => engine.replication.setMode(mode),
-    handOver: (removed) => engine.handOver(removed),
-    close: () => storage.close(),
-    [Symbol.asyncDispose]: () => storage.close(),
+    setMode: async (mode) => {
+      assertOpen();
+      await engine.replication.setMode(check.oneOf('mode', mode, ['serves', 'drains']));
+    },
+    handOver: async (removed) => {
+      if (removed !== undefined) check.function('removed', removed);
+      if (storage.state !== 'closed') await engine.handOver(removed);
+    },
+    close: () => (closed ??= storage.close()),
+    [Symbol.asyncDispose]: () => journal.close(),
     houseKeep: () => journal.runMaintenance(),
     onLeft: (listener) => journal.onShardReleased(listener),
   };

@@ -9,7 +9,7 @@ jest.setTimeout(60_000); // a busy machine
 const SHARD = parseShardId('s');
 
 async function startTwo(leftAlone?: 'goes on') {
-  const cluster = new SimulatedNodes(leftAlone ? { leftAlone } : {});
+  const cluster = new SimulatedNodes(leftAlone ? { twoNodePolicy: 'continue' } : {});
   const [first, second] = cluster.nodes;
   await cluster.pass(2_000, () => {
     first.start();

@@ -1,11 +1,21 @@
 import type { ChannelCredentials } from '@grpc/grpc-js';
+import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
+import type { Clock } from '@robustmq/stdx/clock';
+import type { LoggerOption } from '@robustmq/stdx/logger';
 import { resolveRanges } from '@robustmq/stdx/option-ranges';
 import { StorageError } from '@robustmq/storage-adapter';
+import { checkOptions } from '../model/option-checks.js';
 
 export interface RemoteStorageOptions {
-  /** Journal nodes reject clients with a different cluster name. */
-  readonly clusterName: string;
+  /** Journal nodes reject clients with a different cluster name. Default: `robustmq`. */
+  readonly clusterName?: string;
+  /** The host:port of every node by its id, as for startJournalNode(). Required without `meta` and `findNodes`. */
+  readonly peers?: Readonly<Record<number, string>>;
+  /** `console` or a pino logger. Default: nothing is logged. */
+  readonly logger?: LoggerOption | undefined;
+  /** Default: the system clock. */
+  readonly clock?: Clock | undefined;
   /** The cluster's shared secret, if it has one. Default: none. */
   readonly secret?: string | undefined;
   /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
@@ -28,7 +38,7 @@ export interface RemoteStorageOptions {
    * How long a message smaller than frameBytes waits while other messages are in flight, in milliseconds. Default: 1.
    */
   readonly lingerMs?: number;
-  /** Minimum interval between transactions that commit group offsets to the metadata, in milliseconds. */
+  /** Minimum interval between transactions that commit group offsets to the metadata, in milliseconds. Default: 0. */
   readonly offsetCommitIntervalMs?: number;
   /**
    * The HTTP/2 flow control window for responses, in bytes. Bulk reads are faster if a whole page of records fits into
@@ -42,6 +52,9 @@ export type ResolvedRemoteStorageOptions = Readonly<Record<keyof typeof RANGES, 
   readonly secret: string | undefined;
   readonly credentials: ChannelCredentials | undefined;
 };
+
+const refused = (problem: string) => new StorageError('INVALID_ARGUMENT', problem);
+export const check: ArgumentChecks = new ArgumentChecks(refused);
 
 const MINUTES_10 = 600_000;
 
@@ -62,14 +75,15 @@ const RANGES = {
   /** Small compared with a group commit, so the added latency is negligible. */
   lingerMs: { standard: 1, low: 0, high: 1000 },
   /** Same as in the journal. */
-  offsetCommitIntervalMs: { standard: 100, low: 0, high: 60_000 },
+  offsetCommitIntervalMs: { standard: 0, low: 0, high: 60_000 },
   /** The default of HTTP/2. */
   receiveWindowBytes: { standard: 65_535, low: 65_535, high: 64 * MiB },
 } as const;
 
 /** Applies the defaults. Throws INVALID_ARGUMENT for a value that is out of range. */
 export function resolveRemoteStorageOptions(given: RemoteStorageOptions): ResolvedRemoteStorageOptions {
-  const { clusterName, secret, credentials } = given;
-  const refused = (problem: string) => new StorageError('INVALID_ARGUMENT', problem);
+  checkOptions(check, 'options', given);
+  const { clusterName = 'robustmq', secret, credentials } = given;
+  if (!/^[ -~]*$/.test(secret ?? '')) throw check.error('secret', secret, 'printable ASCII characters');
   return { clusterName, secret, credentials, ...resolveRanges(RANGES, given, refused) };
 }

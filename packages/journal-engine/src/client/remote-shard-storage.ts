@@ -11,11 +11,11 @@
 //     then looks up the writer in the metadata.
 
 import { randomUUID } from 'node:crypto';
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { connectMeta, type MetaClient } from '@robustmq/meta-raft/client';
 import { KiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { hash32 } from '@robustmq/stdx/hash32';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { type Logger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import { createPrng, type Prng } from '@robustmq/stdx/prng';
 import {
@@ -32,6 +32,7 @@ import {
   type KeyQuery,
   type Offset,
   parseOffset,
+  parseShardId,
   type ReadOptions,
   type ReadResult,
   type ShardConfig,
@@ -43,6 +44,7 @@ import {
   type TagQuery,
   type WriterClaim,
 } from '@robustmq/storage-adapter';
+import { checkOptions } from '../model/option-checks.js';
 import { type GroupOffsets, groupOffsetsOf } from '../registry/group-offsets.js';
 import { registerRemoteMetrics } from '../transport/metrics.js';
 import { decodePage } from '../transport/read-response-codec.js';
@@ -54,6 +56,7 @@ import type { JournalNode, NodeConnection, RequestOf, ResponseOf, UnaryMethod } 
 import { NodeConnectionPool } from './node-connection-pool.js';
 import { rejectIfMoved } from './reject-if-shard-moved.js';
 import {
+  check,
   type RemoteStorageOptions,
   type ResolvedRemoteStorageOptions,
   resolveRemoteStorageOptions,
@@ -79,23 +82,33 @@ const RECORDS_MAX = 0xffff_ffff;
 const ANY_NODE_TIMEOUT_MS = 1_000;
 
 export interface RemoteStorageDeps {
-  /** The metadata store in which the journal registers its shards. Not closed with the storage. */
+  /**
+   * The metadata store in which the journal registers its shards. Not closed with the storage. Default: a connection to
+   * `peers`.
+   */
   readonly meta: MetaClient;
   /** The metadata store for group offsets. Defaults to `meta`. Not closed with the storage. */
   readonly offsets?: MetaClient;
-  /** Lists the nodes currently registered with the journal role. */
+  /** Lists the nodes currently registered with the journal role. Default: `peers`. */
   readonly findNodes: () => Promise<readonly JournalNode[]>;
+  /** Default: the `clock` option. */
   readonly clock?: Clock;
+  /** Randomness for retry jitter. Default: randomly seeded. */
   readonly prng?: Prng;
+  /** Default: no metrics are recorded. */
   readonly metrics?: MetricsRegistry;
-  /** Logs when shards stall and when they recover. */
+  /** Logs when shards stall and when they recover. Default: the `logger` option. */
   readonly logger?: Logger;
-  /** The node id of this process, if it is a cluster node. */
+  /** The node id of this process, if it is a cluster node. Default: none. */
   readonly nodeId?: number;
-  /** Receives the error for which a call other than an append is retried, and undefined once it has succeeded. */
+  /**
+   * Receives the error for which a call other than an append is retried, and undefined once it has succeeded. Default:
+   * none.
+   */
   readonly onWaiting?: OnWaiting;
 }
 
+/** A client for all shards of a replicated journal. It finds each shard's writer, and retries after a failover. */
 export class RemoteShardStorage extends ShardStorage {
   readonly capabilities: Capabilities;
   readonly #options: ResolvedRemoteStorageOptions;
@@ -108,6 +121,8 @@ export class RemoteShardStorage extends ShardStorage {
   readonly #followers = new Set<TailFollower>();
   readonly #offsetsMeta: MetaClient;
   #offsets: GroupOffsets;
+  /** The metadata client, if this storage has opened it. */
+  #ownMeta: MetaClient | undefined;
   readonly #queues: AppendQueueManager;
 
   private constructor(parts: {
@@ -163,10 +178,19 @@ export class RemoteShardStorage extends ShardStorage {
   }
 
   /** Resolves when a journal node has responded. Throws StorageError: UNAVAILABLE, REFUSED or INVALID_ARGUMENT. */
-  static async open(given: RemoteStorageOptions, deps: RemoteStorageDeps): Promise<RemoteShardStorage> {
+  static async open(
+    given: RemoteStorageOptions,
+    deps: Partial<Omit<RemoteStorageDeps, 'logger'>> & Pick<RemoteStorageOptions, 'logger'> = {},
+  ): Promise<RemoteShardStorage> {
     const options = resolveRemoteStorageOptions(given);
-    const { clock = systemClock, prng = createPrng(randomUUID()), meta, findNodes, metrics = nullMetrics } = deps;
-    const { offsets = meta, logger = nullLogger, nodeId } = deps;
+    checkOptions(check, 'deps', deps);
+    const { clock = given.clock ?? systemClock, prng = createPrng(randomUUID()), metrics = nullMetrics, nodeId } = deps;
+    const logger = toLogger(deps.logger ?? given.logger);
+    const { secret, credentials } = options;
+    const peers = deps.meta && deps.findNodes ? {} : check.object('peers', given.peers);
+    const listed = Object.entries(peers).map(([node, address]) => ({ node: Number(node), address }));
+    const meta = deps.meta ?? connectMeta({ endpoints: Object.values(peers), secret, credentials }, { clock, logger });
+    const { offsets = meta, findNodes = async () => listed } = deps;
     const nodes = new NodeConnectionPool(options, { clock, prng, findNodes });
     try {
       const calls = new RetryingCaller(options, { clock, prng, onWaiting: deps.onWaiting });
@@ -193,6 +217,7 @@ export class RemoteShardStorage extends ShardStorage {
         calls,
         nodeId,
       });
+      if (!deps.meta) storage.#ownMeta = meta;
       registerRemoteMetrics(metrics, {
         pendingBytes: () => storage.#queues.pendingBytes,
         unansweredBytes: () =>
@@ -202,6 +227,7 @@ export class RemoteShardStorage extends ShardStorage {
       return storage;
     } catch (error) {
       nodes.close();
+      if (!deps.meta) await meta.close();
       throw error;
     }
   }
@@ -216,9 +242,9 @@ export class RemoteShardStorage extends ShardStorage {
     return this.stallReason;
   }
 
-  /** Returns the id of the shard's last known writer, or undefined if the shard does not exist. */
-  writerOf(shard: ShardId): Promise<number | undefined> {
-    return this.#writers.nodeOf(shard);
+  /** Returns the id of the shard's last known writer, or undefined if the shard does not exist. Errors: UNAVAILABLE. */
+  async writerOf(shard: string): Promise<number | undefined> {
+    return await this.#writers.nodeOf(parseShardId(shard));
   }
 
   /**
@@ -226,6 +252,7 @@ export class RemoteShardStorage extends ShardStorage {
    * no node responds in time.
    */
   async probe(timeoutMs: number): Promise<void> {
+    check.integer('timeoutMs', timeoutMs);
     const connections = await this.#nodes.known();
     const ask = (connection: NodeConnection) => this.#calls.once(() => connection.call('describe', {}, timeoutMs));
     await Promise.any(connections.map(ask)).catch((error: unknown) => {
@@ -402,6 +429,7 @@ export class RemoteShardStorage extends ShardStorage {
     await Promise.all([this.#offsets.drain(), this.#queues.close()]);
     this.#watch.close();
     this.#nodes.close();
+    await this.#ownMeta?.close();
   }
 
   async #findWriter(shard: ShardId): Promise<NodeConnection> {

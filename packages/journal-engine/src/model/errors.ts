@@ -1,6 +1,9 @@
+import { ArgumentChecks } from '@robustmq/stdx/argument-checks';
 import { CodedError, type CodedErrorOptions, type ErrorCatalogue } from '@robustmq/stdx/coded-error';
 
 export const JOURNAL_ERRORS = {
+  INVALID_ARGUMENT: { next: 'never', when: 'an argument is missing or has the wrong type; the message names it' },
+  CLOSED: { next: 'never', when: 'the journal was closed' },
   INVALID_OPTION: { next: 'never', when: 'an option is outside its valid range' },
   DIRECTORY_FOREIGN: { next: 'never', when: 'the data directory belongs to another cluster or another node' },
   FORMAT_UNSUPPORTED: { next: 'never', when: 'the data directory was written in a format this version cannot read' },
@@ -38,3 +41,5 @@ export class JournalError extends CodedError<JournalErrorCode> {
     super({ code, kind: JOURNAL_ERRORS[code] }, message, options);
   }
 }
+
+export const check: ArgumentChecks = new ArgumentChecks((problem) => new JournalError('INVALID_ARGUMENT', problem));

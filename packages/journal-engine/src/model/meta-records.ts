@@ -17,6 +17,7 @@
 //   journal/claims                             the highest epoch claimed by each named, concurrent writer
 //   journal/newest-offsets                     rewritten by each offset commit of an exclusive or unclaimed writer
 //   journal/newest-offsets/<writer>            the same for a named writer; holds the lowest epoch that may commit
+//   journal/offset-contention                  rewritten by a process whose offset commits keep conflicting
 //   journal/given-up/<incarnation>             GivenUpDisk: a disk declared lost, never accepted again
 //   journal/lost/<uid>/<offset>                LostRange: offsets that only lost disks held
 //   journal/recovered                          RecoveryRecord: permits fewer replicas while there are few nodes
@@ -67,6 +68,7 @@ export const JOURNAL_KEYS = {
   takeOvers: (nodeId: number) => `journal/take-overs/${nodeId}/`,
   tombstones: (nodeId: number) => `journal/tombstones/${nodeId}/`,
   newestOffsets: 'journal/newest-offsets',
+  offsetContention: 'journal/offset-contention',
   offsets: OFFSETS,
   newestOffsetsOf: (writer: string) => `journal/newest-offsets/${writer}`,
   offset: offsetKey,
@@ -116,7 +118,7 @@ export interface JournalNodeRecord {
   readonly mode?: NodeMode;
   /** Set if the node shut down gracefully or was removed from the cluster, so that peers may continue without it. */
   readonly isAway?: true;
-  /** See JournalOptions.leftAlone. Defaults to `waits`. */
+  /** Set if JournalOptions.twoNodePolicy is `continue`. */
   readonly leftAlone?: 'goes on';
   readonly zone?: string;
   /** The node's `replicationFactor` option. Absent if its version ignores zones and the ReplicationPolicy. */

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { assert } from '@robustmq/stdx/assert';
 import { KiB, MiB } from '@robustmq/stdx/byte-size';
 import { type OptionRange, resolveRanges } from '@robustmq/stdx/option-ranges';
-import { JournalError } from './errors.js';
+import { check, JournalError } from './errors.js';
 
 export interface JournalOptions {
   /**
@@ -14,7 +14,7 @@ export interface JournalOptions {
   readonly directory: string | readonly string[];
   /**
    * The incarnations of this node's disks that are permanently lost. Records without another replica become a hole that
-   * readers skip. If a disk with such records is missing, it must be listed here, or startup fails.
+   * readers skip. If a disk with such records is missing, it must be listed here, or startup fails. Default: none.
    */
   readonly lostDisks?: readonly string[];
   /** The cluster name. A directory of another cluster is rejected. Default: `robustmq`. */
@@ -26,7 +26,7 @@ export interface JournalOptions {
 
   /**
    * The size at which a segment is closed, in bytes. A segment is the unit of retention and repair. Default: 256 MiB.
-   * Range: 64 KiB to 1 GiB.
+   * Maximum: 1 GiB.
    */
   readonly segmentBytes?: number;
   /** The segment size for compacted shards, in bytes. Only closed segments are compacted. Default: 32 MiB. */
@@ -86,7 +86,8 @@ export interface JournalOptions {
   /** Interval between retention and compaction checks, in milliseconds. Default: 60,000. */
   readonly retentionIntervalMs?: number;
   /**
-   * Minimum interval between transactions that commit consumer offsets to the metadata, in milliseconds. Default: 100.
+   * Minimum interval between transactions that commit consumer offsets to the metadata, in milliseconds. Default: 0, so
+   * only the commits that arrive during a transaction are batched.
    */
   readonly offsetCommitIntervalMs?: number;
 
@@ -114,9 +115,11 @@ export interface JournalOptions {
    */
   readonly replicationFactor?: number;
   /**
-   * The behavior when one node of a two-node cluster is down. With `waits` (the default), appends wait for that node,
-   * so every record is on two disks. With `goes on`, the remaining node acknowledges alone and re-replicates later.
+   * The behavior when one node of a two-node cluster is down. With `wait` (the default), appends wait for that node,
+   * so every record is on two disks. With `continue`, the remaining node acknowledges alone and re-replicates later.
    */
+  readonly twoNodePolicy?: 'wait' | 'continue';
+  /** @deprecated Use `twoNodePolicy`. */
   readonly leftAlone?: 'waits' | 'goes on';
   /**
    * A follower that sends no acknowledgement for this many milliseconds is dropped from the segment. The timeout grows
@@ -211,7 +214,7 @@ export interface JournalOptions {
   readonly firstOffset?: number;
 }
 
-type DeprecatedOption = 'tendIntervalMs' | 'labelIndexBytes' | 'followerSilenceMs';
+type DeprecatedOption = 'leftAlone' | 'tendIntervalMs' | 'labelIndexBytes' | 'followerSilenceMs';
 
 export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory' | DeprecatedOption>> & {
   /** At least one directory, without duplicates. */
@@ -221,7 +224,7 @@ export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory' |
 
 type NumericOption = Exclude<
   keyof JournalOptions,
-  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'zone' | 'leftAlone'
+  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'zone' | 'twoNodePolicy'
 >;
 
 const DAY_MS = 86_400_000;
@@ -243,7 +246,7 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   checkpointIntervalMs: { standard: 30_000, low: 1, high: DAY_MS },
   walFileBytes: { standard: 64 * MiB, low: 4 * KiB, high: 1024 * MiB },
   retentionIntervalMs: { standard: 60_000, low: 1, high: DAY_MS },
-  offsetCommitIntervalMs: { standard: 100, low: 0, high: 60_000 },
+  offsetCommitIntervalMs: { standard: 0, low: 0, high: 60_000 },
   diskReserveBytes: { standard: 256 * MiB, low: 0, high: 1024 * 1024 * MiB },
   diskCheckIntervalMs: { standard: 1_000, low: 1, high: DAY_MS },
   diskHangMs: { standard: 5_000, low: 10, high: DAY_MS },
@@ -294,8 +297,13 @@ assert(
 
 /** Applies the defaults. Throws INVALID_OPTION for a value that is out of range. */
 export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOptions {
-  const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, zone = '', leftAlone = 'waits' } = given;
-  const directories = [given.directory].flat().map((directory) => (directory === '' ? '' : resolve(directory)));
+  const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, zone = '' } = given;
+  const { twoNodePolicy = given.leftAlone === 'goes on' ? 'continue' : 'wait' } = given;
+  check.oneOf('twoNodePolicy', twoNodePolicy, ['wait', 'continue']);
+  for (const disk of check.array('lostDisks', lostDisks)) check.string('one of the lostDisks', disk);
+  const directories = [given.directory]
+    .flat()
+    .map((directory) => (directory === '' ? '' : resolve(check.string('directory', directory))));
   if (directories.length === 0 || directories.includes('')) throw invalid('directory', 'must not be empty');
   const twice = directories.find((directory, at) => directories.indexOf(directory) !== at);
   if (twice !== undefined) throw invalid('directory', `lists ${twice} twice`);
@@ -304,7 +312,7 @@ export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOpt
   if (typeof zone !== 'string') throw invalid('zone', 'must be a string');
   const resolved = resolveRanges(RANGES, given, refused);
   const missingDirectories = typeof given.directory === 'string' ? 'created' : 'refused';
-  return { directories, missingDirectories, lostDisks, clusterName, nodeId, zone, leftAlone, ...resolved };
+  return { directories, missingDirectories, lostDisks, clusterName, nodeId, zone, twoNodePolicy, ...resolved };
 }
 
 function refused(problem: string): JournalError {

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { type MetaClient, MetaError } from '@robustmq/meta-raft/client';
 import { createMemoryMeta, type MemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
+import { nextTurn } from '@robustmq/stdx/pause';
 import { type Offset, parseShardId } from '@robustmq/storage-adapter';
 import { GroupOffsets } from './group-offsets.js';
 
@@ -276,3 +277,22 @@ function beforeTransactions(client: MetaClient, act: () => void): void {
     return transact(...call);
   };
 }
+
+it('a process that commits without pause does not starve a slower one', async () => {
+  const clock = new ManualClock();
+  const meta = createMemoryMeta({ clock });
+  const { client } = new SlowWay(meta);
+  const transact: MetaClient['transact'] = async (transaction) => {
+    for (let turn = 0; turn < 5; turn++) await nextTurn(clock);
+    return await client.transact(transaction);
+  };
+  const busy = new GroupOffsets(meta.connect(), clock, 0);
+  const slow = new GroupOffsets({ ...client, transact }, clock, 0);
+  let commits = 0;
+  void (async () => {
+    while (commits < 200) await busy.commit('busy', at(commits++));
+  })();
+  await slow.commit('slow', at(7));
+  expect(commits).toBeLessThan(200);
+  expect(await slow.committed('slow')).toEqual(at(7));
+});

@@ -3,8 +3,10 @@
 // Invariants:
 //   - A commit resolves only after the metadata service has stored it. While the service is unavailable, commits are
 //     rejected, never cached.
-//   - At most one round of transactions is sent per interval. The first commit after an idle period is sent
-//     immediately. Later commits are batched, and the last offset for a shard wins.
+//   - One round of transactions is in flight at a time, and at most one is sent per interval. Commits that arrive
+//     meanwhile are batched, and the last offset for a shard wins.
+//   - A process that commits without pause cannot starve another one that shares its marker key. After repeated
+//     conflicts, the loser rewrites the contention key, and every process that notices this pauses once.
 //   - Only later calls can overwrite an acknowledged commit. Every transaction compares and rewrites a marker key. A
 //     delayed transaction that arrives after newer ones therefore has no effect.
 //   - Only the committing process may retry a commit, because no other process knows which of its commits is the
@@ -46,7 +48,8 @@ const OPERATIONS_MAX = 120;
 const PENDING_MAX = 100_000;
 /** Offsets per read. */
 const PAGE_KEYS = 1000;
-/** Each process writes at most ten rounds a second, so this many consecutive conflicts indicate a fault. */
+const CONTENTION = { conflicts: 3, pauseMs: 100 };
+/** Other processes pause for a contended one, so this many consecutive conflicts indicate a fault. */
 const TRIES_MAX = 1_000;
 const NOTHING = Buffer.alloc(0);
 
@@ -120,6 +123,9 @@ export class GroupOffsets {
   #idle: (() => void)[] = [];
   /** The last known revision of the marker key. */
   #newest = 0;
+  /** The last known revision of the contention key. */
+  #contention: number | undefined;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     meta: MetaClient,
@@ -262,7 +268,7 @@ export class GroupOffsets {
   #schedule(): void {
     assert(this.#pending.length > 0, 'a scheduled round is not empty');
     this.#state = 'waiting';
-    const pauseMs = this.#writtenAtMs + this.#intervalMs - this.#clock.now();
+    const pauseMs = Math.max(this.#writtenAtMs + this.#intervalMs, this.#pausedUntilMs) - this.#clock.now();
     const write = () => {
       if (this.#state === 'waiting') void this.#write();
     };
@@ -379,17 +385,27 @@ export class GroupOffsets {
     onConflict: (results: readonly OperationResult[]) => void = () => {},
   ): Promise<number> {
     const { key, value } = this.#marker;
+    const contention = JOURNAL_KEYS.offsetContention;
+    // A long interval leaves pauses anyway.
+    const probe = this.#intervalMs < CONTENTION.pauseMs ? [{ get: { key: contention } }] : [];
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const { when, then, look } = propose();
       assert(then.length <= OPERATIONS_MAX, 'a transaction is within the operation limit of etcd', then.length);
       if (then.length + when.length === 0) return this.#newest; // all commits were rejected
+      const isContended = tries >= CONTENTION.conflicts;
       const { succeeded, revision, results } = await this.#meta.transact({
         when: [{ key, target: 'modRevision', operator: '==', value: this.#newest }, ...when],
-        then: [...then, { put: { key, value } }],
-        otherwise: [{ get: { key } }, ...look],
+        then: [...then, { put: { key, value } }, ...probe],
+        otherwise: [{ get: { key } }, ...look, ...(isContended ? [{ put: { key: contention, value: NOTHING } }] : [])],
       });
       this.#newest = succeeded ? revision : modRevisionOf(results[0]);
-      if (succeeded) return revision;
+      if (succeeded) {
+        const seen = modRevisionOf(results.at(-1));
+        if (seen > (this.#contention ?? seen)) this.#pausedUntilMs = this.#clock.now() + CONTENTION.pauseMs;
+        this.#contention = seen;
+        return revision;
+      }
+      if (isContended) this.#contention = revision;
       onConflict(results.slice(1));
     }
     throw new StorageError('UNAVAILABLE', `committing group offsets hit ${TRIES_MAX} conflicts in a row; retry`);

@@ -24,6 +24,8 @@ import {
   StorageError,
 } from '@robustmq/storage-adapter';
 import type { ClaimWriterRequest, JournalServiceServer } from '../gen/robustmq/journal/v1/journal.js';
+import { check } from '../model/errors.js';
+import { checkOptions } from '../model/option-checks.js';
 import { checkCall, claimOf } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { registerServiceMetrics } from '../transport/metrics.js';
@@ -78,7 +80,7 @@ export interface JournalServiceDeps {
   readonly metrics?: MetricsRegistry;
 }
 
-export interface JournalService {
+export interface JournalService extends AsyncDisposable {
   /**
    * Ends all streams and rejects new calls with UNAVAILABLE, so that clients retry on another node or after the
    * restart. Call it after the journal's handOver(), and before closing the storage.
@@ -89,7 +91,12 @@ export interface JournalService {
 /** The services that mountJournalService() mounts, for a server that must declare them in advance. */
 export const JOURNAL_SERVICES: readonly ServiceDefinition[] = [JOURNAL_SERVICE];
 
+/** Serves a storage to RemoteShardStorage clients. Errors: INVALID_ARGUMENT. */
 export function mountJournalService(options: JournalServiceOptions, deps: JournalServiceDeps): JournalService {
+  checkOptions(check, 'options', options, ['clusterName']);
+  check.integer('nodeId', options.nodeId);
+  if (options.windowBytes !== undefined) check.integer('windowBytes', options.windowBytes, { low: 1 });
+  checkOptions(check, 'deps', deps, ['storage', 'clock', 'rpc']);
   const served = new ServedJournal(options, deps);
   deps.rpc.mount(JOURNAL_SERVICE, served.implementation);
   return served;
@@ -147,6 +154,10 @@ class ServedJournal implements JournalService {
     for (const stream of this.#tails) stream.stop({ code: status.UNAVAILABLE, details: 'the node is stopping' });
   }
 
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+  }
+
   #shardCalls() {
     return {
       describe: this.#unary(async (_, storage) => ({
@@ -160,6 +171,7 @@ class ServedJournal implements JournalService {
         return {};
       }),
       claimWriter: this.#unary(async ({ shard, writer, epoch }: ClaimWriterRequest, _, by) => {
+        parseShardId(writer); // writer names have the same syntax
         if (!this.#claims) throw nothingToClaim();
         const one = shard === '' ? undefined : parseShardId(shard);
         const isOwn = by?.writer === writer && by.epoch === epoch;

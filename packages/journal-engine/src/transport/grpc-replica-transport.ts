@@ -21,8 +21,9 @@ import {
   ReplicaServiceClient,
   type ReplicaServiceServer,
 } from '../gen/robustmq/journal/v1/replica.js';
-import { JournalError } from '../model/errors.js';
+import { check, JournalError } from '../model/errors.js';
 import type { Replica } from '../model/meta-records.js';
+import { checkOptions } from '../model/option-checks.js';
 import type {
   PushReceiver,
   PushStream,
@@ -57,6 +58,7 @@ interface Peer {
   readonly client: ReplicaServiceClient;
 }
 
+/** Replicates between journal nodes over gRPC. Mount its `service` as REPLICA_SERVICE. */
 export class GrpcReplicaTransport implements ReplicaTransport {
   readonly service: ReplicaServiceServer;
   readonly #options: GrpcReplicaTransportOptions;
@@ -67,7 +69,11 @@ export class GrpcReplicaTransport implements ReplicaTransport {
   readonly #exits: PeerExitDetector;
   #replicas: ReplicaService | undefined;
 
+  /** Errors: INVALID_ARGUMENT. */
   constructor(options: GrpcReplicaTransportOptions, deps: GrpcReplicaTransportDeps) {
+    checkOptions(check, 'options', options, ['clusterName']);
+    check.integer('nodeId', options.nodeId);
+    checkOptions(check, 'deps', deps, ['clock', 'addressOf']);
     this.#options = options;
     this.#deps = deps;
     this.#exits = new PeerExitDetector(deps.clock, deps.addressOf);
@@ -140,6 +146,10 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     for (const stream of this.#streams) stream.close();
     for (const { client } of this.#peers.values()) client.close();
     this.#peers.clear();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
   }
 
   /** Returns the connection for requests to a node. Reconnects if the node's address has changed. */

@@ -14,6 +14,9 @@ import { LostRecords } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
 import { openTier } from './open-tiered-storage.js';
 
+/** The broker commits session cursors in the background, so fewer metadata writes matter more than their latency. */
+export const OFFSET_COMMIT_INTERVAL_MS = 100;
+
 export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;
   /** See Journal.handOver(). */
@@ -50,7 +53,8 @@ export async function startJournalRole(
     diskReserveBytes: config.journal.disk_reserve_bytes,
     replicationFactor,
     firstOffset: (await readRestoreRecord(meta.client)).firstOffset,
-    leftAlone,
+    twoNodePolicy: leftAlone === 'waits' ? ('wait' as const) : ('continue' as const),
+    offsetCommitIntervalMs: OFFSET_COMMIT_INTERVAL_MS,
     tierAfterMs: config.journal.tier.after_ms,
     tierIntervalMs: config.journal.tier.interval_ms,
     tierKeepLocalBytes: config.journal.tier.keep_local_bytes,

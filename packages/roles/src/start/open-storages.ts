@@ -20,6 +20,7 @@ import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeCache } from './journal-node-cache.js';
+import { OFFSET_COMMIT_INTERVAL_MS } from './journal-role.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageRollbackDetector } from './storage-rollback-detector.js';
 import { VolatileStorage } from './volatile-storage.js';
@@ -190,6 +191,7 @@ function openRemoteJournal(
       secret: config.grpc.secret,
       credentials: tls?.client,
       appendTimeoutMs: BLOCKED_MS_MAX,
+      offsetCommitIntervalMs: OFFSET_COMMIT_INTERVAL_MS,
     },
     {
       logger: log.child({ part: 'storage' }),

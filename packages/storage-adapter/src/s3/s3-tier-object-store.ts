@@ -94,4 +94,8 @@ export class S3ObjectStore {
   close(): void {
     this.#bucket.close();
   }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+  }
 }

@@ -1,0 +1,78 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import { openPostgresStorage, openRedisStorage, openS3Storage } from './external/index.js';
+import {
+  EndListeners,
+  type FollowListener,
+  LevelShardStorage,
+  MemoryShardStorage,
+  type Offset,
+  parseShardId,
+  type ShardId,
+  StorageError,
+} from './index.js';
+import { RoutedShardStorage } from './routed/index.js';
+import { resolveS3StorageOptions } from './s3/s3-options.js';
+
+it.each<[string, (wrong: never) => unknown]>([
+  ['options', (options) => new MemoryShardStorage(options)],
+  ['clock', (clock) => new MemoryShardStorage({ clock })],
+  ['logger', (logger) => new MemoryShardStorage({ logger })],
+  ['firstOffset', (firstOffset) => new MemoryShardStorage({ firstOffset })],
+  ['shards', (shards) => new MemoryShardStorage({ shards })],
+  ['options', (options) => LevelShardStorage.open(options)],
+  ['directory', (directory) => LevelShardStorage.open({ directory })],
+  ['fallback', (fallback) => new RoutedShardStorage({ fallback })],
+  ['routes', (routes) => new RoutedShardStorage({ fallback: new MemoryShardStorage(), routes })],
+  ['url', (url) => openRedisStorage({ url })],
+  ['url', (url) => openPostgresStorage({ url })],
+  ['options', (options) => openS3Storage(options)],
+  ['bucket', (bucket) => resolveS3StorageOptions({ bucket })],
+])('opening a storage names a wrong %s', async (name, open) => {
+  for (const wrong of [true, -1, [null], Symbol('x')])
+    await expect((async () => open(wrong as never))()).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining(name),
+    });
+});
+
+describe('deprecated names', () => {
+  it.each(['onError', 'onOver'])('a driver that calls onOver reaches a follower with %s', async (name) => {
+    class Driver extends MemoryShardStorage {
+      protected override _follow(shard: ShardId, from: Offset, listener: FollowListener): () => void {
+        listener.onOver(new StorageError('FAILED', 'lost', { goOnAt: 3 }));
+        return super._follow(shard, from, listener);
+      }
+    }
+    const onRecords = () => {};
+    const error = await new Promise((fail) =>
+      new Driver().follow('s', 0, name === 'onOver' ? { onRecords, onOver: fail } : { onRecords, onError: fail }),
+    );
+    expect(error).toMatchObject({ goOnAt: 3, resumeOffset: 3 });
+  });
+
+  it('of EndListeners work', () => {
+    const [onFirst, onNone, shard] = [jest.fn(), jest.fn(), parseShardId('s')];
+    const listeners = new EndListeners({ onFirst, onNone });
+    const stop = listeners.listen(shard, () => {});
+    listeners.grew(shard, 4);
+    expect(listeners.toldOf(shard)).toBe(4);
+    stop();
+    expect([onFirst.mock.calls, onNone.mock.calls]).toEqual([[[shard]], [[shard]]]);
+  });
+
+  it('of options work', () => {
+    const options = resolveS3StorageOptions({
+      bucket: 'abc',
+      giveUpMs: 1,
+      pollEveryMs: 2,
+      retentionEveryMs: 3,
+      silenceMs: 4,
+    });
+    expect(options).toMatchObject({
+      appendTimeoutMs: 1,
+      pollIntervalMs: 2,
+      retentionIntervalMs: 3,
+      socketTimeoutMs: 4,
+    });
+  });
+});
