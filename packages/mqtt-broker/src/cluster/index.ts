@@ -2,7 +2,7 @@
 // stored formats that a backup needs.
 
 export { StoredMessage } from '../log/stored-message.js';
-export { sessionsPrefix } from '../session/session-keys.js';
+export { sessionsPrefix } from '../metadata/session-keys.js';
 export { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
 export { pauseSessions } from './pause-sessions.js';
 export {

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { sessionsPrefix } from '../session/session-keys.js';
+import { sessionsPrefix } from '../metadata/session-keys.js';
 import { decodeSessionRecord, encodeSessionRecord, type SessionRecord } from '../session/session-record.js';
 import { BROKER_KEYS, decodeInstance, encodeInstance } from './broker-list.js';
 import { pauseSessions } from './pause-sessions.js';

@@ -3,8 +3,8 @@
 import { DEFAULT_REQUEST_LIMITS } from '@robustmq/meta-raft/client';
 import { bridgeClientId, isBridge } from '../access/bridge-client-id.js';
 import type { ResolvedEngineOptions } from '../engine-api/engine-options.js';
+import { sessionsPrefix } from '../metadata/session-keys.js';
 import { parseTopicFilter, topicMatches } from '../protocol/topic-filter.js';
-import { sessionsPrefix } from '../session/session-keys.js';
 import type { Findings } from './findings.js';
 import type { ImportSource, SourceDelivery, SourceSession, SourceSubscription } from './import-source.js';
 import { queueOf, type SessionQueue } from './session-queue.js';

@@ -30,6 +30,7 @@ import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { shortText } from '@robustmq/stdx/rate-limited-log';
 import { encodeSessionLoss, lossesPrefix, lossKey } from '../losses/data-loss-record.js';
+import { sessionsPrefix } from '../metadata/session-keys.js';
 import { MqttError } from '../protocol/errors.js';
 import {
   bytesOf,
@@ -38,7 +39,6 @@ import {
   OPERATIONS_MAX,
   type SessionWrite,
 } from './meta-write-batcher.js';
-import { sessionsPrefix } from './session-keys.js';
 import {
   decodeSessionRecord,
   encodeSessionRecord,
