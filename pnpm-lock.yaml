@@ -510,6 +510,55 @@ importers:
         specifier: 'catalog:'
         version: 7.0.2
 
+  packages/cluster:
+    dependencies:
+      '@robustmq/journal-engine':
+        specifier: workspace:*
+        version: link:../journal-engine
+      '@robustmq/meta-raft':
+        specifier: workspace:*
+        version: link:../meta-raft
+      '@robustmq/mqtt-broker':
+        specifier: workspace:*
+        version: link:../mqtt-broker
+      '@robustmq/node-runtime':
+        specifier: workspace:*
+        version: link:../node-runtime
+      '@robustmq/stdx':
+        specifier: workspace:*
+        version: link:../stdx
+      '@robustmq/storage-adapter':
+        specifier: workspace:*
+        version: link:../storage-adapter
+      '@robustmq/wal':
+        specifier: workspace:*
+        version: link:../wal
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
+    devDependencies:
+      '@jest/globals':
+        specifier: 'catalog:'
+        version: 30.5.2
+      '@robustmq/roles':
+        specifier: workspace:*
+        version: link:../roles
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.28.2
+      fast-check:
+        specifier: 'catalog:'
+        version: 4.10.2
+      jest:
+        specifier: 'catalog:'
+        version: 30.5.2(@types/node@20.19.43)
+      typescript:
+        specifier: 'catalog:'
+        version: 7.0.2
+
   packages/journal-engine:
     dependencies:
       '@bufbuild/protobuf':
@@ -1043,6 +1092,9 @@ importers:
 
   tests/e2e:
     dependencies:
+      '@robustmq/cluster':
+        specifier: workspace:*
+        version: link:../../packages/cluster
       '@robustmq/meta-raft':
         specifier: workspace:*
         version: link:../../packages/meta-raft
@@ -4397,10 +4449,6 @@ packages:
     resolution: {integrity: sha512-6EuL879VkRA+1Cz578mKMiKvjPNEuk6+r1JaFzoSWejZmtf7xWbIyw1e3KkxlkzTIt9Taw6JBhEppG7utc1P+w==}
     hasBin: true
 
-  js-yaml@4.3.2:
-    resolution: {integrity: sha512-SFNOvSJ+Dgf/9An904Yx+CgSlIPCkIpao4qo51lpee25TIRejdH3rhR4EZMGoNx3/TP3O+wzWuiTFl4sqbltzA==}
-    hasBin: true
-
   js-yaml@4.3.3:
     resolution: {integrity: sha512-Ba8qCsNXxvfnGJyExbqwstn5IFwq8XC2HkzWmJasttDy0B+wDPhZ6CfwcSpSUcgjChic8VBPQG0yumFhofT0rQ==}
     hasBin: true
@@ -6417,7 +6465,7 @@ snapshots:
   '@changesets/parse@0.4.3':
     dependencies:
       '@changesets/types': 6.1.0
-      js-yaml: 4.3.2
+      js-yaml: 4.3.3
 
   '@changesets/pre@2.0.2':
     dependencies:
@@ -9308,10 +9356,6 @@ snapshots:
     dependencies:
       argparse: 1.0.10
       esprima: 4.0.1
-
-  js-yaml@4.3.2:
-    dependencies:
-      argparse: 2.0.1
 
   js-yaml@4.3.3:
     dependencies:

@@ -98,8 +98,8 @@ function runExample(name) {
     console.error('Building the robustmq package …');
     run(process.execPath, [join(root, 'scripts/example-package.mjs')]);
   }
-  // This only links the package, which has no dependencies.
-  const link = ['install', '--offline', '--no-package-lock', '--no-audit', '--no-fund', '--loglevel=error'];
+  // This links the package, and installs what else the example needs.
+  const link = ['install', '--prefer-offline', '--no-package-lock', '--no-audit', '--no-fund', '--loglevel=error'];
   run('npm', link, join(examples, name));
   runInForeground('npm', ['start', '--silent'], join(examples, name));
 }

@@ -14,6 +14,7 @@ export const PACKAGES = [
   'journal-engine',
   'mqtt-broker',
   'node-runtime',
+  'cluster',
 ];
 /** The conformance suite runs under its user's jest. */
 const EXTERNAL = [...BUNDLED.external, '@jest/globals'];

@@ -43,6 +43,7 @@ const LONG_TESTS = {
     'test/lost-nodes',
   ],
   'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink', 'test/mqtt-out'],
+  'packages/cluster': ['test/create-cluster-broker'],
   'packages/kafka-server': ['test/real-clients', 'test/connections'],
   'packages/meta-raft': [
     'test/bootstrap',
@@ -148,6 +149,7 @@ const OF_SERVERS = {
       'network-partitions',
       'cluster-recovery',
       'split-roles',
+      'embedded-cluster',
       'manual',
       'tiering',
       'many-brokers',

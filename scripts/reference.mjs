@@ -27,6 +27,7 @@ const CATALOGUES = [
   ['storage-adapter', 'StorageError', 'STORAGE_ERRORS'],
   ['journal-engine', 'JournalError', 'JOURNAL_ERRORS'],
   ['meta-raft', 'MetaError', 'META_ERRORS'],
+  ['cluster', 'ClusterError', 'CLUSTER_ERRORS'],
   ['bridges', 'BridgeError', 'BRIDGE_ERRORS'],
   ['kafka-wire', 'KafkaWireError', 'KAFKA_WIRE_ERRORS'],
   ['wal', 'WalError', 'WAL_ERRORS'],

@@ -5,6 +5,7 @@ import {
   connectMetaRole,
   metaHint,
   type Node,
+  preloadPlugins,
   reportReady,
   STEPS,
   serveClients,
@@ -16,6 +17,7 @@ import {
 
 export async function serve(node: Node): Promise<void> {
   const { steps } = node;
+  await preloadPlugins(node);
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));
   await steps.step(STEPS.http, {}, () => startHttp(node));
   const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => connectMetaRole(node, signal));

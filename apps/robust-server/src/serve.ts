@@ -6,6 +6,7 @@ import {
   connectMetaRole,
   metaHint,
   type Node,
+  preloadPlugins,
   reportReady,
   runsRole,
   STEPS,
@@ -18,6 +19,7 @@ import {
 
 export async function serve(node: Node): Promise<void> {
   const { steps } = node;
+  await preloadPlugins(node);
 
   // Listen for gRPC, so that peers can reach this node. Each service returns UNAVAILABLE until it is mounted.
   const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, answerQueries(node)));

@@ -3,13 +3,7 @@ import type { Broker } from './broker.js';
 import { startBroker } from './composition-root/start-broker.js';
 import type { CreateBrokerOptions } from './create-broker-options.js';
 import { openStores } from './default-stores.js';
-import { defaultLogger, loggerOf } from './logger-adapter.js';
-import { checkOptions } from './option-validation.js';
-import { resolveBrokerOptions } from './options.js';
-import { MqttError } from './protocol/errors.js';
-import { type ResolvedListener, resolveListener } from './transport/listener-options.js';
-
-const EVERYWHERE = ['0.0.0.0', '::'];
+import { resolveCreateOptions } from './resolve-create-options.js';
 
 /**
  * Starts a broker embedded in an application:
@@ -22,37 +16,20 @@ const EVERYWHERE = ['0.0.0.0', '::'];
 export function createBroker(): Promise<Broker>;
 export function createBroker(options: CreateBrokerOptions): Promise<Broker>;
 export async function createBroker(given: CreateBrokerOptions = {}): Promise<Broker> {
-  const present = without(given, (_, value) => value === null); // JSON and databases use null for absent values
-  const { warnings, foreign } = checkOptions(present);
-  const options = without(present, (name) => foreign.includes(name));
-  const { signal, port, host, directory, storage, meta, logger: givenLogger, ...brokerOptions } = options;
-  signal?.throwIfAborted();
-  const logger = givenLogger === undefined ? defaultLogger() : loggerOf(givenLogger);
-  for (const warning of warnings) logger.warn(warning);
-  if (directory !== undefined && (typeof directory !== 'string' || directory === ''))
-    throw new MqttError(
-      'INVALID_OPTION',
-      `directory is ${JSON.stringify(directory)}: expected a path such as ./mqtt-data`,
-    );
-  const { listeners: named } = resolveBrokerOptions(brokerOptions); // validate before opening anything
-  if (host !== undefined && port === undefined)
-    logger.warn(`host is ${JSON.stringify(host)} and has no effect without a port, such as port: 1883`);
-  const own = port === undefined ? [] : [resolveListener({ kind: 'tcp', host, port }, '')];
-  const listeners = [...own.filter((one) => !named.some((other) => isSamePort(one, other))), ...named];
-  const stores = await openStores({ directory, storage, meta }, logger);
+  const { brokerOptions, givenStores, logger, refusalLogLevel, signal } = resolveCreateOptions(given);
+  const stores = await openStores(givenStores, logger);
   let broker: Broker;
   try {
-    const refusalLogLevel = givenLogger === undefined ? 'warn' : 'info'; // the default logger omits info
     const deps = {
       ...brokerOptions,
       storage: stores.storage,
       meta: stores.meta,
-      clock: options.clock ?? systemClock,
+      clock: brokerOptions.clock ?? systemClock,
       logger,
       refusalLogLevel,
       onClosed: () => stores.close(),
     } as const;
-    broker = await startBroker({ ...brokerOptions, listeners }, deps);
+    broker = await startBroker(brokerOptions, deps);
   } catch (error) {
     await stores.close();
     throw error;
@@ -63,19 +40,4 @@ export async function createBroker(given: CreateBrokerOptions = {}): Promise<Bro
   }
   if (signal !== undefined) broker.closeOn(signal);
   return broker;
-}
-
-function without(
-  options: CreateBrokerOptions,
-  isLeftOut: (name: string, value: unknown) => boolean,
-): CreateBrokerOptions {
-  const entries = Object.entries(options ?? {});
-  const kept = entries.filter(([name, value]) => !isLeftOut(name, value));
-  return kept.length === entries.length ? options : Object.fromEntries(kept);
-}
-
-/** Detects a port that is configured twice: as `port` (perhaps from a spread object) and in `listeners`. */
-function isSamePort(own: ResolvedListener, { kind, host, port }: ResolvedListener): boolean {
-  const isSameHost = host === own.host || EVERYWHERE.includes(host) || EVERYWHERE.includes(own.host);
-  return kind !== 'quic' && port > 0 && port === own.port && isSameHost;
 }

@@ -251,6 +251,7 @@ export function checkOptions(options: unknown): OptionFindings {
   const check = (group: unknown, place: string, kinds: Readonly<Record<string, Kind>>) =>
     checkGroup(group, { place, kinds, ...findings });
   const given = check(options, '', BROKER);
+  checkCluster(given);
   check(given['limits'], 'limits', anyOf(Object.keys(CONNECTION_OPTIONS)));
   check(given['engine'], 'engine', ENGINE);
   check(given['checks'], 'checks', anyOf(Object.keys(CHECK_OPTIONS)));
@@ -275,6 +276,33 @@ export function checkOptions(options: unknown): OptionFindings {
 }
 
 type Group = Readonly<Record<string, unknown>>;
+
+const CLUSTER = {
+  nodeId: NUMBER,
+  address: TEXT,
+  secret: TEXT,
+  network: having('dial'),
+  unconfirmedBytesMax: NUMBER,
+  onLost: FUNCTION,
+};
+/** An object with other names only is the application's own setting. */
+const CLUSTER_NAMES = [...Object.keys(CLUSTER), 'node', 'nodes', 'peers', 'clusterName', 'bind', 'directory'];
+
+/** With an incomplete `cluster`, the broker would run alone while the application relies on its peers. */
+function checkCluster(options: Group): void {
+  if (!OBJECT.isLegal(options['cluster'])) return;
+  const cluster = Object(options['cluster']);
+  if (Object.keys(cluster).length > 0 && !CLUSTER_NAMES.some((name) => name in cluster)) return;
+  const missing = Object.entries(CLUSTER)
+    .filter(([name, kind]) => !kind.isLegal(name === 'nodeId' ? (cluster.nodeId ?? cluster.node) : cluster[name]))
+    .map(([name]) => `cluster.${name}`)
+    .concat(['storage', 'meta'].filter((name) => options[name] === undefined));
+  if (missing.length === 0) return;
+  throw new MqttError(
+    'INVALID_OPTION',
+    `cluster is incomplete without ${missing.join(', ')}. To start a cluster with one call, use createClusterBroker({ nodeId, peers, secret, directory }) from robustmq/cluster`,
+  );
+}
 
 interface Checked extends OptionFindings {
   /** The path of the option group; empty for the top level. */
@@ -310,7 +338,8 @@ function checkGroup(group: unknown, { place, kinds, warnings, foreign }: Checked
 
 function describe(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value);
-  if (Array.isArray(value)) return `the list [${value.map((one) => (Array.isArray(one) ? 'a list' : describe(one))).join(', ')}]`;
+  if (Array.isArray(value))
+    return `the list [${value.map((one) => (Array.isArray(one) ? 'a list' : describe(one))).join(', ')}]`;
   if (typeof value === 'function') return 'a function';
   if (typeof value !== 'object' || value === null) return String(value);
   const { name = 'Object' } = value.constructor ?? {};

@@ -69,7 +69,7 @@ export class Cluster {
     const cluster = new ClusterFacade(
       {
         clusterName: 'test',
-        node,
+        nodeId: node,
         address,
         secret: 's',
         unconfirmedBytesMax: 1 << 24,

@@ -38,6 +38,7 @@ export { listenerAddresses, listenersOf } from './node/describe-listeners.js';
 export { healthProblems, NOT_STARTED, ownChecks } from './node/health-problems.js';
 export { type AppIdentity, type Node, type Page, runNode, runsRole } from './node/node.js';
 export { clusterOrphans, type NodeBridges } from './node/orphaned-bridge-queues.js';
+export { preloadPlugins } from './node/plugin-loader.js';
 export {
   assertOwnBridges,
   RESTORE_KEYS,
@@ -82,7 +83,7 @@ export { reachableNodes } from './rpc-clients/node-reachability-probe.js';
 export { randomSeed } from './rpc-clients/random-seed.js';
 export { withMetadata } from './rpc-clients/with-metadata-client.js';
 export { checkBridges } from './start/bridge-role.js';
-export { serveClients } from './start/broker-restart-loop.js';
+export { serveClients } from './start/broker-role.js';
 export { checkConfig } from './start/config-check.js';
 export { JournalNodeCache } from './start/journal-node-cache.js';
 export { startJournalRole } from './start/journal-role.js';

@@ -28,7 +28,7 @@ import { addressesOf, clientCount, runningBroker } from '../src/node/broker-inst
 import { type Reload, reloadOnSighup } from '../src/node/config-reload.js';
 import { healthProblems } from '../src/node/health-problems.js';
 import type { Node } from '../src/node/node.js';
-import { serveClients } from '../src/start/broker-restart-loop.js';
+import { serveClients } from '../src/start/broker-role.js';
 
 const opened: (() => unknown)[] = [];
 afterEach(async () => {

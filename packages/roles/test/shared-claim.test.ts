@@ -120,7 +120,7 @@ describe('a broker that serves together with peers', () => {
     for (const node of [2, 3]) await cluster.heard(`[${node}] node 1 is the only active broker`);
     await alone[Symbol.asyncDispose]();
     const first = await Promise.any(places);
-    await cluster.heard(`node ${first.join?.cluster.node} is taking over as the only active broker`);
+    await cluster.heard(`node ${first.join?.cluster.nodeId} is taking over as the only active broker`);
     const refused: number[] = [];
     await first.activate(async (epoch) => void refused.push(epoch));
     expect(refused).toEqual([expect.any(Number)]);

@@ -2,13 +2,13 @@
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { freePort, repositoryRoot } from './server-process.js';
 
 const EXAMPLES = join(repositoryRoot, 'examples');
-const FIXED_PORT = /\b(3000|9092|18[89]3|7[0-2]0\d)\b/g;
+const FIXED_PORT = /\b(300[0-3]|9092|18[89]3|1903|7[0-2]0\d)\b/g;
 
 export class ExampleProject {
   readonly #directory: string;
@@ -25,6 +25,7 @@ export class ExampleProject {
       cwd: directory,
       env: environment(directory),
     });
+    await symlink(join(repositoryRoot, 'tests/e2e/node_modules/fastify'), join(directory, 'node_modules/fastify'));
     return new ExampleProject(directory);
   }
 

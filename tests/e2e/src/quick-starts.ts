@@ -173,6 +173,26 @@ export function testQuickStarts(project: () => string): void {
     expect(await serve(program, async () => {})).toBe('1 retained messages are there\n');
   }, 60_000);
 
+  it('an embedded cluster delivers a message to every instance', async () => {
+    const [port, ...ports] = [await freePort(), await freePort(), await freePort(), await freePort()];
+    const program = (await programOfGuide('createClusterBroker', 'docs/embed-cluster.md')).replace(
+      '1882 + nodeId',
+      `nodeId === 1 ? ${port} : 0, brokerBind: '127.0.0.1:0'`,
+    );
+    const nodes = await startNodes(onPorts(program, ports));
+    try {
+      const printed = Promise.all(nodes.map(({ stdout }) => stdout && once(stdout, 'data')));
+      // A peer learns of an in-process subscription a moment after subscribe() returns.
+      do await device(`mqtt://127.0.0.1:${port}`);
+      while (!(await Promise.race([printed, undefined])));
+      expect((await printed).map(String)).toEqual(
+        [1, 2, 3].map((id) => expect.stringContaining(`node ${id}: sensors/2 19.0`)),
+      );
+    } finally {
+      for (const node of nodes) node.kill('SIGKILL');
+    }
+  }, 120_000);
+
   it('a broker on the port of a web application', async () => {
     const program = (await programOfGuide('node:http')).replace('listen(8080,', 'listen(0,');
     const told = `server.once('listening', () => console.log('ready:', 'ws://127.0.0.1:' + server.address().port + '/mqtt'));\n`;

@@ -183,14 +183,15 @@ describe('the archive', () => {
     }, 120_000);
 
     withClients(
-      'runs the example embedded-broker',
+      'runs the example fastify-cluster',
       async () => {
-        await using example = await project.start('embedded-broker');
-        await example.prints('mqtt://');
+        await using example = await project.start('fastify-cluster');
+        for (const id of [1, 2, 3]) await example.prints(`instance ${id} is ready`);
         expect(await example.transcript()).toBe(example.documented);
         expect(await example.stop()).toBe(0);
+        expect(example.output.match(/exited with 0/g)).toHaveLength(3);
       },
-      60_000,
+      180_000,
     );
 
     const hasKcat = spawnSync('kcat', ['-V']).error === undefined;

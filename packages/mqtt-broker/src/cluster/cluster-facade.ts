@@ -11,6 +11,7 @@ import { isReading } from '../access/reserved-topics.js';
 import { type BacklogKinds, backlogKinds, type PausablePublisher } from '../limits/backlog.js';
 import type { LimitViolationReporter } from '../limits/limit-violation-reporter.js';
 import { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
+import { check } from '../protocol/errors.js';
 import type { ClientTransport } from '../transport/transport.js';
 import type { BrokerInstance, ListedBroker, StreamReport } from './broker-list.js';
 import { BrokerMembership, LEASE_MS, SERVE_GRACE_MS } from './broker-membership.js';
@@ -28,7 +29,10 @@ import { type HandOverSession, SessionTakeover, type SessionTakeoverDeps } from 
 export interface BrokerClusterOptions {
   /** Brokers with a different cluster name are refused. */
   readonly clusterName: string;
-  readonly node: number;
+  /** The id of this broker, from 1. Required. */
+  readonly nodeId?: number;
+  /** @deprecated Use `nodeId`. */
+  readonly node?: number;
   /** The address at which peers connect to this broker. */
   readonly address: string;
   /** The shared secret that authenticates brokers. If empty, any broker that can reach the port is accepted. */
@@ -41,6 +45,9 @@ export interface BrokerClusterOptions {
   /** Called when this broker has lost its membership and stops serving clients. */
   readonly onLost: (error: unknown) => void;
 }
+
+export const nodeIdOf = ({ nodeId, node }: BrokerClusterOptions): number =>
+  check.integer('cluster.nodeId', nodeId ?? node);
 
 export interface BrokerNetwork extends BrokerDialer {
   /** Sets the handler for incoming connections from peers. */
@@ -118,7 +125,7 @@ assert(LEASE_MS + ISOLATED_MS <= SERVE_GRACE_MS, 'a partitioned broker must stop
 assert(LISTENS_MS < ISOLATED_MS, 'the listening period must fit in the isolation timeout');
 
 export class ClusterFacade {
-  readonly #identity: BrokerClusterOptions;
+  readonly #identity: BrokerClusterOptions & { readonly node: number };
   readonly #deps: ClusterFacadeDeps;
   readonly #table = new PeerRoutingTable();
   /** Peers whose initial filter snapshot is complete. */
@@ -158,10 +165,10 @@ export class ClusterFacade {
   #isolatedSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(place: BrokerClusterOptions, deps: ClusterFacadeDeps) {
-    this.#identity = place;
+    this.#identity = { ...place, node: nodeIdOf(place), onLost: (error) => place.onLost(error) };
     this.#deps = deps;
     this.backlogs = backlogKinds(deps.clock);
-    this.peerStats = new PeerSysStats(place.node, () => this.#peers?.values() ?? []);
+    this.peerStats = new PeerSysStats(this.#identity.node, () => this.#peers?.values() ?? []);
     this.lost = new Promise((_, reject) => {
       this.#lose = reject;
     });

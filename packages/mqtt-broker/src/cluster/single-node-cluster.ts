@@ -26,7 +26,7 @@ const never = () => Number.POSITIVE_INFINITY;
 
 const IDENTITY: BrokerClusterOptions = {
   clusterName: '',
-  node: SELF.node,
+  nodeId: SELF.node,
   address: SELF.address,
   secret: '',
   unconfirmedBytesMax: 0,

@@ -30,7 +30,7 @@ import { PolicyPermissions } from '../access/policy-permissions.js';
 import type { BrokerAedes } from '../aedes/broker-aedes.js';
 import { authenticationChains } from '../authentication-chains.js';
 import { Broker } from '../broker.js';
-import { type BrokerClusterOptions, ClusterFacade } from '../cluster/cluster-facade.js';
+import { type BrokerClusterOptions, ClusterFacade, nodeIdOf } from '../cluster/cluster-facade.js';
 import { singleNodeCluster } from '../cluster/single-node-cluster.js';
 import type { BrokerHooks } from '../connection/broker-hooks.js';
 import { ConnectDisconnectLog } from '../connection/connect-disconnect-log.js';
@@ -206,7 +206,7 @@ async function openBroker(
 
   // Logs and stores the steps of the system time.
   if (!(deps.callerTracksClockSteps ?? deps.keepsClockSteps))
-    opened.clockSteps = await persistClockSteps({ meta, clock: deps.clock, node: place?.node ?? 1 }, logger);
+    opened.clockSteps = await persistClockSteps({ meta, clock: deps.clock, node: place ? nodeIdOf(place) : 1 }, logger);
   // These clocks are corrected if the system time is implausible. The engine gets `stored`; this file uses `access`.
   const clocks = await plausibleClocks(deps.clock, { storage, meta: sessionMeta, tenant, logger, timestampSource });
   const clock = clocks.access;

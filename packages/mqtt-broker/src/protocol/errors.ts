@@ -119,7 +119,7 @@ export const MQTT_ERRORS = {
   DIRECTORY_IN_USE: {
     next: 'later',
     reasonCode: ReasonCode.unspecifiedError,
-    when: 'another broker is using the `directory` of createBroker(); `cause` is the DIRECTORY_MISMATCH of the metadata',
+    when: 'another broker is using the `directory` of createBroker()',
   },
   STORAGE_IN_USE: {
     next: 'never',

@@ -104,7 +104,7 @@ function network(clock: ManualClock): (node: number) => BrokerClusterOptions {
   };
   return (node) => ({
     clusterName: 'test',
-    node,
+    nodeId: node,
     address: `node${node}`,
     secret: '',
     unconfirmedBytesMax: 1 << 24,

@@ -96,10 +96,10 @@ export class ClusterJoin implements AsyncDisposable {
 
   /** How the broker connects to its peers. */
   get cluster(): Omit<BrokerClusterOptions, 'onLost'> {
-    const { cluster_name: clusterName, node_id: node, grpc, mqtt } = this.#node.config;
+    const { cluster_name: clusterName, node_id: nodeId, grpc, mqtt } = this.#node.config;
     const { address, port: network } = this.#deps;
     const unconfirmedBytesMax = mqtt.cluster.max_unconfirmed_bytes;
-    return { clusterName, node, address, secret: grpc.secret ?? '', network, unconfirmedBytesMax };
+    return { clusterName, nodeId, address, secret: grpc.secret ?? '', network, unconfirmedBytesMax };
   }
 
   /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */

@@ -136,6 +136,8 @@ export interface RunNodeOptions {
   readonly loaded: LoadedConfig;
   /** Reads the configuration again from the same sources. */
   readonly load: () => LoadedConfig;
+  /** For a node inside an application. `forceClose` closes the stores at once, as a recovery request does. */
+  readonly embedded?: { readonly log: NodeLogger; readonly forceClose: AbortSignal };
 }
 
 /**
@@ -152,20 +154,24 @@ export async function runNode(options: RunNodeOptions): Promise<undefined> {
       const explained = explainForeignFiles(error, loaded.config);
       if (explained !== undefined) throw explained;
       if (isRepaired || context.stopSignal.aborted) throw error;
-      await repairWithoutLoss(error, { loaded, app, noColor: context.environment.noColor });
+      await repairWithoutLoss(error, { loaded, app, log: loggerFor(options) });
       isRepaired = true;
     }
   }
 }
 
+function loggerFor({ embedded, loaded: { config }, context }: RunNodeOptions): NodeLogger {
+  const { noColor } = context.environment;
+  return embedded?.log ?? createLogger({ log: config.log, fields: { node: config.node_id }, noColor });
+}
+
 /** Runs the node once. Everything opened here is closed in reverse order. */
 async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | 'stopped'> {
-  const { app, context: ofProcess, loaded, load } = options;
+  const { app, context: ofProcess, loaded, load, embedded } = options;
   const { config } = loaded;
 
   // Each run has its own logger.
-  const { noColor } = ofProcess.environment;
-  const log = createLogger({ log: config.log, fields: { node: config.node_id }, noColor });
+  const log = loggerFor(options);
   const quiet = quietOnTerminal(log, config);
   quiet.begin();
   log.info(
@@ -197,7 +203,7 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
 
   // A run ends on a signal, a component failure or a recovery request.
   using requests = new RecoveryRequestWatch(config.data_path, { disk, clock: systemClock });
-  const recoveryRequested = requests.given;
+  const recoveryRequested = embedded ? AbortSignal.any([requests.given, embedded.forceClose]) : requests.given;
   const context = { ...ofProcess, fail: (error: unknown) => void (recoveryRequested.aborted || ofProcess.fail(error)) };
   const signal = AbortSignal.any([context.stopSignal, recoveryRequested]);
 
@@ -238,20 +244,19 @@ async function runOnce(options: RunNodeOptions): Promise<'recoveryRequested' | '
   using _certificates = await watchGrpcCertificates(node);
   node.facts.reload = reloadOnSighup(node, load);
   try {
-    return await serveUntilStopped(app, node, { quiet, onReady: ownership.transfer });
+    return await serveUntilStopped(options, node, { quiet, onReady: ownership.transfer });
   } finally {
     await writeServerFile(node, addressesOf(node)); // before closing anything, so that `stop` waits instead of signaling again
   }
 }
 
 async function serveUntilStopped(
-  { serve }: RunNodeOptions['app'],
+  { app: { serve }, embedded }: RunNodeOptions,
   node: Node,
   { quiet, onReady }: { readonly quiet: QuietLog; readonly onReady: () => void },
 ): Promise<'recoveryRequested' | 'stopped'> {
   const { context, recoveryRequested, log, steps, health } = node;
   try {
-    if (node.config.roles.includes('broker')) await (await import('./plugin-loader.js')).preloadPlugins(node);
     await serve(node);
     await writeServerFile(node, addressesOf(node));
     onReady();
@@ -268,7 +273,8 @@ async function serveUntilStopped(
   const reason = await Promise.race([context.shutdownRequested(), whenAborted(recoveryRequested)]);
   health.stopping();
   if (reason === 'recoveryRequested') log.warn('this node is restarting to recover without the lost nodes');
-  else log.info(reason.kind === 'signal' ? `${reason.signal}: stopping` : 'a component failed: stopping');
+  else if (reason.kind === 'failure') log.info('a component failed: stopping');
+  else log.info(embedded ? 'stopping' : `${reason.signal}: stopping`);
   quiet.begin();
   return reason === 'recoveryRequested' ? 'recoveryRequested' : 'stopped';
 }

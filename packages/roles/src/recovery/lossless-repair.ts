@@ -1,8 +1,9 @@
 // Rebuilds damaged files at startup if no data is lost by doing so. A repair that loses data requires an operator to
 // run `repair`.
 
-import { createLogger, type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
+import { type LoadedConfig, NotDamaged, RuntimeError } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import type { Logger } from '@robustmq/stdx/logger';
 import { nodeDisk } from '@robustmq/wal';
 import { suggestedOfflineCommand } from '../terminal/format-shell-command.js';
 import { type DirectoryDamage, repairDirectory } from './repair-directory.js';
@@ -22,14 +23,14 @@ const CAUSES_MAX = 8;
 export interface FailedStart {
   readonly loaded: LoadedConfig;
   readonly app: { readonly name: string };
-  readonly noColor: boolean;
+  readonly log: Logger;
 }
 
 /**
  * Handles a startup error. Resolves if damaged files were repaired without data loss, so that the node can start again.
  * Otherwise throws. If files are damaged, the error suggests the `repair` command.
  */
-export async function repairWithoutLoss(error: unknown, { loaded, app, noColor }: FailedStart): Promise<void> {
+export async function repairWithoutLoss(error: unknown, { loaded, app, log }: FailedStart): Promise<void> {
   const { config } = loaded;
   if (error instanceof NotDamaged) throw error;
   const codes = codesOf(error);
@@ -45,7 +46,6 @@ export async function repairWithoutLoss(error: unknown, { loaded, app, noColor }
     });
   }
   await repairDirectory(config, disk, 'repair');
-  const log = createLogger({ log: config.log, fields: { node: config.node_id }, noColor });
   for (const { path, why } of damage.files) log.warn({ path }, `a damaged file was rebuilt without data loss: ${why}`);
 }
 

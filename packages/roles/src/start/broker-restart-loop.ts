@@ -8,17 +8,18 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import { onAbort } from '@robustmq/stdx/on-abort';
 import { pause, waitAtMost } from '@robustmq/stdx/pause';
 import { StorageError } from '@robustmq/storage-adapter';
-import { STANDBY_MS_MAX } from '../broker-election/active-broker-election.js';
+import { type BrokerClaim, STANDBY_MS_MAX } from '../broker-election/active-broker-election.js';
 import { describeRollback } from '../broker-election/rollback-restart-message.js';
 import { BrokerInstance } from '../node/broker-instance.js';
+import type { Reloadable } from '../node/config-reload.js';
 import type { Node } from '../node/node.js';
 import { STEPS } from '../node/startup-step-names.js';
 import { isRetryable } from '../rpc-clients/retry-until-ready.js';
-import { claimBroker, startBrokerRole } from './broker-role.js';
+import { claimBroker } from './claim-broker.js';
 import type { JournalRole } from './journal-role.js';
 import type { MetaRole } from './meta-role.js';
 import { reportServingAgain } from './node-startup.js';
-import { startStorageRole } from './open-storages.js';
+import { type StorageRole, startStorageRole } from './open-storages.js';
 
 /**
  * The timeout for closing a broker instance. It is long because a partitioned broker waits for several metadata
@@ -28,17 +29,28 @@ const TEARDOWN_MS_MAX = 60_000;
 /** The delay before retrying a start that failed with a transient error. */
 const RETRY_MS = 500;
 
+export interface BrokerRoleDeps {
+  readonly instance: BrokerInstance;
+  readonly claim: BrokerClaim;
+  readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
+  readonly storages: Pick<StorageRole, 'storage' | 'others'>;
+}
+
 export interface BrokerLifecycleDeps {
   readonly meta: MetaRole;
   readonly registration: NodeRegistration;
   /** The journal of this process, if it has one. */
   readonly journal?: JournalRole | undefined;
+  /** Handles a reload while an instance stands by. */
+  readonly standbyReload?: Reloadable;
+  /** Resolves when the instance has recovered its sessions and opened its listeners. */
+  readonly startBroker: (node: Node, deps: BrokerRoleDeps, signal: AbortSignal) => Promise<AsyncDisposable>;
 }
 
 /**
  * Resolves when this node serves clients: it has the claim, has recovered the sessions and has opened its listeners.
  */
-export async function serveClients(node: Node, deps: BrokerLifecycleDeps): Promise<void> {
+export async function runBrokers(node: Node, deps: BrokerLifecycleDeps): Promise<void> {
   let failingSinceMs: number | undefined;
   for (;;) {
     const instance = new BrokerInstance(node);
@@ -101,10 +113,11 @@ interface StartedInstance {
 /** Resolves when clients can connect, or when other brokers have already taken over. */
 async function startInstance(
   node: Node,
-  { meta, journal, registration }: BrokerLifecycleDeps,
+  { meta, journal, registration, standbyReload, startBroker }: BrokerLifecycleDeps,
   { instance, onClaimed }: { readonly instance: BrokerInstance; readonly onClaimed: () => void },
 ): Promise<StartedInstance> {
   const { steps } = node;
+  if (standbyReload) instance.reloadable.push(standbyReload);
   const claim = await steps.step(STEPS.claim, { deadlineMs: STANDBY_MS_MAX }, (signal) =>
     claimBroker(node, { instance, meta, registration }, signal),
   );
@@ -121,7 +134,7 @@ async function startInstance(
       startStorageRole(node, { instance, meta, journal: own, claim }, signal),
     );
     await steps.step(STEPS.broker, { signal: lost }, (signal) =>
-      startBrokerRole(node, { instance, claim, meta, storages }, signal),
+      startBroker(node, { instance, claim, meta, storages }, signal),
     );
     // When the claim is lost, close the storages. Otherwise the broker would wait for appends to an unreachable
     // journal. Register this listener after the broker's own abort listener, so that the broker has stopped sending
@@ -192,14 +205,14 @@ async function isLatestEpoch(epoch: number | undefined, meta: MetaClient): Promi
   return newest !== undefined && Number(newest.value.toString()) === epoch;
 }
 
-/** If the restart fails, the process exits and its supervisor restarts it. */
+/** If the restart fails, the node stops and its supervisor restarts it. */
 async function restartBroker(node: Node, deps: BrokerLifecycleDeps, lost: LostInstance): Promise<void> {
   const { context, recoveryRequested } = node;
   const isStopping = () => context.stopSignal.aborted || recoveryRequested.aborted;
   if (isStopping()) return;
   try {
     await stepDown(node, deps, lost);
-    await serveClients(node, deps);
+    await runBrokers(node, deps);
     await reportServingAgain(node, deps.registration);
   } catch (error) {
     if (!isStopping()) context.fail(error);

@@ -1,7 +1,5 @@
 // Creates the broker of a node from its configuration.
 
-import { JOURNAL_KEYS } from '@robustmq/journal-engine/client';
-import type { MetaClient } from '@robustmq/meta-raft/client';
 import { type BrokerOptions, checkBroker, MqttError, type RunningBroker } from '@robustmq/mqtt-broker';
 import { CHANGEABLE_SETTINGS, optionsFromSettings } from '@robustmq/mqtt-broker/internal';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
@@ -12,109 +10,43 @@ import {
   enabledListeners,
   formatAddress,
   listenError,
-  type NodeRegistration,
   otherStorages,
-  PeerLiveness,
   RuntimeError,
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
-import { BrokerClaim } from '../broker-election/active-broker-election.js';
-import type { HolderAddress } from '../broker-election/active-broker-monitor.js';
-import { allowsManyBrokers, isMultiNode } from '../broker-election/broker-mode.js';
-import { ClusterJoin } from '../broker-election/cluster-join.js';
-import type { StandbyReason } from '../broker-election/election-attempt.js';
-import { checkClocks } from '../health/clock-health.js';
-import { IMPAIRING_CHECKS, impairmentOf } from '../health/degraded-broker-check.js';
+import { isMultiNode } from '../broker-election/broker-mode.js';
+import { impairmentOf } from '../health/degraded-broker-check.js';
 import { cachedReplicaCounter } from '../node/actual-replica-count.js';
-import type { BrokerInstance } from '../node/broker-instance.js';
 import { addressKeyOf } from '../node/describe-listeners.js';
 import type { Node } from '../node/node.js';
-import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { suggestedCommand } from '../terminal/format-shell-command.js';
 import { exampleCommands } from './banner-example-commands.js';
 import { bridgeStreams, hasBridgeQueues, prepareBridges, startBridgeRole } from './bridge-role.js';
-import { BrokerDrain } from './broker-drain.js';
+import { type BrokerLifecycleDeps, type BrokerRoleDeps, runBrokers } from './broker-restart-loop.js';
 import { processCount, thisMachine } from './choose-process-count.js';
+import { addClusterControls } from './cluster-controls.js';
 import { reportWarnings } from './configuration-warnings.js';
 import { startClaimedBroker } from './fenced-broker-start.js';
 import { startKafkaRole } from './kafka-role.js';
 import { listenerOptions } from './listener-options.js';
 import { startListenerProcesses } from './listener-processes.js';
-import type { MetaRole } from './meta-role.js';
-import type { StorageRole } from './open-storages.js';
 import { startPlugins } from './plugins.js';
 import { withAllTakenPorts } from './port-conflicts.js';
-import { StandbyStatus } from './standby-status.js';
 
-interface ClaimDeps {
-  readonly instance: BrokerInstance;
-  readonly meta: MetaRole;
-  readonly registration: NodeRegistration;
-}
-
-export interface BrokerRoleDeps {
-  readonly instance: BrokerInstance;
-  readonly claim: BrokerClaim;
-  readonly meta: Pick<MetaRole, 'client' | 'clientOf'>;
-  readonly storages: Pick<StorageRole, 'storage' | 'others'>;
-}
-
-/**
- * Stands by until this node may run a broker, or until the signal aborts. The broker may be the only one or one of
- * several (mqtt.cluster.brokers).
- */
-export async function claimBroker(
+/** Runs the broker that the settings describe, and resolves when it serves clients. */
+export function serveClients(
   node: Node,
-  { instance, meta, registration }: ClaimDeps,
-  signal: AbortSignal,
-): Promise<BrokerClaim> {
-  const { config, directory, clock, log, tls, processId } = node;
-  const { grpc } = registration.record.addresses;
-  const standby = new StandbyStatus(node, instance, meta.client);
+  { meta, registration, journal }: Pick<BrokerLifecycleDeps, 'meta' | 'registration' | 'journal'>,
+): Promise<void> {
   // A standby only validates reloaded settings; the broker applies them when it starts.
-  instance.reloadable.push({ settings: RELOADABLE, validate: (next) => validateReloaded(node, next) });
-  const options = {
-    node: config.node_id,
-    dataDirectoryId: directory.id,
-    at: grpc === undefined ? undefined : { grpc, process: processId },
-    disk: config.storage.type === 'level' || otherStorages(config).has('level') ? 'own' : 'shared',
-  } as const;
-  const liveness = new PeerLiveness({ credentials: tls?.client, clock });
-  try {
-    const open = () => allowsManyBrokers(node, meta.client);
-    const isShared = await retryUntilReady(node, 'the metadata', { signal, open });
-    const join = isShared ? await ClusterJoin.open(node, meta.client) : undefined;
-    const deps = {
-      meta: meta.client,
-      sessions: meta.clientOf('mqtt'),
-      clock,
-      log: log.child({ part: 'broker' }),
-      join,
-      probe: (holder: HolderAddress) => liveness.ask(holder),
-      onDead: (dead: number) => void revokeLeaseOfDeadNode(meta.client, dead),
-      onStandby: (reason: StandbyReason) => standby.enter(reason),
-    };
-    const claim = await BrokerClaim.take(options, deps, signal);
-    standby.leave();
-    return claim;
-  } finally {
-    liveness.close();
-  }
-}
-
-/**
- * Revokes the lease of a dead process, so that the other journal nodes can take over immediately. A failure is
- * harmless, because the lease expires by itself.
- */
-async function revokeLeaseOfDeadNode(meta: MetaClient, node: number): Promise<void> {
-  const alive = await meta.get(JOURNAL_KEYS.liveNode(node)).catch(() => undefined);
-  if (alive?.lease !== undefined) await meta.revokeLease(alive.lease).catch(() => {});
+  const standbyReload = { settings: RELOADABLE, validate: (next: Config) => validateReloaded(node, next) };
+  return runBrokers(node, { meta, registration, journal, standbyReload, startBroker: startBrokerRole });
 }
 
 /** Resolves when sessions are recovered and the listeners are open. */
-export async function startBrokerRole(
+async function startBrokerRole(
   node: Node,
   { instance, claim, meta, storages }: BrokerRoleDeps,
   signal: AbortSignal,
@@ -230,22 +162,6 @@ function reconfigurer(node: Node, broker: RunningBroker, { claim, meta }: Pick<B
     broker.admin.silence.configure(topics.watch);
     await setStreams();
   };
-}
-
-/** Adds the health checks and operator commands of a broker that has peers. */
-function addClusterControls(node: Node, instance: BrokerInstance, broker: RunningBroker): BrokerDrain {
-  const { checks } = instance;
-  // Stay ready without the metadata as long as any peer is reachable, because the peers have then lost the metadata
-  // too. If only this broker were partitioned, it would be removed from the broker list and would reach no peer.
-  checks.spare(['metadata', 'registration'], () => {
-    const { nodes = [], silent = [] } = broker.cluster ?? {};
-    return silent.length < nodes.length - 1;
-  });
-  checks.spare(IMPAIRING_CHECKS, () => !broker.hasHealthyPeer);
-  checks.bind('clock', () => checkClocks(broker.cluster?.skewed ?? []));
-  const drain = new BrokerDrain(node, broker);
-  instance.drain = drain;
-  return drain;
 }
 
 function healthOf(

@@ -13,6 +13,8 @@ export interface ClaimedBrokerDeps
     | 'clock'
     | 'timestampSource'
     | 'prng'
+    | 'hooks'
+    | 'refusalLogLevel'
     | 'metrics'
     | 'storage'
     | 'storages'

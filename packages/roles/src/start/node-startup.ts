@@ -218,10 +218,22 @@ async function awaitReadiness({ health, clock, steps, context }: Node): Promise<
 }
 
 /**
- * Registers the listener addresses and shows the startup banner. Startup succeeds if the health checks pass. It also
+ * Registers the listener addresses and waits for readiness. Startup succeeds if the health checks pass. It also
  * succeeds if the node is only low on disk, or if the machine is too busy to run the checks. In those two cases,
  * exiting would not help any client.
  */
+export async function becomeReady(node: Node, registration: NodeRegistration): Promise<'serving' | 'standby'> {
+  await registerAddresses(node, registration);
+  const missing = await awaitReadiness(node);
+  if (node.health.standsBy !== undefined) return 'standby'; // reportServingAgain() reports later
+  if (missing?.serves === 'nothing')
+    throw new RuntimeError('START_FAILED', `all components have started, but the node is not ready: ${missing.why}`);
+  const state = missing?.serves === 'reads' ? 'started read-only' : 'started but not ready';
+  if (missing) node.log.warn(`${state}, until this is resolved: ${missing.why}`);
+  return 'serving';
+}
+
+/** The last step of a server: tunes the process, awaits readiness and shows the startup banner. */
 export async function reportReady(
   node: Node,
   registration: NodeRegistration,
@@ -231,13 +243,7 @@ export async function reportReady(
   promoteLiveObjects();
   if (runningBroker(node) !== undefined) promoteNewClients(node.clock, () => clientCount(node), node.recoveryRequested);
   adviseCores(node);
-  await registerAddresses(node, registration);
-  const missing = await awaitReadiness(node);
-  if (node.health.standsBy !== undefined) return; // another broker took over; reportServingAgain() reports later
-  if (missing?.serves === 'nothing')
-    throw new RuntimeError('START_FAILED', `all components have started, but the node is not ready: ${missing.why}`);
-  const state = missing?.serves === 'reads' ? 'started read-only' : 'started but not ready';
-  if (missing) node.log.warn(`${state}, until this is resolved: ${missing.why}`);
+  if ((await becomeReady(node, registration)) === 'standby') return;
   const replicas = await node.facts.brokerInstance?.serving?.replicas();
   if (node.log.show) {
     const columns = process.stdout.columns || undefined; // some terminals have no size

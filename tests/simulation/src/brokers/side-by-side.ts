@@ -16,7 +16,7 @@ export async function sideBySide(life: BrokerLife): Promise<void> {
   const lost = new AbortController();
   const place: BrokerClusterOptions = {
     clusterName: 'simulated',
-    node,
+    nodeId: node,
     address: String(node),
     secret: '',
     unconfirmedBytesMax: 1 << 20,

@@ -1,0 +1,94 @@
+// Translates options into the settings of a node, and the node's errors back into the terms of the options.
+
+import { type LoadedConfig, loadConfig, parseAddress } from '@robustmq/node-runtime';
+import { CodedError, errorMessage } from '@robustmq/stdx/coded-error';
+import { ClusterError, type ClusterErrorCode, check } from './errors.js';
+import type { ClusterBrokerOptions } from './options.js';
+
+/** The setting of each option. */
+export const SETTINGS = {
+  nodeId: 'node_id',
+  peers: 'meta.peers',
+  secret: 'grpc.secret',
+  directory: 'data_path',
+  clusterName: 'cluster_name',
+  bind: 'grpc.bind',
+  brokerBind: 'mqtt.cluster.bind',
+  join: 'meta.join',
+  peerTls: 'grpc.tls',
+  startTimeoutMs: 'start.deadline_ms',
+} as const;
+
+const FIXED_SETTINGS = {
+  // The broker's options define the listeners.
+  'mqtt.listeners.tcp.bind': 'off',
+  'mqtt.listeners.ws.bind': 'off',
+  'http.bind': 'off',
+  // The application decides how long to wait for its load balancer. Fastify allows a closing hook ten seconds.
+  'mqtt.cluster.drain_delay_seconds': 0,
+  'mqtt.cluster.drain_seconds': 3,
+  'shutdown.deadline_ms': 8000,
+} as const;
+
+/** Reads neither a configuration file nor ROBUSTMQ_ variables. Errors: INVALID_ARGUMENT. */
+export function nodeSettings(options: ClusterBrokerOptions): LoadedConfig {
+  const nodeId = check.integer('nodeId', options.nodeId, { low: 1 });
+  const peers = { ...check.object('peers', options.peers) };
+  const own = peers[nodeId];
+  const address = typeof own === 'string' ? parseAddress(own) : undefined;
+  if (address === undefined) throw check.error(`peers[${nodeId}]`, own, 'the host:port of this node');
+  for (const [id, peer] of Object.entries(peers)) check.string(`peers[${id}]`, peer);
+  const program: Record<string, unknown> = {
+    ...FIXED_SETTINGS,
+    advertise_host: address.host,
+    [SETTINGS.nodeId]: nodeId,
+    [SETTINGS.peers]: peers,
+    [SETTINGS.secret]: check.string('secret', options.secret),
+    [SETTINGS.directory]: check.nonEmptyString('directory', options.directory),
+    [SETTINGS.clusterName]: check.string('clusterName', options.clusterName ?? 'robustmq'),
+    [SETTINGS.bind]: check.string('bind', options.bind ?? own),
+    [SETTINGS.join]: check.boolean('join', options.join ?? false),
+    [SETTINGS.startTimeoutMs]: check.integer('startTimeoutMs', options.startTimeoutMs ?? 60_000),
+  };
+  const { brokerBind = null, peerTls = null } = options;
+  if (brokerBind !== null) program[SETTINGS.brokerBind] = check.string('brokerBind', brokerBind);
+  if (peerTls !== null)
+    for (const file of ['ca', 'cert', 'key'] as const)
+      program[`${SETTINGS.peerTls}.${file}`] = check.string(`peerTls.${file}`, peerTls[file]);
+  try {
+    return loadConfig({ program, environment: { settings: {}, noColor: true, debug: false } });
+  } catch (error) {
+    throw toClusterError(error);
+  }
+}
+
+const CODES: Readonly<Record<string, ClusterErrorCode>> = {
+  CONFIG_INVALID: 'INVALID_ARGUMENT',
+  CONFIG_UNREADABLE: 'INVALID_ARGUMENT',
+  INVALID_OPTION: 'INVALID_ARGUMENT',
+  ADDRESS_UNUSABLE: 'INVALID_ARGUMENT',
+  DATA_PATH_UNUSABLE: 'INVALID_ARGUMENT',
+  PORT_IN_USE: 'ADDRESS_IN_USE',
+  ADDRESS_IN_USE: 'ADDRESS_IN_USE',
+  DATA_PATH_IN_USE: 'DIRECTORY_IN_USE',
+  DIRECTORY_IN_USE: 'DIRECTORY_IN_USE',
+  DATA_PATH_MISMATCH: 'DIRECTORY_MISMATCH',
+  DIRECTORY_MISMATCH: 'DIRECTORY_MISMATCH',
+  DEADLINE: 'UNAVAILABLE',
+  OUTCOME_UNKNOWN: 'UNAVAILABLE',
+  META_SILENT: 'UNAVAILABLE',
+  FENCED: 'UNAVAILABLE',
+};
+
+export function toClusterError(cause: unknown): ClusterError {
+  let message = errorMessage(cause).replace(/this program: |--set /g, '');
+  for (const [option, setting] of Object.entries(SETTINGS)) message = message.replaceAll(setting, option);
+  return new ClusterError(codeOf(cause), message, { cause });
+}
+
+function codeOf(error: unknown): ClusterErrorCode {
+  if (!(error instanceof CodedError)) return 'FAILED';
+  // Without a cause, every component has started but a health check fails.
+  if (error.code === 'START_FAILED') return error.cause === undefined ? 'UNAVAILABLE' : codeOf(error.cause);
+  return CODES[error.code] ?? (error.next === 'later' || error.next === 'elsewhere' ? 'UNAVAILABLE' : 'FAILED');
+}

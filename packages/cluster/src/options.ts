@@ -1,0 +1,35 @@
+import type { BrokerOptions, CreateBrokerOptions } from '@robustmq/mqtt-broker';
+import type { ClusterError } from './errors.js';
+
+/** The options of one node. Give all nodes the same broker options, except for their listeners. */
+export interface ClusterBrokerOptions
+  extends BrokerOptions,
+    Pick<CreateBrokerOptions, 'port' | 'host' | 'hooks' | 'logger'> {
+  /** This node's id: a key of `peers`. It stays with its directory, and is never reused. */
+  readonly nodeId: number;
+  /** The host:port of every node by its id, including this node. Three nodes tolerate the loss of one. */
+  readonly peers: Readonly<Record<string, string>>;
+  /** The secret with which the nodes authenticate each other: at least 16 ASCII characters. */
+  readonly secret: string;
+  /** The data directory, exclusive to this node. It is created if missing. */
+  readonly directory: string;
+  /** The cluster name, identical on all nodes. Default `robustmq`. */
+  readonly clusterName?: string | undefined;
+  /** The host:port to listen on for metadata and replication. Default: this node's address in `peers`. */
+  readonly bind?: string | undefined;
+  /**
+   * The host:port to listen on for traffic between the brokers. Default: the host of `bind` and port 1229, or a free
+   * port if that one is in use.
+   */
+  readonly brokerBind?: string | undefined;
+  /** Makes a node with an empty directory join the running cluster of the other `peers`. Default false. */
+  readonly join?: boolean | undefined;
+  /** The paths of PEM files for mutual TLS between the nodes. Default: no encryption. */
+  readonly peerTls?: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
+  /** How long a startup step may wait without progress, for example for the peers. Default 60,000; minimum 1,000. */
+  readonly startTimeoutMs?: number | undefined;
+  /** Aborts the startup, or closes the running broker. Default: none. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called once if the node has closed itself, for example after a disk failure. Default: the error is only logged. */
+  readonly onError?: ((error: ClusterError) => void) | undefined;
+}

@@ -1,0 +1,87 @@
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { createMemoryMeta } from '@robustmq/meta-raft/memory';
+import { type Broker, createBroker } from '@robustmq/mqtt-broker';
+import { ManualClock } from '@robustmq/stdx/clock';
+import { nullLogger as logger } from '@robustmq/stdx/logger';
+import { MemoryShardStorage } from '@robustmq/storage-adapter';
+import { RejoiningBroker } from './rejoining-broker.js';
+
+let clock: ManualClock;
+let closed: AbortController;
+let stopped: AbortController;
+let instance: Broker;
+let broker: RejoiningBroker;
+let open: () => Promise<Broker>;
+
+async function join(): Promise<void> {
+  [instance, stopped] = [await open(), new AbortController()];
+  broker.prepare(instance);
+  broker.onServing(instance, stopped.signal);
+}
+
+async function evict(): Promise<void> {
+  stopped.abort();
+  await instance.close();
+}
+
+const message = (payload: string) => ({ topicName: 't', payload, qos: 1 }) as const;
+
+beforeEach(async () => {
+  clock = new ManualClock({ wallTimeMs: Date.now() });
+  closed = new AbortController();
+  const [storage, meta] = [new MemoryShardStorage({ clock }), createMemoryMeta({ clock })];
+  broker = new RejoiningBroker({ engine: { streams: ['all t'] } }, { clock, logger, closed: closed.signal });
+  open = () => createBroker({ ...broker.options, storage, meta, logger });
+  await join();
+});
+
+afterEach(evict);
+
+it('publishes the waiting messages in order, to the subscriptions that are left', async () => {
+  const seen: string[] = [];
+  const subscribe = (name: string) => broker.subscribe('t', ({ payload }) => seen.push(name + payload));
+  subscribe('early');
+  const unsubscribe = subscribe('removed');
+  await evict();
+  unsubscribe();
+  subscribe('late');
+  await Promise.all([broker.publish(message('1')), broker.publish(message('2')), join()]);
+  expect(seen).toEqual(['early1', 'late1', 'early2', 'late2']);
+});
+
+it('rejects a publish in flight at the eviction', async () => {
+  jest.spyOn(instance, 'publish').mockReturnValue(new Promise(() => {}));
+  const published = broker.publish(message('1'));
+  await evict();
+  await expect(published).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+});
+
+it('bounds the number of waiting calls and their time', async () => {
+  await evict();
+  const [first] = Array.from({ length: 10_000 }, () => broker.publish(message('1')));
+  await expect(broker.publish(message('2'))).rejects.toMatchObject({ code: 'OVERLOADED' });
+  await clock.advanceAndSettle(30_000);
+  await expect(first).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+});
+
+it('resumes a consumer that had no message yet, with those that a peer stored meanwhile', async () => {
+  const next = broker.consume('t').next();
+  await evict();
+  const peer = await open();
+  await peer.publish(message('missed'));
+  await peer.close();
+  await join();
+  expect(await next).toMatchObject({ value: { payload: Buffer.from('missed') } });
+});
+
+it('ends the waits of a rejoin on an abort or on close', async () => {
+  await evict();
+  const abort = new AbortController();
+  const aborted = broker.consume('t', { signal: abort.signal }).next();
+  const [next, published] = [broker.consume('t').next(), broker.publish(message('1'))];
+  abort.abort('enough');
+  await expect(aborted).rejects.toBe('enough');
+  closed.abort();
+  expect(await next).toMatchObject({ done: true });
+  await expect(published).rejects.toMatchObject({ code: 'CLOSED' });
+});

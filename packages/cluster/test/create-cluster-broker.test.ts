@@ -1,0 +1,110 @@
+// A single node in this process. The end-to-end tests run three processes.
+
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import fc from 'fast-check';
+import { type ClusterBrokerOptions, createClusterBroker } from '../src/index.js';
+
+/** A peer that never answers, and a port that is taken. */
+const silent = createServer((socket) => socket.destroy());
+let silentPort: number;
+let options: ClusterBrokerOptions;
+
+beforeEach(async () => {
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  silentPort = Object(silent.address()).port;
+  const directory = await mkdtemp(join(tmpdir(), 'robustmq-cluster-'));
+  const peers = { 1: `127.0.0.1:${silentPort}` };
+  options = {
+    nodeId: 1,
+    peers,
+    bind: '127.0.0.1:0',
+    secret: 'a secret of the test',
+    directory,
+    logger: {},
+    engine: { streams: ['all t'] },
+  };
+});
+
+afterEach(async () => {
+  await once(silent.close(), 'close');
+  await rm(options.directory, { recursive: true, force: true });
+});
+
+const start = (changes: object = {}) => createClusterBroker({ ...options, ...changes });
+const refusal = (code: string, text: string) => ({
+  code: expect.stringMatching(code),
+  message: expect.stringContaining(text),
+});
+
+it('names an option that is missing or invalid', async () => {
+  const valid = {
+    ...options,
+    clusterName: 'c',
+    brokerBind: '',
+    join: false,
+    peerTls: {},
+    startTimeoutMs: 1,
+    signal: {},
+    onError: () => {},
+  };
+  const anything = fc.oneof(
+    fc.integer(),
+    fc.string(),
+    fc.constantFrom(true, 1n, Symbol('s'), () => {}, [], {}),
+  );
+  for (const [name, value] of Object.entries(valid)) {
+    const property = fc.asyncProperty(
+      anything.filter((wrong) => typeof wrong !== typeof value),
+      (wrong) => expect(start({ [name]: wrong })).rejects.toMatchObject(refusal('^INVALID_', name)),
+    );
+    await fc.assert(property, { seed: 1, numRuns: 12 });
+  }
+  const missing = ['nodeId', 'peers', 'secret', 'directory'].map((name) => ({ [name]: undefined }));
+  for (const change of [
+    ...missing,
+    { secret: 'short' },
+    { peers: {} },
+    { brokerBind: 'no port' },
+    { startTimeoutMs: 1 },
+    { storage: {} },
+  ])
+    await expect(start(change)).rejects.toMatchObject(refusal('INVALID_ARGUMENT', Object.keys(change).join()));
+});
+
+it('works after calls with wrong arguments, closes on its signal, and reopens its data', async () => {
+  const [abort, warn] = [new AbortController(), jest.fn()];
+  await using broker = await start({ signal: abort.signal, logger: { warn }, prot: 1883 });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('did you mean port?'));
+  const { publish, subscribe, attachWebSocket, acceptStream, reconfigure, checkAccess } = broker;
+  const consume = (filter: string) => broker.consume(filter).next();
+  for (const method of [publish, subscribe, attachWebSocket, acceptStream, reconfigure, checkAccess, consume])
+    for (const wrong of [undefined, null, 7, {}])
+      await expect(async () => Reflect.apply(method, broker, [wrong])).rejects.toMatchObject(refusal('INVALID', ''));
+  await broker.publish({ topicName: 't', payload: 'kept', qos: 1 });
+  expect(await broker.health()).toMatchObject({ ready: true });
+  expect(await broker.metrics()).toMatch(/^mqtt_/m);
+  await expect(start()).rejects.toMatchObject({ code: 'DIRECTORY_IN_USE' });
+
+  abort.abort();
+  await expect(broker.publish({ topicName: 't', payload: '' })).rejects.toMatchObject({ code: 'CLOSED' });
+  expect(await broker.health()).toMatchObject({ ready: false });
+  await broker.close();
+  await expect(start({ clusterName: 'other' })).rejects.toMatchObject(refusal('DIRECTORY_MISMATCH', 'clusterName'));
+  await expect(start({ bind: undefined })).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' });
+  await expect(start({ port: silentPort })).rejects.toMatchObject({ code: 'ADDRESS_IN_USE' });
+  await using again = await start();
+  expect(await again.consume('t', { from: 'earliest' }).next()).toMatchObject({
+    value: { payload: Buffer.from('kept') },
+  });
+});
+
+it('stops waiting for its peers on its signal or after startTimeoutMs', async () => {
+  const peers = { ...options.peers, 2: `localhost:${silentPort}` };
+  await expect(start({ peers, signal: AbortSignal.timeout(200) })).rejects.toMatchObject({ name: 'TimeoutError' });
+  await expect(start({ peers, startTimeoutMs: 1000 })).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+});

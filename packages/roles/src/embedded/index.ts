@@ -1,0 +1,2 @@
+export type { EmbeddedBrokerHost } from './embedded-broker-role.js';
+export { type EmbeddedNode, runEmbeddedNode } from './run-embedded-node.js';

@@ -1,0 +1,97 @@
+// Runs a node inside an application. It has the server's startup steps, except for those that affect the whole process:
+// signal handlers, exiting, garbage collector tuning and the terminal.
+
+import { type LoadedConfig, type RunContext, RuntimeError } from '@robustmq/node-runtime';
+import { systemClock } from '@robustmq/stdx/clock';
+import type { Logger } from '@robustmq/stdx/logger';
+import { onAbort } from '@robustmq/stdx/on-abort';
+import { pause } from '@robustmq/stdx/pause';
+import { type Node, runNode } from '../node/node.js';
+import { STEPS } from '../node/startup-step-names.js';
+import { runBrokers } from '../start/broker-restart-loop.js';
+import { startJournalRole } from '../start/journal-role.js';
+import { metaHint, startMetaRole } from '../start/meta-role.js';
+import { becomeReady, startGrpc, startRegistration } from '../start/node-startup.js';
+import { type EmbeddedBrokerHost, startEmbeddedBroker } from './embedded-broker-role.js';
+import { nodeLogger } from './node-logger.js';
+
+export type EmbeddedNode = Pick<Node, 'health' | 'metrics'>;
+
+export interface EmbeddedNodeOptions {
+  readonly loaded: LoadedConfig;
+  readonly version: string;
+  readonly logger: Logger;
+  readonly host: EmbeddedBrokerHost;
+  /** Requests a graceful shutdown. */
+  readonly signal: AbortSignal;
+  readonly onReady: (node: EmbeddedNode) => void;
+}
+
+/** Resolves when the node has closed after the signal. Rejects, also after closing, if the node fails. */
+export async function runEmbeddedNode(options: EmbeddedNodeOptions): Promise<void> {
+  const { loaded, version, logger, signal } = options;
+  const stop = new AbortController();
+  const requestStop = () => stop.abort({ kind: 'signal', signal: 'SIGTERM' }); // the reason of a graceful shutdown
+  onAbort(signal, requestStop);
+  // At its shutdown deadline a server exits. Here the stores close instead, which fails the calls that wait for peers.
+  const forceClose = new AbortController();
+  onAbort(
+    stop.signal,
+    () => void pause(systemClock, loaded.config.shutdown.deadline_ms, forceClose.signal).then(() => forceClose.abort()),
+  );
+  const context: Required<RunContext> = {
+    environment: { settings: {}, noColor: true, debug: false },
+    stopSignal: stop.signal,
+    shutdownRequested: () => new Promise((resolve) => onAbort(stop.signal, () => resolve(stop.signal.reason))),
+    fail: (error) => stop.abort({ kind: 'failure', error }),
+    onHangUp: () => {},
+    adopt: () => {},
+  };
+  try {
+    await runNode({
+      app: { name: 'robust-server', version, serve: (node) => serve(node, options) },
+      context,
+      loaded,
+      load: () => loaded,
+      embedded: { log: nodeLogger(logger), forceClose: forceClose.signal },
+    });
+  } catch (error) {
+    context.fail(error); // no effect after a shutdown request or an earlier failure
+    if (error instanceof RuntimeError && error.code !== 'INTERRUPTED' && signal.aborted) logger.warn(error.message);
+  } finally {
+    signal.removeEventListener('abort', requestStop);
+    forceClose.abort();
+  }
+  if (stop.signal.reason?.kind === 'failure') throw stop.signal.reason.error;
+}
+
+async function serve(node: Node, { host, onReady }: EmbeddedNodeOptions): Promise<void> {
+  const { steps } = node;
+  const rpc = await steps.step(STEPS.grpc, {}, () => startGrpc(node, refuseQuery));
+  const meta = await steps.step(STEPS.meta, { hint: metaHint(node) }, (signal) => startMetaRole(node, rpc, signal));
+  const journal = await steps.step(STEPS.journal, {}, () => startJournalRole(node, meta, rpc));
+  const registration = await steps.step(STEPS.registration, {}, (signal) =>
+    startRegistration(node, meta.client, { signal, journal }),
+  );
+  const standbyLimit = limitStandby(node);
+  await runBrokers(node, {
+    meta,
+    registration,
+    journal,
+    startBroker: (...args) => startEmbeddedBroker(host, ...args),
+  }).finally(() => standbyLimit.cancel());
+  await steps.step(STEPS.ready, {}, () => becomeReady(node, registration));
+  onReady(node);
+}
+
+/** A server may stand by forever, but an application waits for its start. */
+function limitStandby({ clock, config, context, health }: Node) {
+  return clock.setTimer(config.start.deadline_ms, () => {
+    if (health.standsBy !== undefined)
+      context.fail(new RuntimeError('START_DEADLINE', `this node could not join the brokers: ${health.standsBy}`));
+  });
+}
+
+async function refuseQuery(): Promise<never> {
+  throw new RuntimeError('USAGE', 'this node is embedded in an application, and has no HTTP API');
+}
