@@ -135,7 +135,7 @@ it('every command with a result has --json, and every other server command is ru
     .map(nameOf)
     .filter((name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)));
   expect(untested.filter((name) => !/^(members|meta|journal|brokers|bridges|backup|kafka) /.test(name)).sort()).toEqual(
-    ['stop', 'subscribe', 'trace'],
+    ['decommission', 'stop', 'subscribe', 'trace'],
   );
 });
 
