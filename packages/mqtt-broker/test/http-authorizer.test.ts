@@ -19,10 +19,10 @@ const newClient = (clientId = 'c'): ClientIdentity => ({
   version: 5,
 });
 
-/** A clock on which pauses under a second end in the next iteration, while deadlines do not fire. */
+/** A clock on which pauses under two seconds end in the next iteration, while deadlines do not fire. */
 class ImpatientClock extends ManualClock {
   override setTimer(delayMs: number, fire: () => void): Timer {
-    if (delayMs < 1000) this.setImmediate(() => this.advance(delayMs));
+    if (delayMs < 2000) this.setImmediate(() => this.advance(delayMs));
     return super.setTimer(delayMs, fire);
   }
 }
@@ -173,6 +173,17 @@ describe('An HTTP authorizer', () => {
     const { authorizer, count } = open(served);
     expect(await authorizer.mayPublish(newClient(), 'a')).toBe('allow');
     expect([asked, count('allow'), count('failed')]).toEqual([3, 1, 0]);
+  });
+
+  it('that answers 404 for three seconds only delays a QoS 1 message', async () => {
+    let isDown = () => true;
+    await using served = await serve((_request, response) =>
+      response.writeHead(isDown() ? 404 : 200).end('{"result":"allow"}'),
+    );
+    const { authorizer, clock } = open(served);
+    const untilMs = clock.now() + 3000;
+    isDown = () => clock.now() < untilMs;
+    expect(await authorizer.mayPublish(newClient(), 'a', { qos: 1 })).toBe('allow');
   });
 
   it('that times out leaves the request undecided, and is not retried', async () => {

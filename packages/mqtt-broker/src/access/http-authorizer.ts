@@ -8,7 +8,7 @@
 //
 //   - One of `denyStatuses` is also a denial.
 //   - After any other outcome, the promise rejects and the request is undecided, so the client must resend its message
-//     (fail-closed-authorizer.ts). A transient failure is first retried with the delays in RETRY_PAUSES_MS.
+//     (fail-closed-authorizer.ts). Before that, the request may be retried.
 //   - Verdicts are cached per connection for `cacheMs`, so that a publisher stays on the fast path.
 //   - At most `concurrencyMax` requests are in flight and WAITING_MAX are queued. Identical ones are merged.
 
@@ -22,6 +22,7 @@ import { pause } from '@robustmq/stdx/pause';
 import { LRUCache } from 'lru-cache';
 import { CONNECTION_OPTIONS } from '../limits/option-tables.js';
 import { MqttError } from '../protocol/errors.js';
+import type { PublishPacket } from '../protocol/packets.js';
 import { AuthHttpClient } from './auth-http-client.js';
 import type { Authorizer, ClientIdentity, Verdict } from './authorizer.js';
 import { fieldOf, ServiceError } from './fetch-json.js';
@@ -66,6 +67,12 @@ const TIMEOUT_MS = 2000;
 /** Retry delays that cover a brief restart of the service. No retry starts after `timeoutMs` has passed. */
 const RETRY_PAUSES_MS = [100, 400];
 assert(2 * TIMEOUT_MS < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'a retry must fit in the permission timeout');
+/**
+ * A QoS 1 or 2 message is retried for longer, and after any failure, because giving up closes its connection. MQTT.js
+ * discards new messages if the connection closes again while it is resending.
+ */
+const MESSAGE_RETRY = { pausesMs: [100, 400, 1000, 1000, 1500], withinMs: 4500 } as const;
+assert(MESSAGE_RETRY.withinMs < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'retries must fit in the timeout');
 /** Maximum queued requests. Further requests are undecided. */
 const WAITING_MAX = 4096;
 /** The cache of all connections. It holds about half a million verdicts. */
@@ -114,22 +121,26 @@ export class HttpAuthorizer implements Authorizer {
     return this.#http.health.problem;
   }
 
-  mayPublish(client: ClientIdentity, topicName: string): Verdict | Promise<Verdict> {
-    return this.#may(client, 'publish', topicName);
+  mayPublish(
+    client: ClientIdentity,
+    topicName: string,
+    packet?: Pick<PublishPacket, 'qos'>,
+  ): Verdict | Promise<Verdict> {
+    return this.#may(client, 'publish', topicName, packet?.qos);
   }
 
   maySubscribe(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
     return this.#may(client, 'subscribe', topicFilter);
   }
 
-  #may(client: ClientIdentity, action: Action, topic: string): Verdict | Promise<Verdict> {
+  #may(client: ClientIdentity, action: Action, topic: string, qos = 0): Verdict | Promise<Verdict> {
     if (!this.#connectionIds.has(client)) this.#connectionIds.set(client, ++this.#lastConnectionId);
     const key = `${this.#connectionIds.get(client)} ${action} ${topic}`;
     const known = this.#verdicts.get(key);
     const nowMs = this.#deps.clock.now();
     if (known !== undefined && known.untilMs > nowMs) return known.verdict; // cached or in flight
     this.#evictExpired(nowMs);
-    const verdict = this.#decide(client, { action, topic, key });
+    const verdict = this.#decide(client, { action, topic, key, qos });
     this.#verdicts.set(key, { verdict, untilMs: Number.POSITIVE_INFINITY });
     return verdict;
   }
@@ -144,12 +155,17 @@ export class HttpAuthorizer implements Authorizer {
 
   async #decide(
     client: ClientIdentity,
-    { action, topic, key }: { readonly action: Action; readonly topic: string; readonly key: string },
+    {
+      action,
+      topic,
+      key,
+      qos,
+    }: { readonly action: Action; readonly topic: string; readonly key: string; readonly qos: number },
   ): Promise<Verdict> {
     const { clientId, username, peer } = client;
     try {
       const query = { action, topic, clientId, username: username ?? null, address: peer.address };
-      const verdict = await this.#request(JSON.stringify(query));
+      const verdict = await this.#request(JSON.stringify(query), qos);
       this.#outcomes[verdict]++;
       this.#verdicts.set(key, { verdict, untilMs: this.#deps.clock.now() + this.#cacheMs });
       return verdict;
@@ -161,16 +177,18 @@ export class HttpAuthorizer implements Authorizer {
     }
   }
 
-  async #request(query: string): Promise<Verdict> {
-    const untilMs = this.#deps.clock.now() + this.#timeoutMs;
-    for (const pauseMs of RETRY_PAUSES_MS) {
+  async #request(query: string, qos: number): Promise<Verdict> {
+    const { clock } = this.#deps;
+    const { pausesMs, withinMs } = qos > 0 ? MESSAGE_RETRY : { pausesMs: RETRY_PAUSES_MS, withinMs: this.#timeoutMs };
+    const untilMs = clock.now() + withinMs;
+    for (const pauseMs of pausesMs) {
       try {
         return await this.#limited(query);
       } catch (error) {
-        if (!(error instanceof ServiceError && error.isTransient) || this.#deps.clock.now() + pauseMs >= untilMs)
-          throw error;
+        const isRetryable = error instanceof ServiceError && (error.isTransient || qos > 0);
+        if (!isRetryable || clock.now() + pauseMs >= untilMs) throw error;
       }
-      await pause(this.#deps.clock, pauseMs);
+      await pause(clock, pauseMs);
     }
     return await this.#limited(query);
   }

@@ -124,7 +124,7 @@ const httpAuthorizer = z
     ),
     timeout_ms: setting(
       z.int().min(1).max(60_000).prefault(2000),
-      'The request timeout in milliseconds, capped at 5,000. If it expires, the message is not accepted and the client must retry.',
+      'The request timeout in milliseconds, capped at 5,000. If no attempt succeeds, the message is not accepted and the client must retry.',
     ),
     cache_ms: setting(
       z.int().min(0).max(HOUR_MS).prefault(10_000),
