@@ -25,3 +25,13 @@ it('redirects a producer whose appends the new writer accepted, instead of repor
 
   await expect(append(2)).rejects.toMatchObject({ code: 'NOT_LEADER' });
 });
+
+it('ends a local follower when its shard moves to another node', async () => {
+  nodes = await RealNodes.start([1, 2, 3], {});
+  const journal = nodes.journalOf(1);
+  const shard = await journal.storage.createShard('s');
+  await journal.storage.append(shard, texts('a'));
+  const records = journal.storage.follow(shard);
+  await records.next();
+  await Promise.all([expect(records.next()).rejects.toMatchObject({ code: 'NOT_LEADER' }), journal.handOver()]);
+});

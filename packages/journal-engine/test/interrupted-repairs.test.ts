@@ -5,7 +5,7 @@ import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Offset } from '@robustmq/storage-adapter';
 import { copyFiles } from '@robustmq/wal';
 import type { SimDisk } from '@robustmq/wal/testing';
-import { assertNotGivenUp, giveUpNodes } from '../src/lost-nodes/declare-nodes-lost.js';
+import { assertNotGivenUp, declareNodesLost } from '../src/lost-nodes/declare-nodes-lost.js';
 import { restoreJournal } from '../src/lost-nodes/restore-journal.js';
 import { decodeSegment, encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/meta-records.js';
 import { repairJournal } from '../src/repair/repair-disk.js';
@@ -169,10 +169,10 @@ describe('the removal of lost nodes', () => {
       const crashing = jest
         .spyOn(meta, 'transact')
         .mockImplementation((request) => (taken++ < steps ? transact(request) : Promise.reject(new Error('crash'))));
-      await giveUpNodes(meta, LOST).catch(() => {});
+      await declareNodesLost(meta, LOST).catch(() => {});
       isDone = taken <= steps;
       crashing.mockRestore();
-      await giveUpNodes(meta, LOST);
+      await declareNodesLost(meta, LOST);
       for (const { incarnation } of LOST.nodes.map(diskOf))
         await expect(assertNotGivenUp(meta, '/data', incarnation)).rejects.toMatchObject({ code: 'DISK_GIVEN_UP' });
     }
@@ -189,7 +189,7 @@ describe('the removal of lost nodes', () => {
       }
       return await transact(request);
     });
-    await giveUpNodes(meta, LOST);
+    await declareNodesLost(meta, LOST);
     const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.segments });
     expect(kvs.map(({ key, value }) => decodeSegment(key, value))).toMatchObject([closed, { state: 'open', base: 10 }]);
   });

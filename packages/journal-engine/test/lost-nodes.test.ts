@@ -2,7 +2,7 @@
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import type { Offset, ShardId } from '@robustmq/storage-adapter';
-import { giveUpNodes, lostRanges } from '../src/client/index.js';
+import { declareNodesLost, lostRanges } from '../src/client/index.js';
 import { OFFSETS_OF_SEGMENT_MAX } from '../src/lost-nodes/node-loss-plan.js';
 import { RealNodes, until } from './real-nodes.js';
 import { Records } from './records.js';
@@ -31,7 +31,7 @@ it('one disk of three serves all its data; new nodes get replicas, and then any 
   await nodes.wipe(3);
 
   const meta = nodes.meta.connect();
-  const report = await giveUpNodes(meta, { nodes: [2, 3], survivor: 1, nowMs: 1_797_000_000_000 });
+  const report = await declareNodesLost(meta, { nodes: [2, 3], survivor: 1, nowMs: 1_797_000_000_000 });
   expect(report).toMatchObject({ lost: [], isDone: true });
   records.allowHole();
   await records.append(nodes, 10);
@@ -52,7 +52,7 @@ it('offsets that lost disks may have had beyond the end of the surviving disk ar
   const shard = await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   await new Records(shard).append(nodes, 3);
   await Promise.all([nodes.wipe(2), nodes.wipe(3)]);
-  await giveUpNodes(nodes.meta.connect(), { nodes: [2, 3], survivor: 1, nowMs: 1_797_000_000_000 });
+  await declareNodesLost(nodes.meta.connect(), { nodes: [2, 3], survivor: 1, nowMs: 1_797_000_000_000 });
   const { firstOffset } = await nodes.ask(shard, (storage) => storage.append(shard, texts('new')));
   expect(firstOffset).toBe(3 + OFFSETS_OF_SEGMENT_MAX);
   expect(await firstFrom(shard, 3)).toBe(firstOffset);
@@ -64,7 +64,7 @@ it('a disk that was declared lost is rejected when it returns', async () => {
   await new Records(shard).append(nodes, 3);
   await nodes.stop(2);
   await nodes.stop(3);
-  await giveUpNodes(nodes.meta.connect(), { nodes: [2, 3], survivor: 1, nowMs: 1_797_000_000_000 });
+  await declareNodesLost(nodes.meta.connect(), { nodes: [2, 3], survivor: 1, nowMs: 1_797_000_000_000 });
   await expect(nodes.start(3)).rejects.toMatchObject({ code: 'DISK_GIVEN_UP' });
   await nodes.wipe(3);
   await nodes.start(3);
@@ -75,7 +75,7 @@ it('a node that was declared lost while unreachable stops using its disk, and re
   await nodes.journalOf(1).storage.createShard('s', { cleanup: 'keep' });
   const meta = nodes.meta.connect();
   const live = await meta.get('journal/live/3');
-  await giveUpNodes(meta, { nodes: [3], survivor: 1, nowMs: 1_797_000_000_000 });
+  await declareNodesLost(meta, { nodes: [3], survivor: 1, nowMs: 1_797_000_000_000 });
   await meta.revokeLease(live?.lease ?? ''); // as if it had expired
   await until(async () => nodes.journalOf(3).status.kind === 'failed');
   expect(nodes.journalOf(3).status).toMatchObject({ cause: { code: 'DISK_GIVEN_UP' } });
@@ -91,7 +91,7 @@ it('records that only lost disks had become a gap that readers skip, and appends
   for (const shard of shards) await new Records(shard).append(nodes, 30);
   for (const node of [1, 2, 3]) await nodes.wipe(node);
   const meta = nodes.meta.connect();
-  const { isDone } = await giveUpNodes(meta, { nodes: [1, 2, 3], survivor: 4, nowMs: 1_797_000_000_000 });
+  const { isDone } = await declareNodesLost(meta, { nodes: [1, 2, 3], survivor: 4, nowMs: 1_797_000_000_000 });
   expect(isDone).toBe(true);
   const lost = await lostRanges(meta);
   expect(lost.length).toBeGreaterThan(0);

@@ -189,11 +189,11 @@ describe('an invalid append', () => {
         expect(await codeOf(storage.append(shard, [record('a')], { producer: { id: 'p', epoch, sequence: 0 } }))).toBe(
           'INVALID_ARGUMENT',
         );
-      const tags = ['as it was measured'];
+      const payload = Buffer.alloc(10);
       const before = storage.append(shard, [record('before')]);
-      const changed = storage.append(shard, [{ tags, payload: Buffer.from('changed') }]);
+      const changed = storage.append(shard, [{ payload }]);
       const behind = storage.append(shard, [record('behind')]);
-      tags[0] = 'x'.repeat(100_000); // this is invalid, but must not crash the process
+      structuredClone(payload.buffer, { transfer: [payload.buffer] }); // this is invalid, but must not crash the process
       expect(await codeOf(changed)).toBe('INVALID_ARGUMENT');
       await Promise.allSettled([before, behind]);
       const { firstOffset } = await storage.append(shard, [record('next')]);

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import { forgetJournalNode, leaveJournalNodeOut, listJournalNodes } from '../src/client/index.js';
+import { excludeJournalNode, forgetJournalNode, listJournalNodes } from '../src/client/index.js';
 import { decodeSegment, decodeShard, JOURNAL_KEYS } from '../src/model/meta-records.js';
 import { RealNodes, until } from './real-nodes.js';
 import { Records } from './records.js';
@@ -69,11 +69,11 @@ it('three nodes shrink to one, one removal at a time', async () => {
   const records = shards.map((shard) => new Records(shard));
   for (const each of records) await each.append(nodes, 3);
   await nodes.stop(3);
-  expect(await leaveJournalNodeOut(nodes.meta, 2)).toBe('is live');
-  await leaveJournalNodeOut(nodes.meta, 3);
+  expect(await excludeJournalNode(nodes.meta, 2)).toBe('is live');
+  await excludeJournalNode(nodes.meta, 3);
   await until(async () => (await openOn()).every((on) => on.join() === '1,2'));
   await nodes.crash(2);
-  await until(async () => (await leaveJournalNodeOut(nodes.meta, 2)) === 'left out');
+  await until(async () => (await excludeJournalNode(nodes.meta, 2)) === 'left out');
   for (const each of records) await each.append(nodes, 3);
   for (const each of records) expect(await each.refused(nodes)).toEqual(new Map());
   expect(await openOn()).toEqual([[1], [1]]);

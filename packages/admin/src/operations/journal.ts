@@ -1,11 +1,11 @@
 // The journal nodes, and the replication of their data.
 
 import {
+  declareNodesLost,
   forgetJournalNode,
-  giveUpNodes,
-  type JournalNodeHoldings,
+  highestReplicationFactor,
+  type JournalNodeUsage,
   listJournalNodes as listHoldings,
-  mostCopiesOfShards,
   setJournalNodeMode,
 } from '@robustmq/journal-engine/client';
 import { countReplicas, forgetNode, mostMissingFirst } from '@robustmq/roles';
@@ -25,7 +25,7 @@ const REPLICA_COUNT_MS_MAX = 5_000;
 
 const OfNode = z.strictObject({ nodeId });
 
-const toJournalNode = (holdings: JournalNodeHoldings): JournalNode => ({
+const toJournalNode = (holdings: JournalNodeUsage): JournalNode => ({
   nodeId: holdings.node,
   zone: holdings.zone,
   online: holdings.standing === 'live',
@@ -66,7 +66,7 @@ const getJournalReplication = defineOperation({
       },
     );
     return {
-      highestReplicationFactor: await mostCopiesOfShards(await meta()),
+      highestReplicationFactor: await highestReplicationFactor(await meta()),
       worstShardAvailableReplicas: count?.least,
       underReplicatedSegments: node.facts.clusterHealth?.underReplicatedSegments ?? 0,
     };
@@ -90,7 +90,7 @@ export const drainJournalNode = defineOperation({
 });
 
 /** Describes the effect of a drain and the operator's next step. Errors: NOT_FOUND. */
-function planDrain(node: number, nodes: readonly JournalNodeHoldings[]): JournalDrain {
+function planDrain(node: number, nodes: readonly JournalNodeUsage[]): JournalDrain {
   const { standing, alone } = holdingsOf(node, nodes);
   if (!nodes.some((other) => other.node !== node && other.mode === 'serves' && other.standing === 'live'))
     return {
@@ -184,7 +184,7 @@ export async function unregisterJournalNode(node: number, context: Context<'meta
   if (survivor === undefined)
     throw unsafe(`No journal node can take over the shards of node ${node}.`, 'Start one first.', 'temporary');
   const nowMs = context.clock.wallTime();
-  const { lost } = await giveUpNodes(meta, { nodes: [node], survivor, nowMs });
+  const { lost } = await declareNodesLost(meta, { nodes: [node], survivor, nowMs });
   const shards = new Set(lost.filter(({ atMs }) => atMs === nowMs).map(({ shard }) => shard)).size;
   if (shards === 0) return [];
   return [
@@ -192,7 +192,7 @@ export async function unregisterJournalNode(node: number, context: Context<'meta
   ];
 }
 
-function holdingsOf(node: number, nodes: readonly JournalNodeHoldings[]): JournalNodeHoldings {
+function holdingsOf(node: number, nodes: readonly JournalNodeUsage[]): JournalNodeUsage {
   const found = nodes.find((one) => one.node === node);
   if (found === undefined) throw unknownNode(node);
   return found;

@@ -6,7 +6,12 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { giveUpNodes, listJournalNodes, type NodeLossReport, previewNodeLoss } from '@robustmq/journal-engine/client';
+import {
+  declareNodesLost,
+  listJournalNodes,
+  type NodeLossReport,
+  previewNodeLoss,
+} from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { clusterIdAt } from '@robustmq/meta-raft/client';
@@ -236,7 +241,7 @@ async function isConfirmed(
 
 async function declareLostOnLiveCluster(config: Config, nodes: readonly number[]): Promise<void> {
   await withMetadata(config, async (meta) => {
-    await giveUpNodes(meta, { nodes, survivor: config.node_id, nowMs: systemClock.wallTime() });
+    await declareNodesLost(meta, { nodes, survivor: config.node_id, nowMs: systemClock.wallTime() });
     await forgetHolders(meta, nodes);
   });
 }

@@ -10,8 +10,10 @@ export {
   unavailableShards,
 } from '../cluster/shard-availability.js';
 export {
+  declareNodesLost,
+  /** @deprecated Use `declareNodesLost`. */
+  declareNodesLost as giveUpNodes,
   forgetLostRanges,
-  giveUpNodes,
   isRecovered,
   lostRanges,
   type NodeLossOptions,
@@ -45,13 +47,26 @@ export {
   type LostRange,
   type ReplicationPolicy,
 } from '../model/meta-records.js';
-export { countGoingOnAlone, plannedCopies } from '../model/replica-placement.js';
 export {
+  countNodesWithContinuePolicy,
+  /** @deprecated Use `countNodesWithContinuePolicy`. */
+  countNodesWithContinuePolicy as countGoingOnAlone,
+  targetReplicaCount,
+  /** @deprecated Use `targetReplicaCount`. */
+  targetReplicaCount as plannedCopies,
+} from '../model/replica-placement.js';
+export {
+  excludeJournalNode,
+  /** @deprecated Use `excludeJournalNode`. */
+  excludeJournalNode as leaveJournalNodeOut,
   forgetJournalNode,
-  type JournalNodeHoldings,
-  leaveJournalNodeOut,
+  highestReplicationFactor,
+  /** @deprecated Use `highestReplicationFactor`. */
+  highestReplicationFactor as mostCopiesOfShards,
+  type JournalNodeUsage,
+  /** @deprecated Use `JournalNodeUsage`. */
+  type JournalNodeUsage as JournalNodeHoldings,
   listJournalNodes,
-  mostCopiesOfShards,
   setJournalNodeMode,
 } from '../registry/node-admin.js';
 export { type ReplicaLayout, readReplicaLayout } from '../registry/replica-layout.js';

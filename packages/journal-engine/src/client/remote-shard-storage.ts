@@ -189,7 +189,9 @@ export class RemoteShardStorage extends ShardStorage {
     const { secret, credentials } = options;
     const peers = deps.meta && deps.findNodes ? {} : check.object('peers', given.peers);
     const listed = Object.entries(peers).map(([node, address]) => ({ node: Number(node), address }));
-    const meta = deps.meta ?? connectMeta({ endpoints: Object.values(peers), secret, credentials }, { clock, logger });
+    const meta =
+      deps.meta ??
+      connectMeta({ endpoints: Object.values(peers), secret, ...(credentials && { credentials }) }, { clock, logger });
     const { offsets = meta, findNodes = async () => listed } = deps;
     const nodes = new NodeConnectionPool(options, { clock, prng, findNodes });
     try {

@@ -15,15 +15,15 @@ import {
 } from '../model/meta-records.js';
 import { isRebalancing } from '../model/open-segment-placement.js';
 import {
-  countGoingOnAlone,
   countInZone,
+  countNodesWithContinuePolicy,
   isUsable,
   NEARLY_FULL_BYTES,
   type NodeView,
   onePerNode,
   placeReplacement,
-  plannedCopies,
   spreadAcrossZones,
+  targetReplicaCount,
   viewsOf,
 } from '../model/replica-placement.js';
 import type { LoadedRegistry } from '../registry/journal-metadata-store.js';
@@ -65,8 +65,8 @@ export function planReplicaChanges(state: ClusterState, isValid: (disk: NodeView
 
 /** Returns the replica count of a shard's closed segments. A lower factor applies once the writer has adopted it. */
 export function targetCount({ replication = 1 }: ShardRecord, { nodes, policy }: ClusterState): number {
-  const goingOnAlone = countGoingOnAlone(nodes.map((view) => ({ ...view, node: view.replica.node })));
-  return plannedCopies(Math.max(replication, policy.replicationFactor ?? 1), goingOnAlone);
+  const goingOnAlone = countNodesWithContinuePolicy(nodes.map((view) => ({ ...view, node: view.replica.node })));
+  return targetReplicaCount(Math.max(replication, policy.replicationFactor ?? 1), goingOnAlone);
 }
 
 /** Returns the bytes of closed segments on each node. */

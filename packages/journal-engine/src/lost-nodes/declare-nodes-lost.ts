@@ -51,7 +51,7 @@ const ATTEMPTS_MAX = 20;
 /** Segments per transaction. Each needs a compare, a put and possibly a lost range. */
 const SEGMENTS_PER_TRANSACTION = Math.floor(OPERATIONS_MAX / 3);
 
-/** A dry run of giveUpNodes(). */
+/** A dry run of declareNodesLost(). */
 export async function previewNodeLoss(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
@@ -71,7 +71,7 @@ export async function previewNodeLoss(meta: MetaClient, options: NodeLossOptions
  * Declares the nodes lost. Throws JournalError UNAVAILABLE if the metadata service does not respond or a shard keeps
  * changing.
  */
-export async function giveUpNodes(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
+export async function declareNodesLost(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);

@@ -1,7 +1,7 @@
 // Decides how many replicas a new segment gets while nodes are missing. Pure.
 
 import { ackQuorum } from './quorum.js';
-import { countGoingOnAlone, countNodes, type NodeView, plannedCopies } from './replica-placement.js';
+import { countNodes, countNodesWithContinuePolicy, type NodeView, targetReplicaCount } from './replica-placement.js';
 
 export interface JournalDisks {
   readonly disks: readonly NodeView[];
@@ -18,7 +18,7 @@ export interface JournalDisks {
  *   - Otherwise the count is the full target, and the writer waits for missing nodes.
  */
 export function newSegmentReplicas(wanted: number, { disks, isRecovered }: JournalDisks, without?: number): number {
-  const goingOnAlone = countGoingOnAlone(
+  const goingOnAlone = countNodesWithContinuePolicy(
     disks.map(({ replica, mode, leftAlone }) => ({ node: replica.node, mode, leftAlone })),
   );
   if (goingOnAlone === 2) {
@@ -30,7 +30,7 @@ export function newSegmentReplicas(wanted: number, { disks, isRecovered }: Journ
   const expected = disks.filter(({ isAway }) => !isAway);
   const nodes = countNodes(expected.map(({ replica }) => replica));
   const isLeft = expected.length < disks.length && nodes < ackQuorum(wanted);
-  return (isRecovered || isLeft) && nodes > 0 ? Math.min(nodes, wanted) : plannedCopies(wanted, goingOnAlone);
+  return (isRecovered || isLeft) && nodes > 0 ? Math.min(nodes, wanted) : targetReplicaCount(wanted, goingOnAlone);
 }
 
 /** Returns whether exactly one peer is expected and that peer is live. It continues alone after a graceful stop. */

@@ -192,7 +192,7 @@ export function placeWriter(holders: readonly Replica[], nodes: readonly NodeVie
 }
 
 /** Returns the number of non-draining nodes if all of them have `leftAlone: 'goes on'`, otherwise undefined. */
-export function countGoingOnAlone(
+export function countNodesWithContinuePolicy(
   nodes: readonly { readonly node: number; readonly mode?: NodeMode; readonly leftAlone?: 'goes on' | undefined }[],
 ): number | undefined {
   const staying = nodes.filter(({ mode }) => mode !== 'drains');
@@ -204,7 +204,7 @@ export function countGoingOnAlone(
  * Returns the target replica count for a shard with replication factor `wanted`. If all nodes have `leftAlone: 'goes
  * on'`, the target is capped at the number of nodes. The cap is never below two.
  */
-export function plannedCopies(wanted: number, goingOnAlone: number | undefined): number {
+export function targetReplicaCount(wanted: number, goingOnAlone: number | undefined): number {
   return goingOnAlone === undefined ? wanted : Math.min(wanted, Math.max(goingOnAlone, 2));
 }
 

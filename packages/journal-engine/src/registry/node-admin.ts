@@ -14,7 +14,7 @@ import { fenceQuorum } from '../model/quorum.js';
 import { JournalMetadataStore } from './journal-metadata-store.js';
 import { withMetaErrors } from './transaction-builders.js';
 
-export interface JournalNodeHoldings {
+export interface JournalNodeUsage {
   readonly node: number;
   readonly mode: NodeMode;
   readonly zone?: string | undefined;
@@ -37,7 +37,7 @@ export interface JournalNodeHoldings {
 }
 
 /** Returns the journal nodes sorted by id. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
-export async function listJournalNodes(meta: MetaClient): Promise<readonly JournalNodeHoldings[]> {
+export async function listJournalNodes(meta: MetaClient): Promise<readonly JournalNodeUsage[]> {
   const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
   const live = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.live }));
   const alive = new Map(
@@ -95,7 +95,7 @@ function isSpareIn(
 /**
  * Returns the highest replication factor of any shard, or 1 if there are no shards. Throws JournalError UNAVAILABLE.
  */
-export async function mostCopiesOfShards(meta: MetaClient): Promise<number> {
+export async function highestReplicationFactor(meta: MetaClient): Promise<number> {
   return await new JournalMetadataStore(meta, 0).highestReplicationFactor();
 }
 
@@ -111,7 +111,7 @@ export async function setJournalNodeMode(meta: MetaClient, node: number, mode: N
  * Marks a removed node as away, so that peers continue without it. The node must be down. Throws JournalError
  * UNAVAILABLE.
  */
-export async function leaveJournalNodeOut(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
+export async function excludeJournalNode(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
   if (await withMetaErrors(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
   await new JournalMetadataStore(meta, node).setAway();
   return 'left out';

@@ -18,11 +18,11 @@ import {
 import { isRebalancing } from '../model/open-segment-placement.js';
 import { newSegmentReplicas } from '../model/replica-count.js';
 import {
-  countGoingOnAlone,
+  countNodesWithContinuePolicy,
   isSameDisk,
   type NodeView,
   placeSegment,
-  plannedCopies,
+  targetReplicaCount,
 } from '../model/replica-placement.js';
 
 const NODES = 'journal/nodes/';
@@ -30,7 +30,7 @@ const NODES = 'journal/nodes/';
 export class NodeListCache {
   readonly #meta: MetaClient;
   #known: readonly NodeView[] = [];
-  /** The result of countGoingOnAlone(). */
+  /** The result of countNodesWithContinuePolicy(). */
   #goingOnAlone: number | undefined;
   /** Whether nodes were ever declared lost in this cluster. */
   #isRecovered = false;
@@ -87,7 +87,7 @@ export class NodeListCache {
 
   /** Returns the target replica count of a closed segment for replication factor `wanted`. */
   plannedFor(wanted: number): number {
-    return plannedCopies(wanted, this.#goingOnAlone);
+    return targetReplicaCount(wanted, this.#goingOnAlone);
   }
 
   #begunOn({ replica, open }: NodeView): number {
@@ -123,7 +123,9 @@ export class NodeListCache {
         };
         return viewsOf(node, decodeNode(key, value), alive.get(node)).map((view) => ({ ...view, ...links }));
       });
-      this.#goingOnAlone = countGoingOnAlone(this.#known.map((view) => ({ ...view, node: view.replica.node })));
+      this.#goingOnAlone = countNodesWithContinuePolicy(
+        this.#known.map((view) => ({ ...view, node: view.replica.node })),
+      );
       return this.#known;
     } catch (error) {
       if (error instanceof JournalError) throw error;

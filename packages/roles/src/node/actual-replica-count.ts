@@ -2,12 +2,12 @@
 // apply only to new shards. Also, a cluster that has lost nodes has fewer replicas until it has re-replicated.
 
 import {
-  countGoingOnAlone,
+  countNodesWithContinuePolicy,
+  highestReplicationFactor,
   JOURNAL_KEYS,
-  mostCopiesOfShards,
-  plannedCopies,
   type ReplicationPolicy,
   readReplicationPolicy,
+  targetReplicaCount,
 } from '@robustmq/journal-engine/client';
 import type { KeyValue, MetaClient } from '@robustmq/meta-raft/client';
 import { type LoadedConfig, limitedSignal } from '@robustmq/node-runtime';
@@ -53,7 +53,9 @@ export async function replicationFactorForNewShards(
 ): Promise<number> {
   const { replication_factor: configured } = config.journal;
   if (given.has('journal.replication_factor')) return configured;
-  return (await readReplicationPolicy(meta)).replicationFactor ?? Math.max(configured, await mostCopiesOfShards(meta));
+  return (
+    (await readReplicationPolicy(meta)).replicationFactor ?? Math.max(configured, await highestReplicationFactor(meta))
+  );
 }
 
 /** The fields of the journal's shard record (records.ts) that are needed here. */
@@ -117,7 +119,7 @@ export async function countReplicas(
   if (live.length === 0) return undefined;
   const { kvs: known } = await meta.range({ prefix: JOURNAL_KEYS.nodes }, { signal });
   const nodes = replicaNodes(live, known);
-  const brokers = countGoingOnAlone(
+  const brokers = countNodesWithContinuePolicy(
     known.map(({ key, value }) => ({ ...read<StoredNode>(value), node: numberIn(key) })),
   );
   const shards = await meta.range({ prefix: `${JOURNAL_KEYS.shards}mqtt/` }, { signal, limit: SHARDS_MAX });
@@ -127,7 +129,7 @@ export async function countReplicas(
       const after = JOURNAL_KEYS.segment(uid, Math.max(0, epoch - EPOCHS));
       const { kvs } = await meta.range({ prefix: JOURNAL_KEYS.segmentsOf(uid) }, { signal, after });
       const replicas = kvs.map((segment) => liveReplicas(segment.value, nodes)).at(-1);
-      return { least: replicas ?? nodes.length, planned: plannedCopies(replication, brokers) };
+      return { least: replicas ?? nodes.length, planned: targetReplicaCount(replication, brokers) };
     }),
   );
   const [first] = counts.sort(order);

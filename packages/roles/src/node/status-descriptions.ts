@@ -1,6 +1,6 @@
 // Describes in one-line sentences how a broker stores messages and which clients it accepts. Pure.
 
-import { plannedCopies } from '@robustmq/journal-engine/client';
+import { targetReplicaCount } from '@robustmq/journal-engine/client';
 import type { StreamsStatus } from '@robustmq/mqtt-broker';
 import type { ProcessStats } from '@robustmq/mqtt-broker/processes';
 import { type Config, enabledListeners } from '@robustmq/node-runtime';
@@ -50,7 +50,7 @@ function onDisk(directories: readonly string[], path: string): string {
 function describeReplicas({ least, planned, nodes, brokers, clusterFactor }: ReplicaCount, configured: number): string {
   if (least === 0) return 'some have no usable replica: see `journal nodes`';
   const where = `${least} ${least === 1 ? 'replica' : 'replicas'} on disk, on ${listOf(nodes)}`;
-  const wanted = Math.max(plannedCopies(clusterFactor ?? configured, brokers), planned);
+  const wanted = Math.max(targetReplicaCount(clusterFactor ?? configured, brokers), planned);
   const lacking = wanted - nodes.length;
   if (lacking > 0)
     return `${where}. The target is ${wanted}, which needs ${lacking} more journal node${lacking === 1 ? '' : 's'}, running and with free space`;

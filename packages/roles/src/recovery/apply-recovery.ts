@@ -8,7 +8,7 @@
 // therefore probed once more before the metadata becomes standalone.
 
 import { join } from 'node:path';
-import { giveUpNodes, type NodeLossReport } from '@robustmq/journal-engine/client';
+import { declareNodesLost, type NodeLossReport } from '@robustmq/journal-engine/client';
 import { type Config, RuntimeError } from '@robustmq/node-runtime';
 import { systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -34,7 +34,7 @@ export async function applyRecovery(
   const beforeRepair = () => assertNodesUnreachable(dataPath, request);
   await using alone = await openStandalone(config, { directory: join(dataPath, 'meta'), disk, beforeRepair });
   const { client } = alone.meta;
-  const report = await giveUpNodes(client, { nodes: lost, survivor, nowMs: systemClock.wallTime() });
+  const report = await declareNodesLost(client, { nodes: lost, survivor, nowMs: systemClock.wallTime() });
   await forgetHolders(client, lost);
   await removeRequest(disk, dataPath);
   return report;

@@ -1,7 +1,7 @@
 // Excludes nodes from the journal once they have been removed from the metadata and have stopped. This matters if the
 // remaining nodes are too few for a quorum, because the journal would keep waiting for the disks of the removed nodes.
 
-import { leaveJournalNodeOut } from '@robustmq/journal-engine/client';
+import { excludeJournalNode } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import type { Clock } from '@robustmq/stdx/clock';
 import { pause } from '@robustmq/stdx/pause';
@@ -25,7 +25,7 @@ export async function followRemovedNodes(
   while (!signal.aborted) {
     for (const node of removed().filter((one) => !excluded.has(one))) {
       // the metadata has its own health check
-      const outcome = await leaveJournalNodeOut(meta, node).catch(() => 'not asked');
+      const outcome = await excludeJournalNode(meta, node).catch(() => 'not asked');
       if (outcome === 'left out') excluded.add(node);
     }
     await pause(clock, POLL_INTERVAL_MS, signal, 'aligned');

@@ -1,7 +1,12 @@
 // Starts the journal of this node, standalone or as a member of a cluster.
 
 import { GrpcReplicaTransport, mountJournalService, REPLICA_SERVICE, startJournal } from '@robustmq/journal-engine';
-import { isRecovered, JOURNAL_KEYS, mostCopiesOfShards, readReplicationPolicy } from '@robustmq/journal-engine/client';
+import {
+  highestReplicationFactor,
+  isRecovered,
+  JOURNAL_KEYS,
+  readReplicationPolicy,
+} from '@robustmq/journal-engine/client';
 import { loadClockSteps, type MetaClient } from '@robustmq/meta-raft/client';
 import type { RpcServer } from '@robustmq/node-runtime';
 import type { ShardStorage } from '@robustmq/storage-adapter';
@@ -65,7 +70,9 @@ export async function startJournalRole(
   // shards too.
   const { replicationFactor: clusterFactor } = await readReplicationPolicy(meta.client);
   const hasShared =
-    clusterFactor !== undefined || (await mostCopiesOfShards(meta.client)) > 1 || (await isRecovered(meta.client));
+    clusterFactor !== undefined ||
+    (await highestReplicationFactor(meta.client)) > 1 ||
+    (await isRecovered(meta.client));
   // A former member lists one peer, but still shares the journal with it.
   const { kvs: journalNodes } = await meta.client.range({ prefix: JOURNAL_KEYS.nodes });
   const hasPeers = journalNodes.some(({ key }) => key !== JOURNAL_KEYS.node(config.node_id));

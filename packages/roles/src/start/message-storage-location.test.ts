@@ -1,10 +1,10 @@
 import { expect, it } from '@jest/globals';
-import type { JournalNodeHoldings } from '@robustmq/journal-engine/client';
+import type { JournalNodeUsage } from '@robustmq/journal-engine/client';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import type { Node } from '../node/node.js';
 import { mustStoreMessages, warnOfMessages } from './message-storage-location.js';
 
-const journal = (node: number, more: Partial<JournalNodeHoldings> = {}): JournalNodeHoldings => ({
+const journal = (node: number, more: Partial<JournalNodeUsage> = {}): JournalNodeUsage => ({
   node,
   mode: 'serves',
   standing: 'live',
@@ -16,7 +16,7 @@ const journal = (node: number, more: Partial<JournalNodeHoldings> = {}): Journal
   deadDisks: [],
   ...more,
 });
-const decide = (nodes: JournalNodeHoldings[], brokers: number[] = []) =>
+const decide = (nodes: JournalNodeUsage[], brokers: number[] = []) =>
   mustStoreMessages(4, { nodes, brokers: new Set(brokers) });
 
 it('a broker stores messages if no other node does, even beside brokers that do so for the same reason', () => {

@@ -3,7 +3,7 @@
 //
 //   brokers-with-journal/<node>   →   {}     a broker that stores messages because no other node does
 
-import { type JournalNodeHoldings, listJournalNodes } from '@robustmq/journal-engine/client';
+import { type JournalNodeUsage, listJournalNodes } from '@robustmq/journal-engine/client';
 import type { MetaClient } from '@robustmq/meta-raft/client';
 import { listNodes } from '@robustmq/node-runtime';
 import { pause } from '@robustmq/stdx/pause';
@@ -70,7 +70,7 @@ export async function warnOfMessages({ config, log }: Pick<Node, 'config' | 'log
 }
 
 interface MessageNodes {
-  readonly nodes: readonly JournalNodeHoldings[];
+  readonly nodes: readonly JournalNodeUsage[];
   /** Brokers that store messages only because no other node does. */
   readonly brokers: ReadonlySet<number>;
 }

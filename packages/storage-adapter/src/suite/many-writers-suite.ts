@@ -197,6 +197,7 @@ export function manyWritersSuite(context: SuiteContext): void {
     });
 
     it('return the original result when their producer retries', async () => {
+      if (!context.storage.capabilities.idempotentAppend) return;
       if (!isConditional()) return;
       const shard = await context.shard();
       const append = (sequence: number, ifEnd: number) =>

@@ -27,6 +27,7 @@ export function randomOptions(prng: Prng, replicationFactor: number): Omit<Journ
     inflightBytesMax: prng.pick([2 * KiB, 64 * KiB]),
     replicaBytesMax: prng.pick([2 * KiB, 64 * KiB]),
     followerBytesMax: prng.pick([2 * KiB, 64 * KiB]),
+    offsetCommitIntervalMs: 100, // as in the server
     followerTimeoutMs: prng.pick([200, 1_000]),
     degradedMs: prng.pick([500, 3_000]),
     followerCheckIntervalMs: 100,
