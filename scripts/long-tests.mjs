@@ -66,6 +66,7 @@ const LONG_TESTS = {
   ],
   'packages/mqtt-broker': [
     'test/slow-links',
+    'test/wrong-arguments',
     'test/engine-model',
     'test/traffic-diagnostics',
     'test/quic',

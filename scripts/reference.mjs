@@ -102,7 +102,10 @@ function brokerOptions(options) {
 }
 
 function optionDocs(options) {
-  const members = options.map(([name, { description }]) => {
+  const members = options.map(([name, { description: text, standard, low, high }]) => {
+    const shown = (value) => (typeof value === 'number' ? value.toLocaleString('en-US') : `\`${value}\``);
+    const range = high < Number.MAX_SAFE_INTEGER ? ` Range: ${shown(low)} to ${shown(high)}.` : '';
+    const description = `${text} Default: ${standard === undefined ? 'unset' : shown(standard)}.${range}`;
     const lines = description.match(/\S.{0,110}(?= |$)/g);
     const comment = lines.length === 1 ? `/** ${description} */` : `/**\n * ${lines.join('\n * ')}\n */`;
     return `${comment}\n${name}: unknown;`;

@@ -28,8 +28,10 @@ export type {
   Subscriptions,
   UnsubscribePacket,
 } from 'aedes';
-export type { Client, SubscribeInput, UnsubscribeInput } from './aedes/client.js';
+export type { AedesHost, BrokerAedes, PacketListener } from './aedes/broker-aedes.js';
+export type { Client, ClientOwner, SubscribeInput, TopicFilterInput, UnsubscribeInput } from './aedes/client.js';
 export type { AedesCluster } from './aedes/cluster-option.js';
+export type { Done, Handlers } from './aedes/default-handlers.js';
 export { type AedesEvents, AuthErrorCode } from './aedes/events.js';
 export type { PublishInput } from './aedes/packet-conversion.js';
 

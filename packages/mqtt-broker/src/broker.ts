@@ -12,6 +12,7 @@ import type { BanEnforcer } from './access/ban-enforcer.js';
 import type { Ban } from './access/ban-record-codec.js';
 import type { PermissionChanges } from './admin/acl-change-preview.js';
 import type { PreviewedDeletion } from './admin/deletion-preview.js';
+import type { EngineQueries } from './admin/engine-queries.js';
 import { type BrokerAedes, hostedAedes } from './aedes/broker-aedes.js';
 import { checkClient, checkDrainOptions, checkTransport } from './broker-arguments.js';
 import { BROKER_VERSION } from './broker-version.js';
@@ -28,12 +29,12 @@ import { isRedirect, type Redirect } from './connection/server-redirect.js';
 import type { MessageListener, SubscriptionScope } from './delivery/in-process-message-types.js';
 import { type DrainOptions, drainBroker, type PeersAccept, type RebalanceOptions, rebalanceClients } from './drain.js';
 import type { Engine } from './engine.js';
-import type { EngineStats } from './engine-api/engine-contract.js';
+import type { BrokerClusterStatus, EngineStats, StreamControl } from './engine-api/engine-contract.js';
 import type { ApplicationMessage, InProcessPubSub } from './in-process-pubsub.js';
 import { ConnectLimiter, type LimitRefusal, type ListenerLoad } from './limits/connect-limiter.js';
-import type { LimitName, LimitViolationReporter } from './limits/limit-violation-reporter.js';
+import type { LimitName } from './limits/limit-violation-reporter.js';
 import { OpenSocketLimiter } from './limits/open-socket-limiter.js';
-import type { ProtocolChecks } from './limits/protocol-checks.js';
+import type { ProtocolCheck } from './limits/protocol-checks.js';
 import { refusalLog } from './limits/refused-connection-log.js';
 import { registerBrokerMetrics, registerListenerMetrics } from './metrics.js';
 import { connectionLimits, type LimitOptions, type ResolvedBrokerOptions, resolveLimits } from './options.js';
@@ -54,6 +55,15 @@ export interface Reconfiguration {
   readonly rules: readonly string[];
   /** Replaces `limits`. */
   readonly limits: LimitOptions;
+}
+
+/** Where a listener accepts clients. */
+export interface ListenerAddress {
+  readonly kind: 'tcp' | 'tls' | 'ws' | 'wss' | 'quic';
+  /** Such as `mqtt://127.0.0.1:1883`. */
+  readonly url: string;
+  readonly host: string;
+  readonly port: number;
 }
 
 interface BrokerDeps {
@@ -79,8 +89,9 @@ const LINK_BYTES = 64 * 1024;
 /** The maximum number of refused connections awaiting a CONNACK. Further ones are closed without a response. */
 const REFUSING_MAX = 64;
 
+/** A running broker. The error codes of its methods are those of MqttError. */
 export class Broker implements AsyncDisposable {
-  /** Serves streams over another protocol than MQTT. */
+  /** @internal Serves streams over another protocol than MQTT. */
   readonly readers: Readers;
   #aedes: BrokerAedes<Broker> | undefined;
   readonly #engine: Engine;
@@ -166,7 +177,7 @@ export class Broker implements AsyncDisposable {
     this.#sys = new SysTopics({ engine, numbers, clock, logger, version: BROKER_VERSION, intervalMs });
   }
 
-  /** Resolves when the listeners are open. If it fails, the caller closes the components. */
+  /** @internal Resolves when the listeners are open. If it fails, the caller closes the components. */
   static async open(options: ResolvedBrokerOptions, deps: BrokerDeps): Promise<Broker> {
     const broker = new Broker(options, deps);
     if (deps.aedesInstance)
@@ -201,17 +212,17 @@ export class Broker implements AsyncDisposable {
   }
 
   /** The listener addresses, in the order of the options. Port 0 is replaced by the assigned port. */
-  get addresses(): readonly Pick<Listener, 'kind' | 'url' | 'host' | 'port'>[] {
+  get addresses(): readonly ListenerAddress[] {
     return this.#listeners.map(({ kind, url, host, port }) => ({ kind, url, host, port }));
   }
 
   /** How often each limit was reached. */
-  get limits(): Pick<LimitViolationReporter, 'countOf'> {
+  get limits(): { countOf(limit: LimitName): number } {
     return this.#connectionDeps.limitReporter;
   }
 
   /** How often clients violated each configurable protocol check. */
-  get checks(): Pick<ProtocolChecks, 'countOf'> {
+  get checks(): { countOf(check: ProtocolCheck, outcome: 'served' | 'refused'): number } {
     return this.#connectionDeps.checks;
   }
 
@@ -220,12 +231,14 @@ export class Broker implements AsyncDisposable {
     return this.#engine.stats;
   }
 
-  /** Admin queries: which topics are published, and which clients receive them. */
-  get admin(): Engine['admin'] {
+  /** Administrative operations on the clients of this broker. */
+  get admin(): EngineQueries {
     return this.#engine.admin;
   }
 
-  /** Evaluates a client request without executing it, and returns the verdict with its reason. */
+  /**
+   * Evaluates a client request without executing it, and returns the verdict with its reason. Errors: INVALID_ARGUMENT.
+   */
   async checkAccess(request: DryRunRequest): Promise<DryRunResult> {
     checkClient('request', request);
     check.oneOf('request.action', request.action, ['publish', 'subscribe']);
@@ -235,7 +248,8 @@ export class Broker implements AsyncDisposable {
 
   /**
    * Previews a rule change: reports which clients would gain or lose a permission. `rules` stands in for the rule set
-   * that is stored under `name` in the metadata. An empty list previews deleting that set. Errors: INVALID_OPTION.
+   * that is stored under `name` in the metadata. An empty list previews deleting that set. `limit` bounds the listed
+   * changes. Errors: INVALID_ARGUMENT, INVALID_OPTION.
    */
   async compareRules(
     ruleSet: { readonly name: string; readonly rules: readonly string[] },
@@ -261,17 +275,18 @@ export class Broker implements AsyncDisposable {
     return before && (await this.admin.deletionPreview.ofRules({ before, after: before.under(acl), changed }));
   }
 
-  /** Returns the ban that applies to this client, if any. */
+  /** Returns the ban that applies to this client, if any. Errors: INVALID_ARGUMENT. */
   findBan(client: Pick<DryRunRequest, 'clientId' | 'username'>): Ban | undefined {
     checkClient('client', client);
     return this.#bans.find({ address: '', ...client });
   }
 
   /** The brokers of the cluster; undefined for a standalone broker. */
-  get cluster(): Engine['cluster'] {
+  get cluster(): BrokerClusterStatus | undefined {
     return this.#engine.cluster;
   }
 
+  /** The number of open client connections. */
   get connectionCount(): number {
     assert(this.#refusing <= this.#connections.size, 'refused clients must be counted as connections');
     return this.#connections.size - this.#refusing;
@@ -282,7 +297,10 @@ export class Broker implements AsyncDisposable {
     return this.#connectionDeps.readScheduler.waiting;
   }
 
-  /** Serves a client on a custom transport. Intended for tests and for transports that are not built in. */
+  /**
+   * Serves a client on a custom transport. Intended for tests and for transports that are not built in. Errors:
+   * INVALID_ARGUMENT.
+   */
   accept(transport: ClientTransport): void {
     checkTransport(transport);
     this.#accept(transport, undefined, { onClosed: this.#forget });
@@ -291,7 +309,7 @@ export class Broker implements AsyncDisposable {
   /**
    * Serves a client on a socket that your server accepted, or on any other Duplex. For example,
    * `createServer(broker.acceptStream)` from node:net creates a listener. Pass the client's address as `peer` if the
-   * stream is not a socket.
+   * stream is not a socket. Errors: INVALID_OPTION.
    */
   readonly acceptStream = (stream: Duplex, peer?: Partial<PeerAddress>): void => {
     this.accept(transportOf(stream, peer));
@@ -303,9 +321,9 @@ export class Broker implements AsyncDisposable {
   }
 
   /**
-   * Opens an in-process MQTT connection for a bridge, which connects with the reserved client id `$bridge/<name>`. The
-   * bridge is exempt from authentication, access rules, rewrite rules, bans and rate limits, and its session never
-   * expires. Returns undefined while the broker accepts no clients.
+   * @internal Opens an in-process MQTT connection for a bridge, which connects with the reserved client id
+   * `$bridge/<name>`. The bridge is exempt from authentication, access rules, rewrite rules, bans and rate limits, and
+   * its session never expires. Returns undefined while the broker accepts no clients.
    */
   openLink(options: LinkOptions = {}): Duplex | undefined {
     check.object('options', options);
@@ -320,7 +338,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Serves MQTT over WebSocket on an existing web server: `broker.attachWebSocket(server, { path: '/mqtt' })`. The
    * caller still owns the server, and its other routes are unaffected. close() detaches the broker. The returned
-   * function also detaches it, but leaves existing clients connected. Errors: INVALID_OPTION, ENGINE_CLOSED.
+   * function also detaches it, but leaves existing clients connected. Errors: INVALID_ARGUMENT, INVALID_OPTION,
+   * ENGINE_CLOSED.
    */
   attachWebSocket(server: WebServer, options: AttachOptions = {}): () => void {
     if (this.#state === 'closing' || this.#state === 'closed')
@@ -374,7 +393,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Redirects connected clients to another server. MQTT 5 clients receive DISCONNECT with 0x9C or 0x9D; the sockets of
    * MQTT 3 clients are closed. `choose` returns each client's target, or undefined to leave the client connected.
-   * Returns the number of redirected clients. Errors: INVALID_OPTION if `choose` returns anything else.
+   * Returns the number of redirected clients. Errors: INVALID_ARGUMENT; INVALID_OPTION if `choose` returns anything
+   * else.
    */
   redirectClients(choose: (client: ClientIdentity) => Redirect | undefined): number {
     check.function('choose', choose);
@@ -396,7 +416,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Moves all clients to peer brokers and accepts no new ones until serve() is called. Offline sessions stay on this
    * broker until their clients reconnect to a peer or this broker stops. Resolves when no client is left or no peer
-   * accepts clients. A second call continues with the remaining clients, using the new options.
+   * accepts clients. A second call continues with the remaining clients, using the new options. Errors:
+   * INVALID_ARGUMENT.
    */
   async drain(options: DrainOptions = {}): Promise<void> {
     checkDrainOptions(options);
@@ -450,7 +471,10 @@ export class Broker implements AsyncDisposable {
     else for (const listener of opened.values()) void listener.close(); // closed in the meantime
   }
 
-  /** Disconnects `count` clients so that they move to less loaded peers. Resolves when they have been notified. */
+  /**
+   * Disconnects `count` clients so that they move to less loaded peers. Resolves when they have been notified. Errors:
+   * INVALID_ARGUMENT.
+   */
   async rebalance(count: number, options: RebalanceOptions = {}): Promise<void> {
     if (typeof count !== 'number' || !(count >= 0)) throw check.error('count', count, 'a number of clients');
     checkDrainOptions(options);
@@ -493,9 +517,9 @@ export class Broker implements AsyncDisposable {
 
   /**
    * Applies new rules and limits, and reloads the password file and certificates. New limits apply only to new
-   * connections, and no client is disconnected. The connection limit and the maximum packet size cannot be changed.
-   * A file that fails to load keeps its previous version, and `files` has the cause. Errors: INVALID_OPTION, in
-   * which case nothing has changed.
+   * connections, and no client is disconnected. The connection limit and the maximum packet size cannot be changed. A
+   * file that fails to load keeps its previous version, and `files` has the cause. Errors: INVALID_ARGUMENT or
+   * INVALID_OPTION, in which case nothing has changed.
    */
   async reconfigure(changes: Reconfiguration): Promise<void> {
     const { rules, limits = {} } = check.object('changes', changes);
@@ -528,7 +552,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Reports and changes the streams at runtime. */
-  get streams(): Engine['streams'] {
+  get streams(): StreamControl {
     return this.#engine.streams;
   }
 
@@ -554,7 +578,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Calls the listener with every matching message, as published. Returns a function that unsubscribes. Logs a warning
    * if the filter cannot match any topic name, such as `$share/group/a`. Errors: TOPIC_FILTER_INVALID if the filter is
-   * not a string, INVALID_OPTION if the listener is not a function.
+   * not a string, INVALID_OPTION if the listener is not a function, INVALID_ARGUMENT for another `from` than the
+   * default `all brokers` or `this broker`.
    */
   subscribe(topicFilter: string, listener: MessageListener, from?: SubscriptionScope): () => void {
     return this.#pubSub.subscribe(topicFilter, listener, from);
@@ -563,8 +588,8 @@ export class Broker implements AsyncDisposable {
   /**
    * Reads a stream from a start position and then follows new messages: `for await (const message of
    * broker.consume('sensors/#', { from }))`. Buffers only one page, however slow the loop is. Ends when the broker
-   * closes. Errors, thrown during iteration: TOPIC_FILTER_INVALID, STREAM_NOT_KEPT, StorageError, the signal's abort
-   * reason.
+   * closes. Errors, thrown during iteration: INVALID_ARGUMENT, TOPIC_FILTER_INVALID, STREAM_NOT_KEPT, StorageError, the
+   * signal's abort reason.
    */
   consume(topicFilter: string, options: ConsumeOptions = {}): AsyncGenerator<StreamMessage, void, void> {
     return this.#engine.consume(topicFilter, options);
@@ -572,14 +597,18 @@ export class Broker implements AsyncDisposable {
 
   /**
    * Shuts down gracefully: stops accepting connections, sends DISCONNECT 0x8B to MQTT 5 clients, persists session state
-   * and closes the engine. Storage and metadata that the caller opened stay open.
+   * and closes the engine. Storage and metadata that the caller opened stay open. A second call returns the same
+   * promise. Errors: StorageError or MetaError if a store cannot be closed.
    */
   close(): Promise<void> {
     this.#closing ??= this.#closeAcceptors().finally(this.#closeComponents);
     return this.#closing;
   }
 
-  /** Closes the broker when the signal aborts, or now if it is already aborted. Errors while closing are logged. */
+  /**
+   * Closes the broker when the signal aborts, or now if it is already aborted. Errors while closing are logged. Errors:
+   * INVALID_ARGUMENT.
+   */
   closeOn(signal: AbortSignal): void {
     check.signal('signal', check.object('signal', signal));
     const { logger } = this.#connectionDeps;
@@ -601,7 +630,7 @@ export class Broker implements AsyncDisposable {
   }
 
   /** @deprecated Use `admin`. */
-  get insight(): Engine['admin'] {
+  get insight(): EngineQueries {
     return this.admin;
   }
 

@@ -2,6 +2,7 @@ import type { StartBrokerDeps } from './composition-root/start-broker.js';
 import type { BrokerLogger } from './logger-adapter.js';
 import type { BrokerOptions } from './options.js';
 
+/** The options of createBroker(). */
 export interface CreateBrokerOptions
   extends BrokerOptions,
     Partial<
@@ -34,13 +35,16 @@ export interface CreateBrokerOptions
   readonly directory?: string | undefined;
   /**
    * The message storage to use instead of `directory`: any driver, such as the journal. Close it yourself after closing
-   * the broker.
+   * the broker. Default: LevelDB in `directory`, or memory.
    */
   readonly storage?: StartBrokerDeps['storage'] | undefined;
-  /** The store for sessions and users to use instead of `directory`. Close it yourself after closing the broker. */
+  /**
+   * The store for sessions and users to use instead of `directory`. Close it yourself after closing the broker.
+   * Default: a store in `directory`, or memory.
+   */
   readonly meta?: StartBrokerDeps['meta'] | undefined;
   /** A pino logger or `console`. Default: warnings, errors and refused clients are logged to stderr. */
   readonly logger?: BrokerLogger | undefined;
-  /** Aborting this signal closes the broker. */
+  /** Aborting this signal closes the broker. Default: none. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -8,7 +8,7 @@ import { resolveCreateOptions } from './resolve-create-options.js';
 /**
  * Starts a broker embedded in an application:
  *
- *   const broker = await createBroker({ port: 1883, directory: './mqtt-data' });
+ *     const broker = await createBroker({ port: 1883, directory: './mqtt-data' });
  *
  * Errors: INVALID_OPTION, DIRECTORY_IN_USE, the errors of startBroker(), the signal's abort reason. Nothing is left
  * open after an error.

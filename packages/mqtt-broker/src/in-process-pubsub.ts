@@ -24,6 +24,7 @@ export interface ApplicationMessage {
   readonly qos?: QoS | undefined;
   /** Default false. */
   readonly retain?: boolean | undefined;
+  /** MQTT 5 properties. Default: none. */
   readonly properties?: MessageProperties | undefined;
   /** The message lifetime in seconds. Default: no expiry. */
   readonly messageExpiryInterval?: number | undefined;

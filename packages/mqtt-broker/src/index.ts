@@ -1,10 +1,21 @@
-export { AccessStore } from './access/access-store.js';
-export type { AuthOptions } from './access/auth-options.js';
-export type { Authentication, Authenticator, Credentials } from './access/authenticator.js';
-export type { Authorizer, ClientIdentity, Verdict } from './access/authorizer.js';
+export { AccessStore, type RemoveUserOptions, type SetUserOptions } from './access/access-store.js';
+export type { AuthMethod, AuthOptions } from './access/auth-options.js';
+export type {
+  AccessAdvice,
+  AnonymousPolicy,
+  Authentication,
+  Authenticator,
+  Credentials,
+} from './access/authenticator.js';
+export type { AuthenticateHook, AuthenticateHookResult, AuthenticatorHook } from './access/authenticator-hook.js';
+export type { Authorizer, ClientIdentity, Decision, Verdict } from './access/authorizer.js';
+export type { CertificateName } from './access/certificate-authenticator.js';
 export { hashPassword } from './access/password-hash.js';
+export type { PermissionChange, PermissionChanges, PermissionLevel } from './admin/acl-change-preview.js';
+export type { EngineQueries } from './admin/engine-queries.js';
+/** @internal */
 export type { InspectedMessage } from './admin/message-inspection.js';
-export type { RewindOptions, RewindResult } from './admin/rewind-client.js';
+export type { RewindOptions, RewindRefusal, RewindReport, RewindResult } from './admin/rewind-client.js';
 export {
   /** @deprecated Import it from the `internal` entry point. */
   installPlugins,
@@ -17,7 +28,8 @@ export {
   /** @deprecated Import it from the `internal` entry point. */
   runAsPlugin,
 } from './aedes/plugin-context.js';
-export type { Broker, Broker as RunningBroker } from './broker.js';
+export type { Broker, Broker as RunningBroker, ListenerAddress, Reconfiguration } from './broker.js';
+/** @internal */
 export { type CheckBrokerDeps, checkBroker } from './check-broker-options.js';
 export { BrokerPort, type BrokerPortOptions } from './cluster/broker-port.js';
 export type {
@@ -26,13 +38,20 @@ export type {
   BrokerClusterOptions as ClusterPlace,
   BrokerNetwork,
 } from './cluster/cluster-facade.js';
+export type { BrokerDialer } from './cluster/peer-connection.js';
 export type { StreamsStatus } from './cluster/stream-status.js';
 export type { StartBrokerDeps } from './composition-root/start-broker.js';
 export { startBroker } from './composition-root/start-broker.js';
+export type { DryRunRequest, DryRunResult } from './connection/authorization-dry-run.js';
+export type { AutoSubscription } from './connection/auto-subscribe.js';
 export type {
   AedesHooks,
   BrokerHooks,
+  ConnectionEnd,
   ConnectRequest,
+  DeliverHookResult,
+  HookResult,
+  MessageChange,
   PublishHookResult,
   /** @deprecated Use `PublishHookResult`. */
   PublishHookResult as PublishAnswer,
@@ -40,14 +59,25 @@ export type {
   /** @deprecated Use `SubscribeHookResult`. */
   SubscribeHookResult as SubscribeAnswer,
 } from './connection/broker-hooks.js';
+/** @internal */
 export type { ClientReader, MessageFilter, ReaderLogin } from './connection/client-reader.js';
+/** @internal */
 export type { Readers } from './connection/readers.js';
+export type { Redirect, RedirectHook } from './connection/server-redirect.js';
 export { createBroker } from './create-broker.js';
 export type { CreateBrokerOptions } from './create-broker-options.js';
-export type { DeliveredMessage, LocalMessage, MessageListener } from './delivery/in-process-message-types.js';
-export type { EngineStats } from './engine-api/engine-contract.js';
+export type {
+  DeliveredMessage,
+  LocalMessage,
+  MessageListener,
+  SubscriptionScope,
+} from './delivery/in-process-message-types.js';
+export type { DrainOptions, RebalanceOptions } from './drain.js';
+export type { BrokerClusterStatus, EngineStats, StreamControl } from './engine-api/engine-contract.js';
 export type { EngineOptions } from './engine-api/engine-options.js';
+/** @internal */
 export type { Finding } from './import/findings.js';
+/** @internal */
 export type {
   ImportSource,
   SourceDelivery,
@@ -55,12 +85,20 @@ export type {
   SourceSession,
   SourceSubscription,
 } from './import/import-source.js';
+/** @internal */
 export type { ImportStores } from './import/write-import.js';
 export type {
   ApplicationMessage,
   /** @deprecated Use `ApplicationMessage`. */
   ApplicationMessage as ProgramMessage,
 } from './in-process-pubsub.js';
+export type { FlappingOptions } from './limits/flap-detector.js';
+export type { LimitName } from './limits/limit-violation-reporter.js';
+export type { CheckOptions, ProtocolCheck } from './limits/protocol-checks.js';
+export type { StreamSet } from './log/message-shards.js';
+export type { StorageRule } from './log/storage-rules.js';
+export type { ResolvedStreamPolicy, StreamPolicy } from './log/stream-config-parser.js';
+export type { ActiveStream } from './log/stream-shards.js';
 export type { BrokerLogger } from './logger-adapter.js';
 export type { BrokerOptions, LimitOptions, ListenerOptions } from './options.js';
 export {
@@ -71,13 +109,41 @@ export {
   /** @deprecated Import it from the `internal` entry point. */
   optionsFromSettings,
 } from './options-from-settings.js';
+/** @internal */
 export { type ImportOptions, type PlannedImport, planImport } from './plan-import.js';
-export { MQTT_ERRORS, MqttError, type MqttErrorCode } from './protocol/errors.js';
-export type { MessageProperties, PublishPacket, QoS, SubscriptionRequest } from './protocol/packets.js';
+export { MQTT_ERRORS, MqttError, type MqttErrorCode, type MqttErrorOptions } from './protocol/errors.js';
+export type {
+  MessageProperties,
+  PacketId,
+  Properties,
+  ProtocolVersion,
+  PublishPacket,
+  QoS,
+  RetainHandling,
+  SubscriptionRequest,
+  UserProperties,
+  Will,
+} from './protocol/packets.js';
 export { ReasonCode } from './protocol/reason-codes.js';
-export type { SilenceAlarm, SilenceReport, SilentTopic } from './silence/silence-report.js';
+export type { AckStats } from './publish/ack-latency.js';
+/** @internal */
+export type { SilenceAlarm, SilenceCounts, SilenceReport, SilentTopic } from './silence/silence-report.js';
 export type { ConsumeOptions, StreamMessage } from './streams/in-process-consumers.js';
+/** @internal */
 export type { StreamBounds, StreamInfo, StreamPage, StreamReader, StreamRecord } from './streams/stream-reader.js';
 export type { AttachOptions, WebServer } from './transport/attach-websocket.js';
+export type {
+  CommonListenerOptions,
+  ListenerAuth,
+  QuicListenerOptions,
+  TcpListenerOptions,
+  WebSocketListenerOptions,
+} from './transport/listener-options.js';
 export type { TlsOptions } from './transport/tls-credentials.js';
-export type { ClientTransport, PeerAddress, TransportReceiver } from './transport/transport.js';
+export type {
+  ClientTransport,
+  Liveness,
+  PeerAddress,
+  PeerCertificate,
+  TransportReceiver,
+} from './transport/transport.js';

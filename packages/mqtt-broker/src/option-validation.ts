@@ -83,8 +83,8 @@ const ENTRIES = listOf(either(TEXT, OBJECT));
 
 const BROKER: KindsOf<CreateBrokerOptions> = {
   port: ANY,
-  host: ANY,
-  directory: ANY,
+  host: TEXT,
+  directory: TEXT,
   logger: {
     isLegal: (value) => typeof value === 'object' && value !== null,
     legal: 'console or a pino logger',
@@ -159,7 +159,12 @@ const ACL: KindsOf<AclOptions> = {
   http: OBJECT,
 };
 
-const HTTP: KindsOf<HttpAuthOptions> = { url: WEB_ADDRESS, timeoutMs: NUMBER, cacheMs: nullable(NUMBER) };
+const HTTP: KindsOf<HttpAuthOptions> = {
+  url: WEB_ADDRESS,
+  timeoutMs: NUMBER,
+  cacheMs: nullable(NUMBER),
+  denyStatuses: listOf(NUMBER),
+};
 
 const HTTP_AUTHORIZER: KindsOf<HttpAuthorizerOptions> = { ...HTTP, concurrencyMax: NUMBER, atOnceMax: NUMBER };
 
@@ -201,7 +206,7 @@ const HOOKS: KindsOf<BrokerHooks> = {
 
 const LISTENER: Readonly<Record<KeysOfAll<ListenerOptions>, Kind>> = {
   kind: ANY,
-  host: ANY,
+  host: nullable(TEXT),
   port: ANY,
   tls: OBJECT,
   path: TEXT,

@@ -24,7 +24,7 @@ type AllOf<Union> = (Union extends unknown ? (one: Union) => void : never) exten
   ? All
   : never;
 
-/** A configuration with every setting in the option tables, so that the compiler reports a missing one. */
+/** @internal A configuration with every setting in the option tables, so that the compiler reports a missing one. */
 export type BrokerSettings = AllOf<EachSetting>;
 
 /** Settings that `reconfigure()` can change on a running broker. */

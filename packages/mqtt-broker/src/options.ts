@@ -24,18 +24,21 @@ export interface LimitOptions extends OptionsOf<typeof CONNECTION_OPTIONS> {}
 export interface BrokerOptions {
   /** Default: none, so the broker serves only its own process. */
   readonly listeners?: readonly ListenerOptions[];
+  /** Who may connect, publish and subscribe. Default: anonymous local clients, and the users in the metadata. */
   readonly auth?: AuthOptions;
+  /** Limits of connections and packets. Each has its own default. */
   readonly limits?: LimitOptions;
   /**
    * Protocol checks for harmless violations. With `warn`, a violation is counted and logged, but the client is still
    * served. Default: all are enforced.
    */
   readonly checks?: CheckOptions;
-  /** Thresholds above which a repeatedly reconnecting client is temporarily banned. */
+  /** Thresholds above which a repeatedly reconnecting client is temporarily banned. Each has its own default. */
   readonly flapping?: FlappingOptions;
+  /** Sessions, queues, retention and streams. Each option has its own default. */
   readonly engine?: EngineOptions;
   /**
-   * Up to 256 topic rewrite rules, such as `publish old/+/# -> new/${1}/${2}`. See connection/topic-rewrite.ts for the
+   * Up to 256 topic rewrite rules, such as `publish old/+/# -> new/${1}/${2}`. See docs/topics.md for the
    * syntax. Default: none.
    */
   readonly rewrite?: readonly string[];

@@ -4,6 +4,7 @@ import { expect, it, jest } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
 import { TestBroker } from '@robustmq/mqtt-broker/testing';
 import { hooks } from './printed/hooks.js';
+import { tokenLogin } from './printed/token-login.js';
 
 it('serves clients from inside an application', async () => {
   const log = jest.spyOn(console, 'log').mockImplementation(() => {});
@@ -30,4 +31,13 @@ it('passes every message to the hooks', async () => {
   const message = await watcher.receive('publish');
   expect(message.payload.toString()).toBe('1');
   expect(message.properties?.userProperties).toEqual([['from', 'device-7']]);
+});
+
+it('accepts a token as the password', async () => {
+  await using broker = await TestBroker.start({
+    hooks: tokenLogin(async (token) => (token === 'abc' ? 'ann' : undefined)),
+  });
+  await broker.connect({ clientId: 'c', username: 'root', password: 'abc' });
+  expect(await broker.broker.admin.client('c')).toMatchObject({ username: 'ann' });
+  expect((await broker.open().connect({ username: 'ann', password: 'xyz' })).reasonCode).toBe(0x87);
 });

@@ -3,7 +3,7 @@ import { Acl } from './acl.js';
 import { type AclRule, parseConfiguredRule } from './acl-rule.js';
 import { OFFLINE_CLIENT } from './policy-permissions.js';
 
-type RuleFields = Pick<AclRule, 'permission' | 'action' | 'username' | 'topicFilter'>;
+export type RuleFields = Pick<AclRule, 'permission' | 'action' | 'username' | 'topicFilter'>;
 
 /**
  * Builds a rule for the configuration. Returns undefined if the syntax cannot express it. The text is parsed back, so a

@@ -33,7 +33,7 @@ export interface AuthOptions {
   readonly certificate?: CertificateName | undefined;
   /**
    * `identity` uses the identity of a pre-shared key as the user name. In `order`, this check is part of the
-   * `certificate` method.
+   * `certificate` method. Default: none.
    */
   readonly psk?: 'identity' | undefined;
   /** JWT authentication. Default: tokens are treated as ordinary passwords. */
@@ -45,13 +45,14 @@ export interface AuthOptions {
    * certificate, jwt, password, http (cheapest first).
    */
   readonly order?: readonly AuthMethod[];
+  /** Access rules. Default: only those in the metadata. */
   readonly acl?: AclOptions;
 }
 
 export interface AclOptions {
   /**
    * Rules such as `allow publish devices/${clientid}/#`. The first match decides. The rules in the metadata are
-   * evaluated after these.
+   * evaluated after these. Default: none.
    */
   readonly rules?: readonly string[];
   /** The verdict if no rule matches. Default `deny-with-rules`: allow if there are no rules at all, otherwise deny. */

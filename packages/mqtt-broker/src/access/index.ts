@@ -3,10 +3,10 @@
 
 export type { Loss } from '../losses/data-loss-record.js';
 export { LossStore } from '../losses/loss-store.js';
-export { parsePskFile } from '../transport/pre-shared-keys.js';
+export { type PreSharedKeys, parsePskFile } from '../transport/pre-shared-keys.js';
 export { AccessStore, type User } from './access-store.js';
 export { type AclRule, allowRuleFor } from './acl-rule.js';
-export { buildAclRule, publishPermission } from './acl-rule-builder.js';
+export { buildAclRule, publishPermission, type RuleFields } from './acl-rule-builder.js';
 export { withoutShadowed } from './acl-rule-warnings.js';
 export type { AclOptions } from './auth-options.js';
 export { BAN_KINDS, type Ban, type BanKind } from './ban-record-codec.js';
@@ -22,4 +22,5 @@ export type { HttpAuthOptions } from './http-authenticator.js';
 export type { HttpAuthorizerOptions } from './http-authorizer.js';
 export type { JwtOptions } from './jwt-authenticator.js';
 export { parsePasswordFile, readPasswordFile } from './password-file.js';
+export type { PasswordHash, SaltAndKey, ScryptHash } from './password-hash.js';
 export { USER_ROLES, type UserRole } from './user-record.js';

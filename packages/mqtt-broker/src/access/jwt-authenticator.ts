@@ -21,14 +21,15 @@ import { type JwtKey, type VerifiedToken, verifyToken } from './jwt-keys.js';
 import { RemoteKeySet } from './remote-key-set.js';
 
 export interface JwtOptions {
-  /** The URL of the issuer's keys: https, or http on loopback. Set either this or `keyFile`. */
+  /** The URL of the issuer's keys: https, or http on loopback. Set either this or `keyFile`. Default: none. */
   readonly jwksUrl?: string | undefined;
-  /** A file with public keys in PEM, with a JWKS, or with a secret for HS256, HS384 and HS512. */
+  /** A file with public keys in PEM, with a JWKS, or with a secret for HS256, HS384 and HS512. Default: none. */
   readonly keyFile?: string | undefined;
   /** Accepted signature algorithms, such as RS256 or ES256. Required, so that a token cannot choose its own. */
   readonly algorithms: readonly string[];
-  /** The required `iss` and `aud` values. Default: not checked, which suits only an issuer dedicated to this broker. */
+  /** The required `iss` claim. Default: not checked, which suits only an issuer dedicated to this broker. */
   readonly issuer?: string | undefined;
+  /** The required `aud` claim. Default: any. */
   readonly audience?: string | undefined;
   /** The claim that holds the user name. Default `sub`. */
   readonly usernameClaim?: string | undefined;

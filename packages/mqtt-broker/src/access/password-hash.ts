@@ -22,12 +22,12 @@ const deriveScrypt = promisify<Buffer, Buffer, number, { N: number; r: number; p
 );
 const derivePbkdf2 = promisify(pbkdf2);
 
-interface SaltAndKey {
+export interface SaltAndKey {
   readonly salt: Buffer;
   readonly key: Buffer;
 }
 
-interface ScryptHash extends SaltAndKey {
+export interface ScryptHash extends SaltAndKey {
   readonly kind: 'scrypt';
   readonly cost: number;
   readonly blockSize: number;

@@ -21,15 +21,15 @@ export interface PermissionChange {
   readonly action: 'publish' | 'subscribe';
   /** A topic, a subscription's filter, or a narrower filter that the subscription covers. */
   readonly topic: string;
-  readonly was: Answer;
+  readonly was: PermissionLevel;
   /** The verdict under the new rules. */
-  readonly becomes: Answer;
+  readonly becomes: PermissionLevel;
   /** The reason for a denial under the new rules. */
   readonly why: string | undefined;
 }
 
 /** `part`: the client receives only some of the topics that its subscription matches. */
-type Answer = Verdict | 'part';
+export type PermissionLevel = Verdict | 'part';
 
 export interface PermissionChanges {
   readonly lost: readonly PermissionChange[];
@@ -126,7 +126,7 @@ function changesOf(
   return areAll ? named : [...named, ...whole];
 }
 
-function verdictFor({ client, action, topic }: Use, permissions: PolicyPermissions): Answer {
+function verdictFor({ client, action, topic }: Use, permissions: PolicyPermissions): PermissionLevel {
   const { clientId, username } = client;
   if (action === 'publish') return permissions.mayPublish({ clientId, username }, { ...MESSAGE, topicName: topic });
   const filter = withoutPrefix(topic);

@@ -139,12 +139,16 @@ const PAGE = { valuesMax: 256, visitsMax: 2048 } as const;
 export class EngineQueries {
   readonly #deps: EngineQueriesDeps;
   readonly #clients: ClientStatusQueries;
-  /** The time budget that queries share, so that they do not delay clients. */
+  /** @internal The time budget that queries share, so that they do not delay clients. */
   readonly portions: SharedTimeSlice;
+  /** @internal */
   readonly retained: RetainedQueries;
+  /** @internal */
   readonly bridges: BridgeSessionQueries;
+  /** @internal */
   readonly streams: StreamQueries;
 
+  /** @internal */
   constructor(deps: EngineQueriesDeps) {
     const { clock, events, replays, retained, sessions, streams, knownEndOf, counter } = deps;
     this.#deps = deps;
@@ -166,26 +170,31 @@ export class EngineQueries {
     return this.#deps.deletions;
   }
 
+  /** @internal */
   clients(query: ClientsQuery): ReturnType<ClientStatusQueries['list']> {
     return this.#clients.list(query);
   }
 
+  /** @internal */
   subscriptions(query: SubscriptionsQuery): ReturnType<ClientStatusQueries['subscriptions']> {
     return this.#clients.subscriptions(query);
   }
 
-  /** Counts the subscriptions per filter, for at most 2,000 filters. */
+  /** @internal Counts the subscriptions per filter, for at most 2,000 filters. */
   filters(): Promise<ReadonlyMap<string, number>> {
     return this.#clients.filters();
   }
 
-  /** Returns undefined if the client has neither a connection nor a session on this broker. */
+  /** @internal Returns undefined if the client has neither a connection nor a session on this broker. */
   async client(clientId: string): Promise<ClientDetails | undefined> {
     const session = this.#deps.sessions.get(clientId);
     return session && this.#clients.of(session);
   }
 
-  /** Reads a session's queue without consuming it. Returns undefined for an unknown session. Errors: StorageError. */
+  /**
+   * @internal Reads a session's queue without consuming it. Returns undefined for an unknown session. Errors:
+   * StorageError.
+   */
   async queue(clientId: string, query: QueueQuery): Promise<QueuePage | undefined> {
     const session = this.#deps.sessions.get(clientId);
     return session && (await peekQueue(session, query, this.#deps.log));
@@ -193,7 +202,7 @@ export class EngineQueries {
 
   /**
    * Disconnects a client, which may reconnect. With `session`, also deletes its session and queued messages. Resolves
-   * to the client's previous state when done. Errors: MetaError.
+   * to the client's previous state when done. Errors: INVALID_ARGUMENT, MetaError.
    */
   async disconnectClient(
     clientId: string,
@@ -212,7 +221,7 @@ export class EngineQueries {
   /**
    * Delivers the messages of streams to a persistent session again, as if its client had been offline since `from`. A
    * connected client is disconnected, without its will, and receives the messages when it reconnects. Resolves when the
-   * rewind is durable. Only the broker that owns the session can rewind it. Errors: StorageError,
+   * rewind is durable. Only the broker that owns the session can rewind it. Errors: INVALID_ARGUMENT, StorageError,
    * MetaError. After an error the session is not rewound, unless the broker fails before it can undo a metadata write.
    */
   async rewindClient(clientId: string, options: RewindOptions): Promise<RewindResult> {
@@ -223,7 +232,7 @@ export class EngineQueries {
     return await this.#deps.rewindClient(clientId, options);
   }
 
-  /** Reports which clients of this broker would gain or lose a permission. */
+  /** @internal Reports which clients of this broker would gain or lose a permission. */
   comparePermissions(compared: PermissionComparison): Promise<PermissionChanges> {
     const { clock, events, sessions } = this.#deps;
     return comparePermissions({ clock, events, sessions: () => sessions.values() }, compared);
@@ -234,33 +243,33 @@ export class EngineQueries {
     return this.comparePermissions(compared);
   }
 
-  /** Returns client and message events, newest first. */
+  /** @internal Returns client and message events, newest first. */
   events(query: EventQuery): readonly BrokerEvent[] {
     return this.#deps.events.find(query);
   }
 
-  /** Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
+  /** @internal Returns the time since which `events()` is complete for this kind of event, or for all kinds. */
   eventsCompleteSinceMs(kind?: EventQuery['kind']): number {
     return this.#deps.events.completeSinceMs(kind);
   }
 
-  /** Stops the live view and all traces early. A broker that closes stops them itself. */
+  /** @internal Stops the live view and all traces early. A broker that closes stops them itself. */
   close(): void {
     this.#deps.liveTopics.close();
     this.traces.close();
   }
 
-  /** Topics that have stopped. */
+  /** @internal Topics that have stopped. */
   get silence(): Pick<SilenceWatch, 'report' | 'watched' | 'forget' | 'resume' | 'configure'> {
     return this.#deps.silence;
   }
 
-  /** Packet traces of this broker's clients. */
+  /** @internal Packet traces of this broker's clients. */
   get traces(): PacketTraces {
     return this.#deps.traces;
   }
 
-  /** Scans the topics in batches, so that the event loop is not blocked. */
+  /** @internal Scans the topics in batches, so that the event loop is not blocked. */
   async topics(query: RowsQuery): Promise<TopicsReport> {
     const counting = this.#viewTopics();
     const { clock, retained } = this.#deps;
@@ -315,6 +324,7 @@ export class EngineQueries {
     node.sample = { of: topics, hashes: sample.hashes };
   }
 
+  /** @internal */
   topic(topicName: string): TopicReport {
     const { root, sinceMs } = this.#viewTopics();
     const { clock, liveTopics, retained } = this.#deps;
@@ -328,21 +338,21 @@ export class EngineQueries {
     };
   }
 
-  /** Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
+  /** @internal Returns the topic's messages after sequence number `number`, or from now on if it is undefined. */
   messages(topicName: string, number: number | undefined): NewMessages {
     this.#viewTopics();
     return this.#deps.liveTopics.open(topicName)?.after(number) ?? { messages: [], number: number ?? 0, more: 0 };
   }
 
   /**
-   * Calls `onMessage` for each message published to these topics on this broker, even while the live view is off.
-   * Replaces the previous registration.
+   * @internal Calls `onMessage` for each message published to these topics on this broker, even while the live view is
+   * off. Replaces the previous registration.
    */
   follow(topicNames: ReadonlySet<string>, onMessage: (message: Message) => void): void {
     this.#deps.liveTopics.follow(topicNames, onMessage);
   }
 
-  /** Scans the topics in batches, so that the event loop is not blocked. */
+  /** @internal Scans the topics in batches, so that the event loop is not blocked. */
   async publishers(query: FlowQuery): Promise<PublishersReport> {
     const counting = this.#viewTopics();
     const { clock } = this.#deps;
@@ -352,8 +362,8 @@ export class EngineQueries {
   }
 
   /**
-   * Reports which clients would receive the message. Also starts the live topic tree, because the user typically
-   * publishes next and expects to see the message there.
+   * @internal Reports which clients would receive the message. Also starts the live topic tree, because the user
+   * typically publishes next and expects to see the message there.
    */
   receivers(message: MessageQuery): ReceiversReport {
     this.#viewTopics();
@@ -363,8 +373,8 @@ export class EngineQueries {
   }
 
   /**
-   * Returns this broker's clients that receive these topics, by group. For each topic, the earliest subscribers are
-   * listed.
+   * @internal Returns this broker's clients that receive these topics, by group. For each topic, the earliest
+   * subscribers are listed.
    */
   async flowTo(topics: readonly FlowTopic[]): Promise<FlowReport> {
     this.#viewTopics();

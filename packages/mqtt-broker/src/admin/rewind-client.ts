@@ -43,13 +43,15 @@ interface RewindDeps {
 export interface RewindOptions {
   /** The start, in UTC unless it names an offset: `14:00`, `2h`, `2026-11-24T18:00:00Z`, `earliest`, `offset-4711`. */
   readonly from: string;
-  /** Rewinds only the stream with this name. Required for an offset if the client reads several streams. */
+  /**
+   * Rewinds only the stream with this name. Required for an offset if the client reads several streams. Default: all.
+   */
   readonly stream?: string | undefined;
-  /** Reports what the rewind would do, and changes nothing. */
+  /** Reports what the rewind would do, and changes nothing. Default false. */
   readonly dryRun?: boolean | undefined;
 }
 
-interface RewindReport {
+export interface RewindReport {
   /** `unchanged`: there is no message to deliver, so even a real run does not disconnect the client. */
   readonly outcome: 'rewound' | 'dry-run' | 'unchanged';
   /** The messages from the start on, including those still queued. A lower bound if the count is incomplete. */
@@ -61,11 +63,20 @@ interface RewindReport {
   readonly warnings: string[];
 }
 
-/** `unknown`: a peer may have the session. `busy`: it is migrating or its client is connecting, so try again. */
-type Refusal = 'unknown' | 'not-persistent' | 'bridge' | 'busy' | 'invalid-start';
-export type RewindResult = RewindReport | ReturnType<typeof refuse>;
+export interface RewindRefusal {
+  readonly outcome: 'refused';
+  /** `unknown`: a peer may have the session. `busy`: it is migrating or its client is connecting, so try again. */
+  readonly reason: 'unknown' | 'not-persistent' | 'bridge' | 'busy' | 'invalid-start';
+  readonly message: string;
+}
 
-const refuse = (reason: Refusal, message: string) => ({ outcome: 'refused', reason, message }) as const;
+export type RewindResult = RewindReport | RewindRefusal;
+
+const refuse = (reason: RewindRefusal['reason'], message: string): RewindRefusal => ({
+  outcome: 'refused',
+  reason,
+  message,
+});
 
 /** These keep the response within the timeout of a query between nodes. */
 const COUNT_MS_MAX = 700;

@@ -57,7 +57,7 @@ import {
 import { type Operation, PluginScheduler } from './plugin-scheduler.js';
 import { WillClientTracker } from './will-client-tracker.js';
 
-type Deliver = (packet: AedesPublishPacket, done: () => void) => void;
+export type PacketListener = (packet: AedesPublishPacket, done: () => void) => void;
 
 /** The parts of the broker that the instance uses. */
 export interface AedesHost {
@@ -113,6 +113,7 @@ export function hostedAedes<Host extends AedesHost>({ hooks, clock, logger }: Ho
   return new BrokerAedes(options, { clock, logger, role: hooks.aedes?.authenticate ? 'hooks' : 'plug-in' });
 }
 
+/** The aedes API of a broker. As in aedes, a method passes its error to its callback. */
 export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library implements ClientOwner {
   connectedClients = 0;
   /** @internal */
@@ -124,7 +125,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   readonly #heartbeatMs: number;
   readonly #handled = new WeakMap<PeerAddress, Client>();
   readonly #byConnection = new WeakMap<ClientIdentity, Client>();
-  readonly #subscriptions = new Map<Deliver, Map<string, () => void>>();
+  readonly #subscriptions = new Map<PacketListener, Map<string, () => void>>();
   readonly #wills = new WillClientTracker();
   /** @internal Checks wills and resumed subscriptions. */
   readonly authorizer: Authorizer = authorizerFor(this, (identity) => this.#byConnection.get(identity), this.#wills);
@@ -252,6 +253,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     return client;
   }
 
+  /** Publishes a message to all subscribers. */
   publish(packet: PublishInput, done?: Done): void;
   publish(packet: PublishInput, client: Client | null, done?: Done): void;
   publish(packet: PublishInput, second?: Client | Done | null, third?: Done): void {
@@ -273,7 +275,7 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
   }
 
   /** Calls `deliver` with every matching message, and `callback` when the subscription is active. */
-  subscribe(topic: string, deliver: Deliver, callback?: Done): void {
+  subscribe(topic: string, deliver: PacketListener, callback?: Done): void {
     const filters = this.#subscriptions.get(deliver) ?? new Map<string, () => void>();
     const listener = this.#subscriber((message) => deliver(this.numbered(message), () => {}));
     try {
@@ -287,7 +289,8 @@ export class BrokerAedes<Host extends AedesHost = AedesHost> extends Library imp
     if (typeof callback === 'function') callback();
   }
 
-  unsubscribe(topic: string, deliver: Deliver, callback?: Done): void {
+  /** Removes a listener of subscribe(). */
+  unsubscribe(topic: string, deliver: PacketListener, callback?: Done): void {
     const filters = this.#subscriptions.get(deliver);
     runAsBroker(() => filters?.get(topic)?.());
     filters?.delete(topic);

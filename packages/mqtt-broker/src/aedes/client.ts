@@ -95,13 +95,13 @@ export type SubscribeInput =
   | Subscription
   | readonly Subscription[]
   | { readonly subscriptions: readonly Subscription[]; readonly messageId?: number | undefined };
-type Filter = string | Pick<Subscription, 'topic'>;
+export type TopicFilterInput = string | Pick<Subscription, 'topic'>;
 /** One or more filters, or a whole UNSUBSCRIBE packet. */
 export type UnsubscribeInput =
-  | Filter
-  | readonly Filter[]
-  | { readonly subscriptions: readonly Filter[] }
-  | { readonly unsubscriptions: readonly Filter[]; readonly messageId?: number };
+  | TopicFilterInput
+  | readonly TopicFilterInput[]
+  | { readonly subscriptions: readonly TopicFilterInput[] }
+  | { readonly unsubscriptions: readonly TopicFilterInput[]; readonly messageId?: number };
 
 export class Client extends EventEmitter implements ClientObserver {
   /** Own properties, so that they are enumerable like those of aedes. */
@@ -431,7 +431,7 @@ function subscribed(given: SubscribeInput): { readonly asked: readonly Subscript
 
 function unsubscribed(given: UnsubscribeInput): UnsubscribePacket {
   const { unsubscriptions, subscriptions, messageId = NO_PACKET } = Object(given);
-  const filters: readonly Filter[] = unsubscriptions ?? subscriptions ?? [given].flat();
+  const filters: readonly TopicFilterInput[] = unsubscriptions ?? subscriptions ?? [given].flat();
   const topicFilters = filters.map((one) => (typeof one === 'string' ? one : one.topic));
   if (topicFilters.some((one) => typeof one !== 'string')) throw new TypeError('a topic filter must be a string');
   return { packetId: checkedPacketId(messageId), topicFilters, properties: undefined };

@@ -1,10 +1,24 @@
 // Codec for MQTT clients such as the load generator, bridges and tests. It handles bytes only and opens no sockets.
 
 export { BRIDGE_PATH, clusterNamedIn } from '../protocol/bridge-loop-detection.js';
-export type { BridgeSessions, BridgeSubscription, RetainedState } from '../protocol/bridge-session-interface.js';
+export type {
+  BridgeReplay,
+  BridgeSessions,
+  BridgeSubscription,
+  RetainedState,
+} from '../protocol/bridge-session-interface.js';
 export { BRIDGE_QUEUES_PREFIX } from '../protocol/bridge-session-interface.js';
 export { ClientFrameDecoder } from '../protocol/client-frame-decoder.js';
-export { type EntrySyntax, quoteTopic, readEntry, type Warn, warnOfShadowed } from '../protocol/config-entry-parser.js';
+export {
+  type EntrySyntax,
+  type EntryTokens,
+  type Quoting,
+  quoteTopic,
+  readEntry,
+  type Warn,
+  warnOfShadowed,
+} from '../protocol/config-entry-parser.js';
+export type { TextRule } from '../protocol/decode-utf8.js';
 export {
   ACK_BYTES,
   ackFirstByte,
@@ -15,13 +29,19 @@ export {
   encodeUnsubscribe,
   PINGREQ,
   PLAIN_PROFILE,
+  type WireProfile,
   writeAck,
 } from '../protocol/encode.js';
 export { MqttError } from '../protocol/errors.js';
 export { PROPERTY_COUNT_MAX } from '../protocol/frame-decoder.js';
+export type { FrameLimits, FrameReader, FrameReaderState } from '../protocol/frame-reader.js';
+export type { Message } from '../protocol/message.js';
 export type { PacketReader } from '../protocol/packet-reader.js';
 export {
+  type AckHandler,
+  type AckPacket,
   type AckType,
+  type AuthPacket,
   type ClientPacketHandler,
   type ConnackPacket,
   type ConnectPacket,
@@ -34,8 +54,24 @@ export {
   type SubscribePacket,
   type SubscriptionAckPacket,
   type UnreadablePublish,
+  type UnsubscribePacket,
 } from '../protocol/packets.js';
-export { DUP, encodePublish, encodePublishFrame, frameOfPacket, type PublishFrame } from '../protocol/publish-frame.js';
+export {
+  DUP,
+  encodePublish,
+  encodePublishFrame,
+  type FrameLocation,
+  frameOfPacket,
+  type PublishedMessage,
+  type PublishFrame,
+  type PublishShape,
+} from '../protocol/publish-frame.js';
 export { isFailure, ReasonCode } from '../protocol/reason-codes.js';
 export { covers, topicMatches } from '../protocol/topic-filter.js';
-export { capturesOf, fillTemplate, parseTopicTemplate, type TopicTemplate } from '../protocol/topic-template.js';
+export {
+  capturesOf,
+  fillTemplate,
+  parseTopicTemplate,
+  type TemplateLevel,
+  type TopicTemplate,
+} from '../protocol/topic-template.js';

@@ -13,11 +13,13 @@ import type { BrokerNetwork } from './cluster-facade.js';
 import { SILENCE_MS } from './peer-connection-pool.js';
 
 export interface BrokerPortOptions {
+  /** The address to listen on. */
   readonly host: string;
   /** 0 selects a free port. */
   readonly port: number;
   /** PEM data. A peer without a certificate from this CA is refused. Default: no TLS. */
   readonly tls?: { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } | undefined;
+  /** Default: the system clock. */
   readonly clock?: Clock;
 }
 
@@ -30,6 +32,7 @@ const DIAL_MS_MAX = 3_000;
 const CLOSE_MS_MAX = 500;
 assert(3 * DIAL_MS_MAX < SILENCE_MS, 'a peer must be dialed several times before eviction');
 
+/** The port on which a broker accepts its peers. */
 export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   readonly #tls: BrokerPortOptions['tls'];
   readonly #clock: Clock;
@@ -70,6 +73,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     return opened;
   }
 
+  /** The port number, or 0 after close(). */
   get port(): number {
     const address = this.#server.address();
     return typeof address === 'object' && address !== null ? address.port : 0;

@@ -1,10 +1,17 @@
 // Exports the broker list, for code that decides which processes may run as brokers of a cluster. Also exports the
 // stored formats that a backup needs.
 
-export { StoredMessage } from '../log/stored-message.js';
+export { type PacketOrigin, StoredMessage } from '../log/stored-message.js';
 export { sessionsPrefix } from '../metadata/session-keys.js';
-export { BROKER_KEYS, decodeBroker, type ListedBroker } from './broker-list.js';
-export { pauseSessions } from './pause-sessions.js';
+export {
+  BROKER_KEYS,
+  type BrokerState,
+  decodeBroker,
+  type ListedBroker,
+  type StreamReport,
+  type Unreachability,
+} from './broker-list.js';
+export { type PausedSessionStores, pauseSessions } from './pause-sessions.js';
 export {
   isDnsError,
   /** @deprecated Use `isDnsError`. */

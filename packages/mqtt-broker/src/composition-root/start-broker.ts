@@ -16,7 +16,8 @@ import { randomBytes } from 'node:crypto';
 import { type MetaClient, persistClockSteps } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock } from '@robustmq/stdx/clock';
-import { type Logger, nullLogger } from '@robustmq/stdx/logger';
+import { systemClock } from '@robustmq/stdx/clock';
+import { type Logger, type LoggerOption, nullLogger, toLogger } from '@robustmq/stdx/logger';
 import { type MetricsRegistry, nullMetrics } from '@robustmq/stdx/metrics';
 import type { Prng } from '@robustmq/stdx/prng';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
@@ -52,6 +53,7 @@ import { lockStorages } from '../log/in-process-storage-lock.js';
 import { clusterIdIn } from '../metadata/cluster-id.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
 import { type BrokerOptions, type ResolvedBrokerOptions, resolveBrokerOptions } from '../options.js';
+import { checkOption } from '../protocol/errors.js';
 import { plausibleClocks } from '../session-lifecycle/fallback-clock.js';
 import type { OpenListener } from '../transport/listener-interface.js';
 import { openListener } from '../transport/open-listener.js';
@@ -59,15 +61,19 @@ import { createEngine } from './create-engine.js';
 import { type BrokerComponents, type Closable, closeBroker } from './shutdown-order.js';
 
 export interface StartBrokerDeps {
+  /** The source of time and timers. Default: the system clock. */
   readonly clock: Clock;
+  /** A pino logger. startBroker() also accepts `console`. Default: nothing is logged. */
   readonly logger?: Logger;
+  /** The registry for the broker's metrics. Default: none. */
   readonly metrics?: MetricsRegistry;
+  /** Callbacks that authenticate clients, and observe, change or deny their requests. Default: none. */
   readonly hooks?: BrokerHooks;
   /** The message storage. Its durability determines what a QoS 1 or 2 acknowledgement guarantees. */
   readonly storage: ShardStorage;
   /**
    * Additional storages by name, referenced by `engine.storageRules` and streams. A storage that was used before must
-   * still be passed, because it may contain queued messages.
+   * still be passed, because it may contain queued messages. Default: none.
    */
   readonly storages?: Readonly<Record<string, ShardStorage>>;
   /** The metadata store for subscriptions, users and other state. */
@@ -102,32 +108,35 @@ export interface StartBrokerDeps {
   readonly batchSessionWrites?: boolean;
   /** Whether the caller logs and stores the steps of `clock`, with persistClockSteps(). Default: the broker does. */
   readonly callerTracksClockSteps?: boolean;
-  /** Called with a startup progress message after each page of stored data is read. */
+  /** Called with a startup progress message after each page of stored data is read. Default: none. */
   readonly onProgress?: ((text: string) => void) | undefined;
   /**
    * Called at startup and after access rule changes, with warnings for all active entries that are ambiguous or never
-   * apply.
+   * apply. Default: none.
    */
   readonly onWarnings?: (warnings: readonly string[]) => void;
   /** Chooses the members of shared subscriptions. Default: a fixed seed. */
   readonly prng?: Prng;
   /**
-   * Client bans. Default: the bans in `meta`. The broker closes them, also after a failed start, unless that fails
-   * before access control begins to open: on invalid options, a storage in use, or while the clocks are set up. The
-   * caller must then close them.
+   * @internal Client bans. Default: the bans in `meta`. The broker closes them, also after a failed start, unless that
+   * fails before access control begins to open: on invalid options, a storage in use, or while the clocks are set up.
+   * The caller must then close them.
    */
   readonly bans?: BanEnforcer;
   /** Generates an id for a client that sends none. Default: 16 random bytes. */
   readonly newClientId?: () => string;
   /** The log level for refused connections and denied requests. Default `info`. */
   readonly refusalLogLevel?: 'info' | 'warn';
-  /** The instance of `robustmq/aedes` that starts this broker. Default: one is created on first use. */
+  /** @internal The instance of `robustmq/aedes` that starts this broker. Default: one is created on first use. */
   readonly aedesInstance?: Pick<BrokerAedes, 'attach'> | undefined;
-  /** Opens the listeners of the options. Default: in this process. */
+  /** @internal Opens the listeners of the options. Default: in this process. */
   readonly openListener?: OpenListener | undefined;
-  /** Awaited before the listeners open, so that bridges subscribe before any client can publish. */
+  /** Awaited before the listeners open, so that bridges subscribe before any client can publish. Default: none. */
   readonly beforeListening?: ((broker: Broker) => Promise<void>) | undefined;
-  /** Releases resources that were opened for this broker. close() awaits it last. A failed start does not call it. */
+  /**
+   * Releases resources that were opened for this broker. close() awaits it last. A failed start does not call it.
+   * Default: none.
+   */
   readonly onClosed?: () => Promise<void>;
   /** @deprecated Use `leaseExpiresAtMs`. */
   readonly soleUntilMs?: () => number;
@@ -167,9 +176,19 @@ const SOCKETS_BYTES_MIN = 16 * MiB;
  *
  * Errors: INVALID_OPTION, STORAGE_IN_USE, ADDRESS_IN_USE, StorageError, MetaError.
  */
-export async function startBroker(options: BrokerOptions, deps: StartBrokerDeps): Promise<Broker> {
+export async function startBroker(
+  options: BrokerOptions,
+  given: Omit<StartBrokerDeps, 'clock' | 'logger'> & { readonly clock?: Clock; readonly logger?: LoggerOption },
+): Promise<Broker> {
+  const { clock = systemClock, logger = nullLogger } = checkOption.object('deps', given);
+  const deps = { ...given, clock, logger: toLogger(checkOption.object('logger', logger)) };
+  checkOption.object('clock', clock, ['now', 'setTimer']);
+  checkOption.object('storage', deps.storage, ['append']);
+  checkOption.object('meta', deps.meta, ['range']);
+  for (const [name, storage] of Object.entries(deps.storages ?? {}))
+    checkOption.object(`storages.${name}`, storage, ['append']);
   const resolved = resolveBrokerOptions(options);
-  for (const warning of resolved.warnings) deps.logger?.warn(warning);
+  for (const warning of resolved.warnings) deps.logger.warn(warning);
   // Keeps a second broker of this process off the same storages.
   const storageLock = lockStorages([deps.storage, ...Object.values(deps.storages ?? {})], {
     tenant: resolved.engine.tenant,

@@ -40,56 +40,63 @@ export type SubscribeHookResult = Verdict | Partial<SubscriptionRequest> | undef
 /** 'send' or undefined delivers the message, 'drop' skips this client, and an object delivers it with changes. */
 export type DeliverHookResult = 'send' | 'drop' | MessageChange | undefined;
 
-type HookResult<Answer> = Answer | Promise<Answer>;
+export type HookResult<Result> = Result | Promise<Result>;
 
 /**
  * Handlers with the signatures of aedes 1.x. They can only allow or deny. Handlers assigned to `broker.aedes` can also
  * modify.
  */
 export interface AedesHooks {
-  /** Called before the authenticators. */
+  /** Called before the authenticators. Default: none. */
   readonly preConnect?: AedesOptions['preConnect'];
-  /** Called for clients that no authenticator recognizes. */
+  /** Called for clients that no authenticator recognizes. Default: none. */
   readonly authenticate?: AedesOptions['authenticate'];
-  /** Called after the authorizer has allowed the message. The client is null for a will. */
+  /** Called after the authorizer has allowed the message. The client is null for a will. Default: none. */
   readonly authorizePublish?: AedesOptions['authorizePublish'];
-  /** A subscription that this handler modifies is denied. */
+  /** A subscription that this handler modifies is denied. Default: none. */
   readonly authorizeSubscribe?: AedesOptions['authorizeSubscribe'];
 }
 
+/** Callbacks that authenticate clients, and observe, change or deny their requests. */
 export interface BrokerHooks {
   /**
    * Additional authenticators, tried in order after the configured ones. The first that recognizes the client decides.
+   * Default: none.
    */
   readonly authenticators?: readonly AuthenticatorHook[];
-  /** Additional enhanced authentication (AUTH) methods. A method named SCRAM-SHA-256 replaces the built-in one. */
+  /**
+   * Additional enhanced authentication (AUTH) methods. A method named SCRAM-SHA-256 replaces the built-in one. Default:
+   * none.
+   */
   readonly enhancedAuthenticators?: readonly EnhancedAuthenticator[];
   /** Called for every PUBLISH and topic filter, after the reserved-topic check. Default: allow. */
   readonly authorizer?: Authorizer;
+  /** Handlers with the signatures of aedes. Default: none. */
   readonly aedes?: AedesHooks;
   /** Redirects connecting clients to another server (0x9C or 0x9D). Default: no redirects. */
   readonly redirect?: RedirectHook;
-  /** Called after authentication and before the session is accessed. 'deny' results in CONNACK 0x87. */
+  /** Called after authentication and before the session is accessed. 'deny' results in CONNACK 0x87. Default: none. */
   readonly onConnect?: (client: ClientIdentity, connect: ConnectRequest) => HookResult<Verdict | undefined>;
-  /** Called after CONNACK is sent. */
+  /** Called after CONNACK is sent. Default: none. */
   readonly onConnected?: (client: ClientIdentity) => void;
-  /** Called when the connection of an accepted client closes. */
+  /** Called when the connection of an accepted client closes. Default: none. */
   readonly onDisconnected?: (client: ClientIdentity, end: ConnectionEnd) => void;
   /**
    * Called for each client PUBLISH, after the rewrite rules. Authorization then applies to the hook's result. The
    * payload is a view of the read buffer, so copy it if you keep it. Not called for wills or in-process publishes.
+   * Default: none.
    */
   readonly onPublish?: (message: PublishPacket, client: ClientIdentity) => HookResult<PublishHookResult>;
   /**
    * Called for each filter of a SUBSCRIBE, before authorization. May change the filter, lower the QoS and set the
-   * options.
+   * options. Default: none.
    */
   readonly onSubscribe?: (request: SubscriptionRequest, client: ClientIdentity) => HookResult<SubscribeHookResult>;
   /**
    * Called before each delivery or redelivery to a client, and must return synchronously. A 'drop' is counted in the
    * metrics. A drop, or a change of topic, payload, retain flag or properties, affects only this client. With this
    * hook, a message is encoded for each subscriber instead of once. `message.retain` is the publisher's flag, and
-   * `delivery.retain` is the flag that the client receives.
+   * `delivery.retain` is the flag that the client receives. Default: none.
    */
   readonly onDeliver?: (
     message: DeliveredMessage,

@@ -18,7 +18,6 @@ import type { ConnectTicket } from '../cluster/session-takeover.js';
 import type { StreamsStatus } from '../cluster/stream-status.js';
 import type { LocalMessage, MessageListener, SubscriptionScope } from '../delivery/in-process-message-types.js';
 import type { SessionPort } from '../delivery/session-connection-interface.js';
-import type { BacklogKinds } from '../limits/backlog.js';
 import type { StreamPolicy } from '../log/stream-config-parser.js';
 import type {
   ConnectPacket,
@@ -143,9 +142,9 @@ export interface EngineStats {
   /** Bytes queued in memory for clients without a persistent session. */
   readonly queuedBytes: number;
   /** How often backpressure paused a publisher, by cause. */
-  readonly publishersPaused: Readonly<Record<keyof BacklogKinds, number>>;
+  readonly publishersPaused: Readonly<Record<'storage' | 'queues' | 'subscriber' | 'elsewhere' | 'brokers', number>>;
   /** @deprecated Use `publishersPaused`. */
-  readonly publishersHeld: Readonly<Record<keyof BacklogKinds, number>>;
+  readonly publishersHeld: EngineStats['publishersPaused'];
   readonly messagesReceived: number;
   /** `messagesReceived` without the broker's own $SYS messages. */
   readonly messagesFromClients: number;

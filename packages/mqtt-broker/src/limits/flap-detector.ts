@@ -1,6 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import { FLAPPING_OPTIONS, type OptionsOf, resolveOptions } from './option-tables.js';
 
+/** @interface */
 export type FlappingOptions = OptionsOf<typeof FLAPPING_OPTIONS>;
 
 export type ResolvedFlappingOptions = Readonly<Required<FlappingOptions>>;

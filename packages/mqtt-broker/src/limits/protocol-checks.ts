@@ -22,6 +22,7 @@ export type ProtocolCheck = keyof typeof FAULTS;
 
 export const PROTOCOL_CHECKS = Object.keys(FAULTS) as readonly ProtocolCheck[]; // the object's own keys
 
+/** @interface */
 export type CheckOptions = OptionsOf<typeof CHECK_OPTIONS>;
 
 type Outcome = 'served' | 'refused';

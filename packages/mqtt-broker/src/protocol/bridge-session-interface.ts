@@ -17,7 +17,7 @@ export interface BridgeSubscription {
   readonly since?: ReadonlyMap<number, number>;
 }
 
-interface BridgeReplay {
+export interface BridgeReplay {
   readonly shard: number;
   /** The lowest unacknowledged offset. */
   readonly cursor: number;

@@ -16,7 +16,7 @@ import { covers } from './topic-filter.js';
 export type Warn = (warning: string) => void;
 
 /** `plain`: "…" and '…'. `marked`: #"…" as well. */
-type Quoting = 'none' | 'plain' | 'marked';
+export type Quoting = 'none' | 'plain' | 'marked';
 
 export interface EntrySyntax<Value extends object> {
   /** The name of the entry type in messages, such as `access rule`. */
@@ -85,7 +85,7 @@ const ARROW = ' -> ';
 const PLAIN_QUOTED = /^(?:"[^"]*"|'[^']*')/;
 const MARKED_QUOTED = /^#"(?:[^"\\]|\\.)*"/;
 
-class EntryTokens {
+export class EntryTokens {
   /** The text that has not been consumed yet. */
   rest: string;
   /** The first reason why the entry may be a mistake. */

@@ -11,7 +11,7 @@ import { checkTopicName, endOfLevel, parseTopicFilter } from './topic-filter.js'
 
 const LIMITS = { bytesMax: 65_535, levelsMax: 65_535 };
 
-type TemplateLevel =
+export type TemplateLevel =
   | { readonly kind: 'text'; readonly text: string }
   | { readonly kind: 'capture'; readonly number: number }
   | { readonly kind: 'value'; readonly name: string };

@@ -31,7 +31,7 @@ export interface ConsumeOptions {
   readonly until?: 'now';
   /** `active`: skip the messages in former streams of the filter, for example from before a rename. Default `all`. */
   readonly include?: 'all' | 'active';
-  /** Aborts the loop. The iterator throws the abort reason. */
+  /** Aborts the loop. The iterator throws the abort reason. Default: none. */
   readonly signal?: AbortSignal;
 }
 

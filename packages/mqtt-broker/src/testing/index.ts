@@ -1,5 +1,5 @@
 export type { Duration } from '@robustmq/stdx/duration';
-export { MEMORY_PEER, type MemoryLink, memoryLink } from './memory-transport.js';
+export { MEMORY_PEER, type MemoryLink, type MemoryLinkOptions, memoryLink } from './memory-transport.js';
 export type { Direction, PacketFault, PacketFaults, PacketName } from './packet-faults.js';
 export {
   type SimulatedListenerOptions,
@@ -15,6 +15,7 @@ export {
   type PublishFields,
   type Received,
   type ReceivedPacket,
+  type TaggedPacket,
   TestClient,
   UnexpectedPacket,
 } from './test-client.js';

@@ -27,6 +27,7 @@ export interface MemoryLink {
 }
 
 export interface MemoryLinkOptions {
+  /** Default: MEMORY_PEER. */
   readonly peer?: PeerAddress;
   /** Runs a delivery in a later event-loop iteration, for example with setImmediate. */
   readonly later: (deliver: () => void) => void;

@@ -24,11 +24,13 @@ export interface TestBrokerOptions extends BrokerOptions {
   readonly meta?: MetaClient;
   /** Default: in memory. Survives restart(). */
   readonly storage?: ShardStorage;
-  /** Additional storages for storage rules. They survive restart(). */
+  /** Additional storages for storage rules. They survive restart(). Default: none. */
   readonly storages?: Readonly<Record<string, ShardStorage>>;
   /** Default: a new clock. Brokers that communicate with each other must share one. */
   readonly clock?: ManualClock;
+  /** Default: none. */
   readonly hooks?: BrokerHooks;
+  /** A pino logger or `console`. Default: nothing is logged. */
   readonly logger?: LoggerOption;
 }
 
@@ -43,6 +45,7 @@ export const starter: {
 const QUIET_TURNS = 8;
 const TURNS_MAX = 10_000;
 
+/** A broker for tests, with in-memory connections and a manual clock. */
 export class TestBroker implements AsyncDisposable {
   readonly clock: ManualClock;
   /** The underlying storage, which survives kill(). */
@@ -74,6 +77,7 @@ export class TestBroker implements AsyncDisposable {
     this.#running = parts.running;
   }
 
+  /** Starts the broker. Errors: those of startBroker(). */
   static async start(options: TestBrokerOptions = {}): Promise<TestBroker> {
     const clock = options.clock ?? new ManualClock();
     const storage = options.storage ?? new MemoryShardStorage({ clock });
@@ -86,6 +90,7 @@ export class TestBroker implements AsyncDisposable {
     return this.#options.meta;
   }
 
+  /** The running broker, which restart() and kill() replace. */
   get broker(): Broker {
     return this.#running.broker;
   }

@@ -34,14 +34,14 @@ import { PacketFaults } from './packet-faults.js';
 export type ReceivedPacket =
   | ({ readonly type: 'connack' } & ConnackPacket)
   | ({ readonly type: 'publish' } & PublishPacket)
-  | Named<'puback' | 'pubrec' | 'pubrel' | 'pubcomp', AckPacket>
-  | Named<'suback' | 'unsuback', SubscriptionAckPacket>
+  | TaggedPacket<'puback' | 'pubrec' | 'pubrel' | 'pubcomp', AckPacket>
+  | TaggedPacket<'suback' | 'unsuback', SubscriptionAckPacket>
   | { readonly type: 'pingresp' }
   | ({ readonly type: 'disconnect' } & DisconnectPacket)
   | ({ readonly type: 'auth' } & AuthPacket);
 
 /** One member of the union per name, so that a comparison of `type` narrows it. */
-type Named<Type extends string, Packet> = Type extends string ? { readonly type: Type } & Packet : never;
+export type TaggedPacket<Type extends string, Packet> = Type extends string ? { readonly type: Type } & Packet : never;
 
 export type Received<Type extends ReceivedPacket['type']> = Extract<ReceivedPacket, { type: Type }>;
 

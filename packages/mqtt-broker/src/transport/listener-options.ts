@@ -12,22 +12,29 @@ type Host = any;
 
 /** Overrides the broker's `auth` options for one listener. */
 export interface ListenerAuth {
+  /** Default: as in the broker's `auth`. */
   readonly anonymous?: 'loopback' | 'everywhere' | 'nowhere' | undefined;
   /** Only the users in this file can log in with a password on this listener. Default: the broker's users. */
   readonly passwordFile?: string | undefined;
+  /** Default: as in the broker's `auth`. */
   readonly certificate?: 'none' | 'common_name' | 'alternative_name' | undefined;
+  /** Default: as in the broker's `auth`. */
   readonly psk?: 'none' | 'identity' | undefined;
-  /** The built-in methods of this listener, which may omit configured ones. Authenticators in `hooks` still apply. */
+  /**
+   * The built-in methods of this listener, which may omit configured ones. Authenticators in `hooks` still apply.
+   * Default: as in the broker's `auth`.
+   */
   readonly order?: readonly ('certificate' | 'jwt' | 'password' | 'http')[] | undefined;
 }
 
-interface NamedListener {
+export interface CommonListenerOptions {
   /** Identifies the listener in messages and metrics, and must be unique. Default: its kind. */
   readonly name?: string | undefined;
+  /** Default: the broker's `auth`. */
   readonly auth?: ListenerAuth | undefined;
 }
 
-interface AnyListener extends NamedListener {
+export interface TcpListenerOptions extends CommonListenerOptions {
   /**
    * Default `127.0.0.1`, which accepts only local connections, as does `localhost` (127.0.0.1 and ::1). Use `0.0.0.0`
    * or `::` for all interfaces.
@@ -48,7 +55,7 @@ interface AnyListener extends NamedListener {
   readonly connectionsMax?: number;
 }
 
-interface WebSocketListener extends AnyListener {
+export interface WebSocketListenerOptions extends TcpListenerOptions {
   /** Default `/mqtt`, which client libraries expect. */
   readonly path?: string;
   /** Allowed values of the Origin header. Default: all, because MQTT over WebSocket does not use cookies. */
@@ -61,24 +68,24 @@ interface WebSocketListener extends AnyListener {
 }
 
 export type ListenerOptions =
-  | ({ readonly kind: 'tcp' } & AnyListener)
-  | ({ readonly kind: 'tls'; readonly tls: TlsOptions } & AnyListener)
-  | ({ readonly kind: 'ws' } & WebSocketListener)
-  | ({ readonly kind: 'wss'; readonly tls: TlsOptions } & WebSocketListener)
-  | QuicListener;
+  | ({ readonly kind: 'tcp' } & TcpListenerOptions)
+  | ({ readonly kind: 'tls'; readonly tls: TlsOptions } & TcpListenerOptions)
+  | ({ readonly kind: 'ws' } & WebSocketListenerOptions)
+  | ({ readonly kind: 'wss'; readonly tls: TlsOptions } & WebSocketListenerOptions)
+  | QuicListenerOptions;
 
 /**
  * An experimental listener for lossy networks and for clients whose address changes. It is slower than TCP, because
  * each small write takes a datagram and several event-loop iterations. Requires the package @matrixai/quic. Supports a
  * single certificate, and neither client certificates nor the PROXY protocol.
  */
-export interface QuicListener extends NamedListener {
+export interface QuicListenerOptions extends CommonListenerOptions {
   readonly kind: 'quic';
-  /** The host to bind, as for the other kinds. */
+  /** The host to bind, as for the other kinds. Default `127.0.0.1`. */
   readonly host?: Host;
   readonly port: number;
   readonly tls: Pick<TlsOptions, 'certificates'>;
-  /** Maximum concurrent connections, as for the other kinds. */
+  /** Maximum concurrent connections, as for the other kinds. Default: `limits.connectionsMax`. */
   readonly connectionsMax?: number;
 }
 

@@ -26,7 +26,9 @@ export interface TlsOptions {
    * and an ECDSA certificate for the same names are both offered. May be empty if `pskFile` is set.
    */
   readonly certificates: readonly { readonly cert: string; readonly key: string }[];
-  /** PEM file of the CAs that sign client certificates. Required if client certificates are requested. */
+  /**
+   * PEM file of the CAs that sign client certificates. Required if client certificates are requested. Default: none.
+   */
   readonly ca?: string | undefined;
   /** PEM file with a revocation list for every CA in a client's chain. Default: no revocation checks. */
   readonly crl?: string | undefined;

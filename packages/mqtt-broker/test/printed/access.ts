@@ -1,9 +1,8 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: placeholders of access rules are plain text
-import { randomBytes } from 'node:crypto';
 import { type BrokerOptions, hashPassword } from '@robustmq/mqtt-broker';
 
 export const auth = {
   anonymous: 'loopback',
-  users: { ann: await hashPassword('secret', randomBytes(16)) },
+  users: { ann: await hashPassword('secret') },
   acl: { rules: ['allow all devices/${clientid}/#', 'allow subscribe user=ann #'] },
 } satisfies BrokerOptions['auth'];
