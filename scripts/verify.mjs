@@ -11,6 +11,7 @@ const steps = [
   ['proto lint', 'buf', ['lint', 'proto']],
   ['generated code is what the protos say', 'pnpm', ['gen:check']],
   ['the reference is what the code says', process.execPath, ['scripts/reference.mjs', '--check']],
+  ['the API reference and reports are current', process.execPath, ['tools/api-docs/generate.mjs', '--check']],
   ['build, types, tests, tidiness', process.execPath, ['scripts/bootstrap.mjs', 'test-all']],
 ];
 

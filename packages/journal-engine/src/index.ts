@@ -44,4 +44,5 @@ export {
   type GrpcReplicaTransportOptions,
   REPLICA_SERVICES,
 } from './transport/grpc-replica-transport.js';
+/** @internal */
 export { REPLICA_SERVICE } from './transport/grpc-service-definitions.js';

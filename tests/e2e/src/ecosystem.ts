@@ -8,7 +8,7 @@ import { build } from 'esbuild';
 import { ScratchProject } from './scratch-project.js';
 import { repositoryRoot } from './server-process.js';
 
-const LIBRARIES = ['mqtt-broker', 'meta-raft', 'journal-engine', 'storage-adapter'];
+const LIBRARIES = ['mqtt-broker', 'meta-raft', 'journal-engine', 'storage-adapter', 'cluster'];
 
 /** `installed` returns a directory with the package `robustmq`, or with the separate packages of `@robustmq`. */
 export function testEcosystem(prefix: 'robustmq' | '@robustmq', installed: () => string): void {

@@ -19,13 +19,11 @@ export function checkRepository(root: string): Finding[] {
   const inSources = sources.flatMap((path) => {
     const file = SourceFile.read(root, path);
     if (!file.isTest) for (const [member] of file.text.matchAll(/#[a-z]\w*/g)) members.add(member);
-    return [
-      ...checkEnvironment(file),
-      ...checkStatements(file),
-      ...checkComments(file, hasFile),
-    ];
+    return [...checkEnvironment(file), ...checkStatements(file), ...checkComments(file, hasFile)];
   });
-  const documents = paths.filter((path) => path.endsWith('.md') && !/CHANGELOG|^\.changeset\//.test(path));
+  const documents = paths.filter(
+    (path) => path.endsWith('.md') && !/CHANGELOG|^\.changeset\/|^docs\/reference\/api\/|api-report/.test(path),
+  );
   return [
     ...inSources,
     ...documents.flatMap((path) =>

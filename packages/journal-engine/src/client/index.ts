@@ -1,6 +1,10 @@
+/** @internal */
 export { readClusterState } from '../cluster/cluster-state.js';
+/** @internal */
 export { reassignmentProgress } from '../cluster/reassignment-progress.js';
+/** @internal */
 export type { ClusterState } from '../cluster/replica-plan.js';
+/** @internal */
 export {
   afterReReplication,
   type Departure,
@@ -69,6 +73,7 @@ export {
   listJournalNodes,
   setJournalNodeMode,
 } from '../registry/node-admin.js';
+/** @internal */
 export { type ReplicaLayout, readReplicaLayout } from '../registry/replica-layout.js';
 export { readReplicationPolicy, updateReplicationPolicy } from '../registry/replication-policy.js';
 export type { DiskDamage, LostRecords } from '../repair/corruption-scan.js';

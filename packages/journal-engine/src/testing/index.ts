@@ -11,6 +11,7 @@ export {
   type SendEvent,
 } from './history-anomaly-checker.js';
 export { JOURNAL_FAULTS } from './simulation/journal-nemesis.js';
+/** @internal */
 export {
   type JournalSimulationOptions,
   type JournalSimulationReport,

@@ -60,6 +60,7 @@ interface Peer {
 
 /** Replicates between journal nodes over gRPC. Mount its `service` as REPLICA_SERVICE. */
 export class GrpcReplicaTransport implements ReplicaTransport {
+  /** @internal */
   readonly service: ReplicaServiceServer;
   readonly #options: GrpcReplicaTransportOptions;
   readonly #deps: GrpcReplicaTransportDeps;
