@@ -2,6 +2,7 @@ export type { DiskReport } from './disk/node-disk-set.js';
 export { JournalShardStorage } from './journal-shard-storage.js';
 export type { DiskStatus, DiskStatus as EngineStatus } from './model/disk-state.js';
 export { JOURNAL_ERRORS, JournalError, type JournalErrorCode } from './model/errors.js';
+export type { Replica, SegmentRecord, TierLocation } from './model/meta-records.js';
 export type { JournalOptions } from './model/options.js';
 export type {
   PushAnswer,
@@ -9,12 +10,16 @@ export type {
   PushReceiver,
   PushSink,
   PushStream,
+  ReadStart,
+  RefusalReason,
   ReplicaAnswer,
   ReplicaRequest,
   ReplicaService,
   ReplicaTransport,
+  SegmentKey,
+  Vote,
 } from './model/replica-transport.js';
-export type { ObjectStore, StoredObject } from './segment/object-store.js';
+export type { ObjectPage, ObjectRange, ObjectStore, StoredObject } from './segment/object-store.js';
 export {
   JOURNAL_SERVICES,
   type JournalRpcMount,
@@ -38,6 +43,7 @@ export {
   type JournalNodeOptions,
   startJournalNode,
 } from './start-journal-node.js';
+export type { CallIdentity } from './transport/call-metadata.js';
 export {
   GrpcReplicaTransport,
   type GrpcReplicaTransportDeps,

@@ -54,6 +54,8 @@ export function testEcosystem(prefix: 'robustmq' | '@robustmq', installed: () =>
       import { startMeta } from '${prefix}/meta-raft';
       import { TestBroker } from '${prefix}/mqtt-broker/testing';
       import { ShardStorage } from '${prefix}/storage-adapter';
+      export { createClusterBroker } from '${prefix}/cluster';
+      export { describeShardStorage } from '${prefix}/storage-adapter/suite';
       export { Aedes } from '${main}/aedes';
       export async function retain(topicName: string): Promise<number> {
         await (await TestBroker.start()).close();

@@ -13,6 +13,7 @@ export {
   segmentsToMove,
   unavailableShards,
 } from '../cluster/shard-availability.js';
+export type { Identity } from '../disk/directory-lock-and-identity.js';
 export {
   declareNodesLost,
   /** @deprecated Use `declareNodesLost`. */
@@ -49,7 +50,10 @@ export {
   decodeShard,
   JOURNAL_KEYS,
   type LostRange,
+  type NodeMode,
   type ReplicationPolicy,
+  type ShardRecord,
+  type ShardWriter,
 } from '../model/meta-records.js';
 export {
   countNodesWithContinuePolicy,
@@ -59,6 +63,7 @@ export {
   /** @deprecated Use `targetReplicaCount`. */
   targetReplicaCount as plannedCopies,
 } from '../model/replica-placement.js';
+export type { RetentionPause } from '../model/retention-pauses.js';
 export {
   excludeJournalNode,
   /** @deprecated Use `excludeJournalNode`. */
@@ -81,9 +86,12 @@ export {
   inspectJournal,
   /** @deprecated Use `inspectJournal`. */
   inspectJournal as lookAtJournal,
+  type JournalRepairDeps,
   type JournalRepairOptions,
   repairJournal,
 } from '../repair/repair-disk.js';
+export type { DamagedFile } from '../repair/wal-salvage.js';
+export type { OnWaiting } from './call-retries.js';
 export type { JournalNode } from './node-connection.js';
 export type { RemoteStorageOptions } from './remote-options.js';
 export { RemoteShardStorage, type RemoteStorageDeps } from './remote-shard-storage.js';

@@ -49,7 +49,7 @@ export interface JournalRestoreOptions {
    * The surviving directories. If there are none, each shard starts empty, at an offset above all its previous offsets.
    */
   readonly from: readonly SourceDirectories[];
-  /** Supplies the records instead of `from`. */
+  /** Supplies the records instead of `from`. Default: none. */
   readonly backup?: JournalBackup;
 }
 

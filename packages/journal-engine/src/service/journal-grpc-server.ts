@@ -71,12 +71,13 @@ export interface JournalServiceDeps {
   readonly storage: ShardStorage;
   /** If absent, claims are rejected. */
   readonly claims?: ServedClaims;
-  /** Registers a listener for shards that this node stops writing. Absent if shards never move. */
+  /** Registers a listener for shards that this node stops writing. Absent if shards never move. Default: none. */
   readonly onShardReleased?: (listener: (shard: ShardId) => void) => void;
   /** @deprecated Use `onShardReleased`. */
   readonly onLeft?: (listener: (shard: ShardId) => void) => void;
   readonly clock: Clock;
   readonly rpc: JournalRpcMount;
+  /** Default: none. */
   readonly metrics?: MetricsRegistry;
 }
 

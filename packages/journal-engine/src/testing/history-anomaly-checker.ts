@@ -19,7 +19,7 @@ import { at } from '@robustmq/stdx/at';
 import { firstWhere } from '@robustmq/stdx/binary-search';
 
 /** Start and end times from one clock, in any unit. If A ended before B started, then A.ended <= B.began. */
-interface Timed {
+export interface Timed {
   readonly client: string;
   readonly shard: string;
   readonly began: number;
@@ -91,7 +91,7 @@ export interface Anomaly {
   readonly what: string;
 }
 
-type Unended<Event> = Event extends unknown ? Omit<Event, 'ended'> : never;
+export type PendingEvent<Event> = Event extends unknown ? Omit<Event, 'ended'> : never;
 
 /** Records the operations of the clients in one process. Uses a logical clock, so all times are distinct. */
 export class HistoryRecorder {
@@ -102,7 +102,7 @@ export class HistoryRecorder {
     return this.#moment++;
   }
 
-  end(event: Unended<HistoryEvent>): void {
+  end(event: PendingEvent<HistoryEvent>): void {
     this.events.push({ ...event, ended: this.#moment++ } as HistoryEvent); // complete once it has its end time
   }
 }

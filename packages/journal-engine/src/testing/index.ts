@@ -3,12 +3,15 @@ export {
   type Anomaly,
   findAnomalies,
   type GroupEvent,
+  type HistoryEvent,
   type HistoryRecord,
   HistoryRecorder,
   type LastRead,
+  type PendingEvent,
   type PollEvent,
   type RecordHistory,
   type SendEvent,
+  type Timed,
 } from './history-anomaly-checker.js';
 export { JOURNAL_FAULTS } from './simulation/journal-nemesis.js';
 /** @internal */

@@ -19,11 +19,13 @@ const KEYS = {
 export interface CallIdentity {
   /** The cluster name. It may be any text, so it is sent as binary metadata. */
   readonly clusterName: string;
+  /** Default: none. */
   readonly secret?: string | undefined;
   /** The grpc-js channel credentials for TLS between nodes. Defaults to plaintext. */
   readonly credentials?: ChannelCredentials | undefined;
-  /** The epoch of the caller's claim, and its writer name if it is one of several writers. */
+  /** The epoch of the caller's claim, and its writer name if it is one of several writers. Default: none. */
   readonly epoch?: number | undefined;
+  /** Default: none. */
   readonly writer?: string | undefined;
 }
 

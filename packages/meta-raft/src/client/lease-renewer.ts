@@ -31,9 +31,9 @@ export interface LeaseRenewerDeps {
   readonly clock?: Clock;
   /** A renewal succeeded. Like the other callbacks, it defaults to none. */
   readonly onRenewed?: () => void;
-  /** A renewal failed. The lease may still exist, and renewals continue. */
+  /** A renewal failed. The lease may still exist, and renewals continue. Default: none. */
   readonly onFailed?: (error: unknown) => void;
-  /** The lease and its keys are gone. Called once for each lease; acquire() then grants a new one. */
+  /** The lease and its keys are gone. Called once for each lease; acquire() then grants a new one. Default: none. */
   readonly onExpired?: (error: unknown) => void;
 }
 

@@ -12,6 +12,7 @@ export {
   type RegisterOutput,
   type RegisterState,
   registerModel,
+  type SeenValue,
 } from './linearizability-key-model.js';
 export {
   History,
@@ -42,4 +43,5 @@ export {
   /** @deprecated Use ObservedValue. */
   type ObservedValue as Sighting,
   type WriteOracleInput,
+  type WriteRecord,
 } from './write-oracle.js';

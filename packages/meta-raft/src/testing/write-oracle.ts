@@ -12,7 +12,7 @@ import type { KeyValue } from '../client/meta-client-interface.js';
 import type { RegisterInput, RegisterOutput } from './linearizability-key-model.js';
 import type { HistoryRecord } from './operation-history.js';
 
-type WriteRecord = HistoryRecord<RegisterInput, RegisterOutput>;
+export type WriteRecord = HistoryRecord<RegisterInput, RegisterOutput>;
 
 export interface WriteOracleInput {
   readonly records: readonly WriteRecord[];

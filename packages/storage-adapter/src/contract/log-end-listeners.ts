@@ -2,9 +2,9 @@ import type { Offset, ShardId } from './record.js';
 import type { EndListener } from './shard-storage.js';
 
 export interface EndListenersOptions {
-  /** Called when a shard gets its first listener. */
+  /** Called when a shard gets its first listener. Default: none. */
   readonly onFirstListener?: (shard: ShardId) => void;
-  /** Called when a shard's last listener is removed. */
+  /** Called when a shard's last listener is removed. Default: none. */
   readonly onLastListenerRemoved?: (shard: ShardId) => void;
   /** @deprecated Use `onFirstListener`. */
   readonly onFirst?: (shard: ShardId) => void;

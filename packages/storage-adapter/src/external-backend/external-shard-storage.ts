@@ -38,11 +38,12 @@ import { ROLLBACK_MARGIN, type Rollback, RollbackDetector, RollbackError } from 
 
 export interface ExternalStorageDeps {
   readonly clock: Clock;
+  /** Default: none. */
   readonly logger?: Logger;
   /**
    * Called for Redis and PostgreSQL when `createShard()` opens a shard whose log end is `end`. If the callback returns
    * a higher offset, the shard continues at that offset. An application that stores `confirmedEnds` elsewhere can use
-   * this callback to skip the offsets of lost records.
+   * this callback to skip the offsets of lost records. Default: none.
    */
   readonly resumeAt?: (shard: ShardId, end: number) => Promise<number>;
   /**

@@ -7,6 +7,7 @@ export type { PostgresStorageOptions } from '../postgres/postgres-options.js';
 export { openPostgresStorage } from '../postgres/postgres-shard-storage.js';
 export type { RedisSentinelOptions, RedisStorageOptions } from '../redis/redis-options.js';
 export { openRedisStorage } from '../redis/redis-shard-storage.js';
+export type { ListedObject, Upload } from '../s3/s3-bucket-client.js';
 export type { S3StorageOptions } from '../s3/s3-options.js';
 export { openS3Storage } from '../s3/s3-shard-storage.js';
 export {

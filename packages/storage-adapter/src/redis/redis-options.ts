@@ -12,6 +12,7 @@ export interface RedisSentinelOptions {
   readonly addresses: readonly { readonly host: string; readonly port: number }[];
   /** The credentials for the Sentinels, which are separate from the master's. Default: none. */
   readonly username?: string | undefined;
+  /** Default: none. */
   readonly password?: string | undefined;
 }
 
