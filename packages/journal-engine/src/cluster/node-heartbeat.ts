@@ -59,6 +59,8 @@ const FREE_STEP_BYTES = 64 * MiB;
 const STOP_MS_MAX = 1_000;
 const ROUNDS_BETWEEN_READS = 10;
 const ROUNDS_BETWEEN_REMOVALS = 30;
+/** For a while after a change of the replication policy, files are deleted sooner: they block the next change. */
+const PROMPT_REMOVAL_ROUNDS = 80;
 /** Sweeps for unneeded files are rare, because a sweep reads all of the journal's metadata. */
 const ROUNDS_BETWEEN_SWEEPS = 800;
 /** Takeover requests deleted concurrently, so that they share the syncs of the metadata service. */
@@ -81,6 +83,7 @@ export class NodeHeartbeat {
   #pace: 'waits' | 'runs' | 'runs, and once more' = 'waits';
   readonly #watches: readonly MetadataPrefixWatch[];
   #rounds = 0;
+  #policyChange = { revision: 0, round: Number.NEGATIVE_INFINITY };
   readonly #ended = new AbortController();
   #audits = false;
   readonly #runningTasks = new Set<string>();
@@ -226,8 +229,7 @@ export class NodeHeartbeat {
       this.#inBackground('removal', () => this.#deps.removal.removeTombstoned());
       this.#inBackground('shard reconciliation', () => this.#deps.maintainLocalReplicas());
     }
-    const { replicationFactor } = this.#deps.directory.policy;
-    if (replicationFactor) this.#inBackground('shard conversion', () => this.#deps.convertShards(replicationFactor));
+    this.#applyPolicy();
     const ownId = this.#options.nodeId;
     const drains = this.#deps.directory.known.some(({ replica, mode }) => replica.node === ownId && mode === 'drains');
     // Sweep a draining node more often. If a file is left on its disk, the node cannot start again once it has been
@@ -236,6 +238,18 @@ export class NodeHeartbeat {
       this.#inBackground('sweep', () => this.#deps.removal.sweep());
     this.#audits = audits && this.#renewal === 'works';
     if (this.#audits) this.#inBackground('audit', () => this.#audit());
+  }
+
+  #applyPolicy(): void {
+    const { directory, removal, convertShards } = this.#deps;
+    const {
+      policy: { replicationFactor },
+      policyRevision: revision,
+    } = directory;
+    if (revision > this.#policyChange.revision) this.#policyChange = { revision, round: this.#rounds };
+    if (this.#rounds - this.#policyChange.round < PROMPT_REMOVAL_ROUNDS)
+      this.#inBackground('removal', () => removal.removeTombstoned());
+    if (replicationFactor) this.#inBackground('shard conversion', () => convertShards(replicationFactor));
   }
 
   /**

@@ -81,8 +81,8 @@ export class ReReplicationController {
   #repairs: Repair[] = [];
   /** The revision of the policy that the last round saw. */
   #policyRevision = 0;
-  /** Whether writers are closing segments for a change of the policy, so that rounds should be more frequent. */
-  #isReassigning = false;
+  /** Until then, writers may be closing segments after a change, so rounds are more frequent. */
+  #busyUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether to run the next round early because there may be more to copy. */
   #hasMore = false;
   /** When the state of the nodes last changed. */
@@ -109,7 +109,8 @@ export class ReReplicationController {
         [replica.node, standing, mode, full, isUnreached, missesOthers].join(' '),
       )
       .join();
-    const intervalMs = this.#options.auditIntervalMs / (this.#isReassigning ? REASSIGNMENT_SPEEDUP : 1);
+    const { auditIntervalMs } = this.#options;
+    const intervalMs = clock.now() < this.#busyUntilMs ? Math.min(auditIntervalMs, BUSY_INTERVAL_MS) : auditIntervalMs;
     const isNewPolicy = policyRevision !== this.#policyRevision;
     const due = this.#hasMore || isNewPolicy || clock.now() - this.#auditedAtMs >= intervalMs;
     const hasChanged = standings !== this.#lastStandings;
@@ -122,21 +123,28 @@ export class ReReplicationController {
     const replaced = await this.#replaceWriters(loaded, nodes);
     if (replaced === 'not asked') return; // the next round retries, if this node is still the auditor
     await this.#clearLostTieredReplicas(loaded, nodes);
-    const state = { shards: loaded.shards, segments: loaded.segments, nodes, policy };
+    if (hasChanged || isNewPolicy || replaced === 'some move') this.#busyUntilMs = clock.now() + BUSY_MS;
+    // A new rate applies at once.
+    if (isNewPolicy) this.#nextRepairMs = Math.min(this.#nextRepairMs, clock.now());
+    this.#policyRevision = policyRevision;
+    await this.#reassign({ shards: loaded.shards, segments: loaded.segments, nodes, policy }, replaced);
+    this.#lastStandings = standings;
+    this.#auditedAtMs = clock.now();
+  }
+
+  /** Plans the work for repair(), and balances the writers if nothing is more urgent. */
+  async #reassign(state: ClusterState, writers: 'all stay' | 'some move'): Promise<void> {
+    const { clock } = this.#deps;
+    const { nodes, policy } = state;
     const rebalances = isRebalancing(policy, nodes);
     const isSteady = rebalances || clock.now() - this.#steadySinceMs >= this.#options.spreadAfterMs;
     this.#repairs = this.#failed.due(this.#plan(state).filter(({ kind }) => isSteady || kind !== 'move'));
-    this.#policyRevision = policyRevision;
-    this.#isReassigning = rebalances || hasOtherFactor(state);
-    if (isNewPolicy) this.#nextRepairMs = Math.min(this.#nextRepairMs, clock.now() + REPAIR_BURST_MS); // a new rate applies at once
     const isRepaired = this.#repairs.every((repair) => repair.kind !== 'add' || this.#failed.has(repair));
-    if (isSteady && replaced === 'all stay' && isRepaired) {
-      const moves = planBalance(loaded, nodes, rebalances ? 'any node' : 'followers');
-      await this.#requestTakeovers(moves, 'moving a shard to a less loaded node');
-    }
-    if (this.#repairs.length === 0) await this.#completeReassignment(state, policyRevision);
-    this.#lastStandings = standings;
-    this.#auditedAtMs = clock.now();
+    const mayBalance = isSteady && writers === 'all stay' && isRepaired;
+    const moves = mayBalance ? planBalance(state, nodes, rebalances ? 'any node' : 'followers') : [];
+    if (rebalances || moves.length > 0 || hasOtherFactor(state)) this.#busyUntilMs = clock.now() + BUSY_MS;
+    await this.#requestTakeovers(moves, 'moving a shard to a less loaded node');
+    if (this.#repairs.length === 0) await this.#completeReassignment(state, this.#policyRevision);
   }
 
   /** Ends a rebalance, and lifts the rate limit of a change, which would otherwise slow down later repairs. */
@@ -339,8 +347,9 @@ export class ReReplicationController {
 
 /** How far copying may run ahead of the throttle. */
 const REPAIR_BURST_MS = 1_000;
-/** How many times more often rounds run while writers apply a change of the policy. */
-const REASSIGNMENT_SPEEDUP = 10;
+const BUSY_INTERVAL_MS = 1_000;
+/** Longer than it takes a writer to notice a change and roll its segments. */
+const BUSY_MS = 4_000;
 
 function hasOtherFactor({ shards, policy: { replicationFactor } }: ClusterState): boolean {
   if (replicationFactor === undefined) return false;

@@ -98,7 +98,7 @@ export class NodeReplication {
     this.#access = new ReplicaClient({ node, clock, server: this.#server, transport, timeoutMs: requestTimeoutMs });
     const access = this.#access;
     this.remote = new RemoteSegmentReader(access, registry, clock);
-    this.removal = new SegmentFileCleanup({ registry, disks, indexes, remote: this.remote, shards });
+    this.removal = new SegmentFileCleanup({ registry, disks, indexes, shards });
     this.directory = new NodeListCache(meta);
     const { directory } = this;
     this.spreader = new SegmentDistributor({ clock, access, copies: registry.copies, directory });

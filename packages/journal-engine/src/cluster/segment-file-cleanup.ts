@@ -12,10 +12,10 @@
 
 import type { JournalDisk } from '../disk/journal-disk.js';
 import type { NodeDiskSet } from '../disk/node-disk-set.js';
+import type { SegmentRecord } from '../model/meta-records.js';
 import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { isOnlyTiered, obsoleteFiles, surplusFiles } from '../registry/obsolete-files.js';
 import { deletedShards } from '../registry/transaction-builders.js';
-import type { RemoteSegmentReader } from '../replica/remote-segment-reader.js';
 import type { IndexCache } from '../segment/index-cache.js';
 import {
   filesOfSegment,
@@ -30,7 +30,6 @@ export interface SegmentFileCleanupDeps {
   readonly registry: JournalMetadataStore;
   readonly disks: NodeDiskSet;
   readonly indexes: IndexCache;
-  readonly remote: RemoteSegmentReader;
   readonly shards: OpenShardHandles;
 }
 
@@ -142,7 +141,7 @@ export class SegmentFileCleanup {
       if (disk === listed || !(disk.has(key) || (await disk.files.exists(segmentFileName(key))))) continue;
       if (isOnlyTiered(found.record)) disk.copier.takeBack(key);
       await disk.copier.remove(key, async () => {
-        await this.#switchToRemote(key);
+        this.#switchToRemote(key, found.record);
         await this.#remove(key, disk);
       });
     }
@@ -171,12 +170,12 @@ export class SegmentFileCleanup {
   }
 
   /** Switches a local shard to remote replicas before its local replica of a closed segment is deleted. */
-  async #switchToRemote(key: SegmentName): Promise<void> {
+  #switchToRemote(key: SegmentName, { replicas }: SegmentRecord): void {
     const segment = this.#segmentInUse(key);
     if (!segment) return;
     segment.noteElsewhere();
     this.#deps.indexes.forget(segment);
-    await this.#deps.remote.refresh(segment);
+    segment.noteHolders(replicas);
   }
 
   #segmentInUse({ shardUid, epoch, generation }: SegmentName): Segment | undefined {

@@ -355,12 +355,18 @@ class JournalSimulation {
     if (this.#violation !== undefined) return;
     this.#phase = 'hanging';
     const node = this.#prng.fork('hanging').pick(this.#nodes);
-    const untilMs = this.#world.nowMs + REPLACED_MS;
+    let untilMs = this.#world.nowMs + REPLACED_MS;
+    const latestMs = untilMs + HEALING_MS;
     node.hangs = true;
     while (!(await this.#takesAppends()) || (node.running?.engine.shards.size ?? 0) > 0) {
       if (this.#violation !== undefined) return;
+      // A disk that stalled during the chaos takes no shards until it has been stable for a while.
+      if (this.#nodes.some((other) => other !== node && other.running?.engine.disks.live?.hangs))
+        untilMs = Math.min(latestMs, this.#world.nowMs + REPLACED_MS);
       if (this.#world.nowMs < untilMs) continue;
-      return this.#violate(new AssertionFailure(`the disk of node ${node.id} hangs, and it is not replaced`));
+      return this.#violate(
+        new AssertionFailure(`the disk of node ${node.id} hangs, and it is not replaced: ${this.#describeState()}`),
+      );
     }
     node.hangs = false;
     await this.#converge();
