@@ -112,7 +112,7 @@ const LONG_TESTS = {
     'test/cluster-partition',
     'test/cluster-large-messages',
   ],
-  'packages/roles': ['test/shared-claim', 'test/broker-restart'],
+  'packages/roles': ['test/shared-claim', 'test/broker-restart', 'test/fault-tolerance-simulation'],
   'packages/backup': ['test/backup-s3-store', 'test/apply-recovery', 'test/backup-restore'],
   'packages/mosquitto-import': ['test/import-differential', 'test/import-command'],
   'packages/admin': [
