@@ -28,6 +28,7 @@ const LONG_TESTS = {
     'test/tiering-replicated',
     'test/tiering-s3',
     'test/enable-replication',
+    'test/reassignment',
     'test/restored-gap',
     'test/hanging-disk',
     'test/replica-transport',
@@ -145,6 +146,7 @@ const OF_SERVERS = {
   'tests/e2e': {
     short: ['signals', 'dashboard'],
     longest: [
+      'replication',
       'archive',
       'damaged-files',
       'network-partitions',

@@ -126,6 +126,7 @@ const LINES = [
   ...['silent forget orders/#', 'silent resume orders/#', 'clients rewind ID --from earliest --dry-run'],
   ...['clients kick ID', 'clients forget ID', 'tokens create other --role view', 'tokens list', 'tokens revoke other'],
   ...['members list', 'journal nodes', 'brokers list', 'bridges list', 'brokers balance'],
+  'journal replication',
 ];
 
 it('every command with a result has --json, and every other server command is run below or needs a cluster', () => {
