@@ -117,6 +117,7 @@ const LONG_TESTS = {
   'packages/backup': ['test/backup-s3-store', 'test/apply-recovery', 'test/backup-restore'],
   'packages/mosquitto-import': ['test/import-differential', 'test/import-command'],
   'packages/admin': [
+    'test/deletion-previews',
     'test/dashboard-live',
     'test/dashboard-access',
     'test/dashboard-login',
