@@ -14,7 +14,7 @@ import {
 } from '@robustmq/journal-engine/client';
 import { copyMetadata, type RepairPlan } from '@robustmq/meta-raft';
 import type { MetaClient } from '@robustmq/meta-raft/client';
-import { clusterIdAt } from '@robustmq/meta-raft/client';
+import { fetchClusterId } from '@robustmq/meta-raft/client';
 import {
   type Config,
   EXIT_CODES,
@@ -360,7 +360,7 @@ async function alreadyRecoveredNodes(
   const members = [...addresses].filter(([node]) => lost.includes(node)); // other nodes may have no metadata
   const request = members.map(async ([node, address]) => {
     const there = { address, secret: grpc.secret, credentials: tls?.client };
-    const id = await clusterIdAt(there, { clock: systemClock });
+    const id = await fetchClusterId(there, { clock: systemClock });
     return id === undefined || id === clusterId ? [] : [node];
   });
   return (await Promise.all(request)).flat();

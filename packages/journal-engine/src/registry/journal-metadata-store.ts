@@ -123,7 +123,7 @@ export class JournalMetadataStore {
       const node = await this.#meta.get(key);
       if (!node) return;
       await this.#meta.transact({
-        when: [{ key, target: 'modRevision', is: 'equal', than: node.modRevision }],
+        when: [{ key, target: 'modRevision', operator: '==', value: node.modRevision }],
         then: [{ put: { key, value: node.value } }],
       });
     });
@@ -144,7 +144,7 @@ export class JournalMetadataStore {
         const node = await this.#meta.get(key);
         if (!node) return 'unknown';
         const { succeeded } = await this.#meta.transact({
-          when: [{ key, target: 'modRevision', is: 'equal', than: node.modRevision }],
+          when: [{ key, target: 'modRevision', operator: '==', value: node.modRevision }],
           then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, node.value), mode }) } }],
         });
         if (succeeded) return 'set';
@@ -162,7 +162,7 @@ export class JournalMetadataStore {
       const found = await this.#meta.get(key);
       if (!found || decodeNode(key, found.value).isAway) return;
       const { succeeded } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', is: 'equal', than: found.modRevision }],
+        when: [{ key, target: 'modRevision', operator: '==', value: found.modRevision }],
         then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, found.value), isAway: true }) } }],
       });
       if (!succeeded) throw new JournalError('UNAVAILABLE', `the record of node ${node} has just changed; retry`);
@@ -187,7 +187,7 @@ export class JournalMetadataStore {
         if (refusal) throw refusal;
         const created: ShardRecord = { ...record, uid, ...claimed };
         const { succeeded, revision, results } = await this.#meta.transact({
-          when: [{ key, target: 'version', is: 'equal', than: 0 }, ...unchanged],
+          when: [{ key, target: 'version', operator: '==', value: 0 }, ...unchanged],
           then: [
             { put: { key, value: encodeRecord(created) } },
             { put: { key: JOURNAL_KEYS.segment(uid, firstSegment.epoch), value: encodeRecord(firstSegment) } },
@@ -264,8 +264,8 @@ export class JournalMetadataStore {
     const key = JOURNAL_KEYS.segment(shard.record.uid, to.epoch);
     const shardKey = JOURNAL_KEYS.shard(shard.record.name);
     const when: Compare[] = [
-      { key: shardKey, target: 'modRevision', is: 'equal', than: shard.revision },
-      { key, target: 'modRevision', is: 'equal', than: from.revision },
+      { key: shardKey, target: 'modRevision', operator: '==', value: shard.revision },
+      { key, target: 'modRevision', operator: '==', value: from.revision },
     ];
     const then = [{ put: { key, value: encodeRecord(to) } }, ...tombstones.map(putTombstone)];
     return await withMetaErrors(async () => (await this.#meta.transact({ when, then })).succeeded);
@@ -290,7 +290,7 @@ export class JournalMetadataStore {
         : [];
       const then = [{ delete: { key } }, { delete: { prefix: JOURNAL_KEYS.segmentsOf(uid) } }, ...all];
       const { succeeded } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', is: 'equal', than: shard.revision }],
+        when: [{ key, target: 'modRevision', operator: '==', value: shard.revision }],
         then: then.slice(0, OPERATIONS_MAX),
       });
       if (!succeeded && (await this.#meta.get(key))) throw fenced(name);
@@ -366,8 +366,8 @@ export class JournalMetadataStore {
     const when: Compare[] = changes.map(({ from }) => ({
       key: JOURNAL_KEYS.shard(from.record.name),
       target: 'modRevision',
-      is: 'equal',
-      than: from.revision,
+      operator: '==',
+      value: from.revision,
     }));
     const then = changes.flatMap((change) => this.#operations(change));
     return await withMetaErrors(async () => {

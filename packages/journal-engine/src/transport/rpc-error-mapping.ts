@@ -1,7 +1,7 @@
 // Maps errors to and from gRPC, preserving the code and message of a StorageError.
 
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import { reasonOf } from '@robustmq/meta-raft/client';
+import { rpcErrorMessage } from '@robustmq/meta-raft/client';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { STORAGE_ERRORS, StorageError, type StorageErrorCode } from '@robustmq/storage-adapter';
 
@@ -58,7 +58,7 @@ export function fromRpcFailure(failure: ServiceError, where: string): FailedCall
     });
     return { error, fate: 'refused' };
   }
-  const text = `${where}: ${reasonOf(failure) || failure.message}`;
+  const text = `${where}: ${rpcErrorMessage(failure) || failure.message}`;
   const make = (known: StorageErrorCode) => new StorageError(known, text, { cause: failure });
   switch (failure.code) {
     case status.UNAUTHENTICATED:

@@ -189,7 +189,7 @@ export class NodeDirectory {
       if (broker.cluster && !(stored?.value.equals(entry) && stored.lease === renewer.id)) {
         const lease = await renewer.acquire({ signal });
         await meta.put(key, entry, { lease, signal }).catch((error: unknown) => {
-          if (!renewer.noteExpiry(lease, error)) throw error;
+          if (!renewer.handleExpiry(lease, error)) throw error;
         });
         continue;
       }
