@@ -5,7 +5,6 @@ import { normalize, resolve } from 'node:path';
 
 /** The files behind import() that need the broker. */
 const SEPARATE = [
-  'roles/src/node/plugin-loader.ts',
   'roles/src/start/config-check.ts',
   'mosquitto-import/src/import-command.ts',
   'mosquitto-import/src/import-bridges.ts',

@@ -92,6 +92,7 @@ function limitStandby({ clock, config, context, health }: Node) {
   });
 }
 
+/** After USAGE, a command that needs only the metadata runs its operation itself. */
 async function refuseQuery(): Promise<never> {
-  throw new RuntimeError('USAGE', 'this node is embedded in an application, and has no HTTP API');
+  throw new RuntimeError('USAGE', 'it is embedded in an application, and serves only commands for the metadata');
 }
