@@ -43,7 +43,14 @@ const LONG_TESTS = {
     'test/bit-flips',
     'test/lost-nodes',
   ],
-  'packages/bridges': ['test/model', 'test/changes', 'test/postgres-sink', 'test/kafka-sink', 'test/mqtt-out'],
+  'packages/bridges': [
+    'test/model',
+    'test/changes',
+    'test/postgres-sink',
+    'test/kafka-sink',
+    'test/mqtt-out',
+    'test/rejection-hold',
+  ],
   'packages/cluster': ['test/create-cluster-broker'],
   'packages/kafka-server': ['test/real-clients', 'test/connections'],
   'packages/meta-raft': [
@@ -115,7 +122,7 @@ const LONG_TESTS = {
   ],
   'packages/roles': ['test/shared-claim', 'test/broker-restart', 'test/fault-tolerance-simulation'],
   'packages/backup': ['test/backup-s3-store', 'test/apply-recovery', 'test/backup-restore'],
-  'packages/mosquitto-import': ['test/import-differential', 'test/import-command'],
+  'packages/mosquitto-import': ['test/import-differential', 'test/import-command', 'test/tls-devices'],
   'packages/admin': [
     'test/deletion-previews',
     'test/dashboard-live',
