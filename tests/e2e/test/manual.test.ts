@@ -25,6 +25,7 @@ const TYPED_ELSEWHERE = {
   'docs/install.md: openssl rand': ['debian'],
   'docs/install.md: sed': ['debian'],
   'docs/install.md: systemctl': ['debian'],
+  'docs/rotate-credentials.md: ': ['credential-rotation'],
   'docs/kubernetes.md: helm': ['kubernetes'],
   'docs/kubernetes.md: kubectl exec robustmq-0': ['kubernetes'],
 } as const;

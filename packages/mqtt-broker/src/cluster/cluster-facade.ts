@@ -37,6 +37,8 @@ export interface BrokerClusterOptions {
   readonly address: string;
   /** The shared secret that authenticates brokers. If empty, any broker that can reach the port is accepted. */
   readonly secret: string;
+  /** Also accepted from peers, during a rotation of `secret`. */
+  readonly additionalSecret?: string | undefined;
   readonly network: BrokerNetwork;
   /** Maximum bytes of unconfirmed messages per peer. */
   readonly unconfirmedBytesMax: number;
@@ -216,6 +218,7 @@ export class ClusterFacade {
       logger,
       network,
       secret,
+      additionalSecret: this.#identity.additionalSecret,
       unconfirmedBytesMax,
       backlogs: this.backlogs,
       tickets,

@@ -99,7 +99,15 @@ export class ClusterJoin implements AsyncDisposable {
     const { cluster_name: clusterName, node_id: nodeId, grpc, mqtt } = this.#node.config;
     const { address, port: network } = this.#deps;
     const unconfirmedBytesMax = mqtt.cluster.max_unconfirmed_bytes;
-    return { clusterName, nodeId, address, secret: grpc.secret ?? '', network, unconfirmedBytesMax };
+    return {
+      clusterName,
+      nodeId,
+      address,
+      secret: grpc.secret ?? '',
+      additionalSecret: grpc.additional_secret,
+      network,
+      unconfirmedBytesMax,
+    };
   }
 
   /** Returns why the broker cannot join yet, or undefined if it can. Errors: MetaError. */
