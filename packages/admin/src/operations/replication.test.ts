@@ -78,3 +78,8 @@ it('cancels a rebalance and keeps the factor', async () => {
   await runOperation(cancelReplicaRebalance, {}, admin);
   expect(await readReplicationPolicy(meta)).toEqual({ replicationFactor: 3 });
 });
+
+it('says so if the cluster has fewer nodes than its factor', async () => {
+  for (const node of [3, 4, 5]) await meta.delete({ key: JOURNAL_KEYS.node(node) });
+  expect((await runOperation(getReassignment, {}, admin)).message).toContain('2 journal nodes cannot hold 3 replicas');
+});

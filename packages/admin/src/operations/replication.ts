@@ -207,6 +207,8 @@ function planOf(current: ClusterState, update: ReplicationPolicy | undefined): P
 }
 
 function describeWork(status: Omit<Reassignment, 'message'>): string {
+  if (status.done && status.nodes.length > 0 && status.nodes.length < status.replicationFactor)
+    return `Nothing is pending, but ${plural(status.nodes.length, 'journal node')} cannot hold ${status.replicationFactor} replicas.`;
   if (status.done) return 'All replicas are in place.';
   const { shardsToUpdate, replicasToCopy, bytesToCopy, replicasToDelete, blockedSegments, unavailableNodeIds } = status;
   const parts = [
