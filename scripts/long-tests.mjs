@@ -127,6 +127,7 @@ const LONG_TESTS = {
     'test/deletion-previews',
     'test/dashboard-live',
     'test/dashboard-access',
+    'test/ended-logins',
     'test/dashboard-login',
     'test/dashboard-rewind',
     'test/dashboard-openapi',
