@@ -1,2 +1,2 @@
-export const clusterName = 'orders';
+export const secret = 'replace-this-with-a-long-random-text';
 export const peers = { 1: '127.0.0.1:7101', 2: '127.0.0.1:7102', 3: '127.0.0.1:7103' };

@@ -160,10 +160,19 @@ describe('the archive', () => {
     const hasClients = ['mosquitto_pub', 'curl'].every((tool) => spawnSync(tool, ['--help']).error === undefined);
     const withClients = hasClients ? it : it.skip;
 
-    it('runs the example storage-drivers', async () => {
-      await using example = await project.start('storage-drivers');
+    it('runs the example event-sourcing', async () => {
+      await using example = await project.start('event-sourcing');
       expect([await example.ended, example.output]).toEqual([0, example.documented]);
     }, 60_000);
+
+    it('runs the example custom-driver, and its conformance suite under Vitest', async () => {
+      await using example = await project.start('custom-driver');
+      expect([await example.ended, example.output]).toEqual([0, example.documented]);
+      await run('ln', ['-s', join(repositoryRoot, 'node_modules/vitest'), join(directory, 'node_modules')]);
+      const report = JSON.parse(await shell(join(directory, 'custom-driver'), 'vitest run --reporter=json'));
+      expect(report.numFailedTests).toBe(0);
+      expect(report.numPassedTests).toBeGreaterThan(70);
+    }, 180_000);
 
     it('runs the example leader-election', async () => {
       await using example = await project.start('leader-election');
