@@ -158,7 +158,7 @@ export const JOURNAL_PLANTED_FAULTS = [
     what: 'an append that is conditional on the log end ignores appends in flight',
     from: 4,
     file: `${JOURNAL}/shard/shard-log.ts`,
-    changes: [['assertEnd(this.id, this.#nextOffset, ifEnd)', 'assertEnd(this.id, this.committedEnd, ifEnd)']],
+    changes: [['ifEnd !== this.#nextOffset', 'ifEnd !== this.committedEnd']],
   },
   {
     name: 'keeps-the-old-quorum',
