@@ -5,14 +5,18 @@ export { JOURNAL_ERRORS, JournalError, type JournalErrorCode } from './model/err
 export type { Replica, SegmentRecord, TierLocation } from './model/meta-records.js';
 export type { JournalOptions } from './model/options.js';
 export type {
-  PushAnswer,
   PushFrame,
   PushReceiver,
+  PushReply,
+  /** @deprecated Use `PushReply`. */
+  PushReply as PushAnswer,
   PushSink,
   PushStream,
   ReadStart,
   RefusalReason,
-  ReplicaAnswer,
+  ReplicaReply,
+  /** @deprecated Use `ReplicaReply`. */
+  ReplicaReply as ReplicaAnswer,
   ReplicaRequest,
   ReplicaService,
   ReplicaTransport,

@@ -5,7 +5,7 @@ import { lifeOf, SimulatedNodes } from './simulated-nodes.js';
 jest.setTimeout(60_000); // a busy machine
 
 it('an idle shard that moves between nodes leaves nothing on them', async () => {
-  const cluster = new SimulatedNodes({ spreadAfterMs: 600_000 });
+  const cluster = new SimulatedNodes({ rebalanceDelayMs: 600_000 });
   await cluster.pass(1_000, () => {
     for (const node of cluster.nodes) node.start();
   });

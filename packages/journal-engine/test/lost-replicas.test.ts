@@ -6,7 +6,7 @@ import { ManualClock } from '@robustmq/stdx/clock';
 import { nullLogger } from '@robustmq/stdx/logger';
 import { ReReplicationController } from '../src/cluster/re-replication-controller.js';
 import { encodeRecord, JOURNAL_KEYS, type Replica, type SegmentRecord } from '../src/model/meta-records.js';
-import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
+import { noPeers, type ReplicaReply, type ReplicaRequest } from '../src/model/replica-transport.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import { NodeListCache } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
@@ -52,11 +52,11 @@ async function auditorOf(segment: SegmentRecord, disks: readonly Disk[], repairB
   const directory = new NodeListCache(client);
   await directory.load();
   const handle = jest.fn(
-    async (_to: Replica, _request: ReplicaRequest): Promise<ReplicaAnswer> => ({ kind: 'unknown' }),
+    async (_to: Replica, _request: ReplicaRequest): Promise<ReplicaReply> => ({ kind: 'unknown' }),
   );
   const server = { handle, accept: () => ({ receive: () => {}, ended: () => {} }) };
   const access = new ReplicaClient({ node: 1, clock, server, transport: silent, timeoutMs: 1 });
-  const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, spreadAfterMs: 0, repairBytesPerSecond };
+  const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, rebalanceDelayMs: 0, repairBytesPerSecond };
   const logger = { ...nullLogger, error: jest.fn() };
   const auditor = new ReReplicationController(options, { clock, logger, meta: client, registry, directory, access });
   const addShard = (name: string, segment: SegmentRecord) =>

@@ -16,7 +16,7 @@ const PAYLOADS = Array.from({ length: 16 }, (_, i) => String(i).padEnd(500));
 class Cluster extends SimulatedNodes {
   /** Starts the first `running` nodes, and fills the shards on node 1. */
   static async filled(size: number, running: number, options: Partial<JournalOptions> = {}): Promise<Cluster> {
-    const defaults = { segmentBytes: 2_000, walFileBytes: 65_536, auditIntervalMs: 1_000, spreadAfterMs: 1_000 };
+    const defaults = { segmentBytes: 2_000, walFileBytes: 65_536, auditIntervalMs: 1_000, rebalanceDelayMs: 1_000 };
     const cluster = new Cluster({ ...defaults, ...options }, size);
     await cluster.start(cluster.nodes.slice(0, running));
     const { storage } = lifeOf(cluster.nodes[0]);
@@ -119,7 +119,7 @@ it('frees the disk space of a lowered factor, including that of replicas that we
 });
 
 it('repairs a damaged replica before it deletes the intact ones', async () => {
-  const cluster = await Cluster.filled(3, 3, { spreadAfterMs: 1e6, flushBytes: 1, tailCacheBytes: 0 });
+  const cluster = await Cluster.filled(3, 3, { rebalanceDelayMs: 1e6, flushBytes: 1, tailCacheBytes: 0 });
   const [writer] = cluster.nodes;
   const [file] = (await cluster.pass(100, () => filesOf(writer)))?.sort() ?? [];
   for (const { disk, path } of writer.disks) disk.flipBit(`${path}/segments/${file}`, 300, 1);
@@ -153,7 +153,7 @@ it('a factor that was lowered to 1 survives a restart with the old option, and f
 });
 
 it('with factor 2, continues after the disk of the writer was replaced', async () => {
-  const cluster = await Cluster.filled(3, 3, { replicationFactor: 2, spreadAfterMs: 1e6 });
+  const cluster = await Cluster.filled(3, 3, { replicationFactor: 2, rebalanceDelayMs: 1e6 });
   const [writer] = cluster.nodes;
   writer.crash('power');
   for (const disk of writer.disks) writer.swapDisk(disk);

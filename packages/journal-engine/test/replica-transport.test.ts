@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { type Clock, ManualClock, systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import type { PushAnswer, PushFrame, PushSink, ReplicaService } from '../src/model/replica-transport.js';
+import type { PushFrame, PushReply, PushSink, ReplicaService } from '../src/model/replica-transport.js';
 import { type FollowerOwner, FollowerSender } from '../src/replication/follower-sender.js';
 import { PeerPushStream } from '../src/replication/peer-push-stream.js';
 import type { StoredBatch } from '../src/shard/pending-batch-types.js';
@@ -35,7 +35,7 @@ class Receiver implements ReplicaService {
     return { kind: 'higher-epoch', fencedEpoch: 7 };
   };
 
-  accept(to: { incarnation: string }, answer: (answers: readonly PushAnswer[]) => void): PushSink {
+  accept(to: { incarnation: string }, answer: (answers: readonly PushReply[]) => void): PushSink {
     this.disks.push(to.incarnation);
     return {
       receive: (frames) => {
@@ -90,7 +90,7 @@ class Heard {
   #waiting: { readonly ready: () => boolean; readonly resolve: () => void }[] = [];
 
   readonly receiver = {
-    answered: (answers: readonly PushAnswer[]) => {
+    answered: (answers: readonly PushReply[]) => {
       this.bytes.push(...answers.map(({ bytes }) => bytes));
       this.#look();
     },

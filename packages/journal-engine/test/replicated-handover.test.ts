@@ -119,7 +119,7 @@ it('an idle shard moves from a lost node to a new one, so that another node may 
 });
 
 it('a dead node is in no new segment, and writes again once it returns', async () => {
-  nodes = await RealNodes.start([1, 2, 3], { ...QUICK, spreadAfterMs: 500 });
+  nodes = await RealNodes.start([1, 2, 3], { ...QUICK, rebalanceDelayMs: 500 });
   await nodes.stop(3);
   const names = Array.from({ length: 6 }, (_, i) => `s${i}`);
   for (const name of names) await nodes.journalOf(1).storage.createShard(name, { cleanup: 'keep' });

@@ -5,7 +5,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { createPrng } from '@robustmq/stdx/prng';
 import { TakeoverQueue } from '../src/cluster/takeover-queue.js';
 import { encodeRecord, JOURNAL_KEYS, type SegmentRecord } from '../src/model/meta-records.js';
-import { noPeers, type ReplicaAnswer, type ReplicaRequest } from '../src/model/replica-transport.js';
+import { noPeers, type ReplicaReply, type ReplicaRequest } from '../src/model/replica-transport.js';
 import { JournalMetadataStore } from '../src/registry/journal-metadata-store.js';
 import { NodeListCache } from '../src/registry/node-list-cache.js';
 import { ReplicaClient } from '../src/replica/replica-client.js';
@@ -30,7 +30,7 @@ it('takes over available shards, however many others wait for their disks', asyn
   }
   const directory = new NodeListCache(meta);
   await directory.load();
-  const answer = async (request: ReplicaRequest): Promise<ReplicaAnswer> => {
+  const answer = async (request: ReplicaRequest): Promise<ReplicaReply> => {
     if (request.kind !== 'fence' || request.shardUid !== present) return { kind: 'unknown' };
     return { kind: 'vote', bytes: 0, endOffset: 0, digest: 0, committedBytes: 0, lastTimestampMs: 0 };
   };

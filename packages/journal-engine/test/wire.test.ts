@@ -5,7 +5,7 @@ import type { AppendRecord, Offset, StoredRecord } from '@robustmq/storage-adapt
 import fc from 'fast-check';
 import { recordBytes } from '../src/batch/batch-encoder.js';
 import { AppendRequest } from '../src/gen/robustmq/journal/v1/journal.js';
-import type { PushAnswer, PushFrame } from '../src/model/replica-transport.js';
+import type { PushFrame, PushReply } from '../src/model/replica-transport.js';
 import {
   framedBytes,
   type Outcome,
@@ -161,7 +161,7 @@ describe('between journal nodes', () => {
 
   it('frames and responses survive a round trip', () => {
     const reason = fc.constantFrom('fenced', 'gap', 'busy', 'unknown', 'invalid' as const);
-    const answer: fc.Arbitrary<PushAnswer> = fc.oneof(
+    const answer: fc.Arbitrary<PushReply> = fc.oneof(
       fc.record({ shardUid: u32, epoch: u32, kind: fc.constant('durable' as const), bytes: u64 }),
       fc.record({ shardUid: u32, epoch: u32, kind: fc.constant('refused' as const), reason, bytes: u64 }),
     );

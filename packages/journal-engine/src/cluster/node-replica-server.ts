@@ -12,10 +12,10 @@ import type { NodeDiskSet } from '../disk/node-disk-set.js';
 import type { Replica } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import type {
-  PushAnswer,
   PushFrame,
+  PushReply,
   PushSink,
-  ReplicaAnswer,
+  ReplicaReply,
   ReplicaRequest,
   ReplicaService,
 } from '../model/replica-transport.js';
@@ -36,7 +36,7 @@ export class NodeReplicaServer implements ReplicaService {
     this.#deps = deps;
   }
 
-  async handle(to: Replica, request: ReplicaRequest): Promise<ReplicaAnswer> {
+  async handle(to: Replica, request: ReplicaRequest): Promise<ReplicaReply> {
     const disk = this.#deps.disks.of(to);
     if (!disk) return { kind: 'unknown' };
     try {
@@ -46,10 +46,10 @@ export class NodeReplicaServer implements ReplicaService {
     }
   }
 
-  accept(to: Replica, answer: (answers: readonly PushAnswer[]) => void): PushSink {
+  accept(to: Replica, answer: (answers: readonly PushReply[]) => void): PushSink {
     const disk = this.#deps.disks.of(to);
     let isOpen = true;
-    const reply = (given: PushAnswer) => {
+    const reply = (given: PushReply) => {
       if (isOpen) answer([given]);
     };
     const refuse = ({ shardUid, epoch }: PushFrame) =>
@@ -68,7 +68,7 @@ export class NodeReplicaServer implements ReplicaService {
     };
   }
 
-  async #dispatch(disk: JournalDisk, request: ReplicaRequest): Promise<ReplicaAnswer> {
+  async #dispatch(disk: JournalDisk, request: ReplicaRequest): Promise<ReplicaReply> {
     const { store, reader, copier } = disk;
     switch (request.kind) {
       case 'fence':

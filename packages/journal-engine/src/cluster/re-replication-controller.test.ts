@@ -34,7 +34,13 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
   }
   const directory = new NodeListCache(meta);
   await directory.load();
-  const options = { nodeId: 1, auditIntervalMs: 10_000, repairGraceMs: 1, spreadAfterMs: 0, repairBytesPerSecond: 1 };
+  const options = {
+    nodeId: 1,
+    auditIntervalMs: 10_000,
+    repairGraceMs: 1,
+    rebalanceDelayMs: 0,
+    repairBytesPerSecond: 1,
+  };
   const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
   const auditor = new ReReplicationController(options, deps);
   for (const node of auditors) {
@@ -70,7 +76,7 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
   await meta.put(JOURNAL_KEYS.auditor, Buffer.from('1'));
   const directory = new NodeListCache(meta);
   await directory.load();
-  const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1e9 };
+  const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, rebalanceDelayMs: 1e9, repairBytesPerSecond: 1e9 };
   const access = { request: async () => ({ kind: 'done' }) }; // every copy succeeds
   const auditor = new ReReplicationController(options, {
     clock,
@@ -138,7 +144,7 @@ it.each([
     await meta.put(JOURNAL_KEYS.liveNode(node), encodeRecord({ incarnation, freeBytes: 1e12, leads: 0 }));
   const directory = new NodeListCache(meta);
   await directory.load();
-  const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, spreadAfterMs: 1e9, repairBytesPerSecond: 1 };
+  const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, rebalanceDelayMs: 1e9, repairBytesPerSecond: 1 };
   const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
   const auditor = new ReReplicationController(options, deps);
   await auditor.runRound();

@@ -32,7 +32,7 @@ import {
 } from '../model/meta-records.js';
 import { isRebalancing } from '../model/open-segment-placement.js';
 import { countNodes, countReliable, isSameDisk, type NodeView } from '../model/replica-placement.js';
-import type { ReplicaAnswer } from '../model/replica-transport.js';
+import type { ReplicaReply } from '../model/replica-transport.js';
 import type { JournalMetadataStore, LoadedRegistry } from '../registry/journal-metadata-store.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import { updateReplicationPolicy } from '../registry/replication-policy.js';
@@ -50,7 +50,7 @@ export interface AuditorOptions {
   readonly auditIntervalMs: number;
   readonly repairGraceMs: number;
   readonly repairBytesPerSecond: number;
-  readonly spreadAfterMs: number;
+  readonly rebalanceDelayMs: number;
 }
 
 export interface AuditorDeps {
@@ -137,7 +137,7 @@ export class ReReplicationController {
     const { clock } = this.#deps;
     const { nodes, policy } = state;
     const rebalances = isRebalancing(policy, nodes);
-    const isSteady = rebalances || clock.now() - this.#steadySinceMs >= this.#options.spreadAfterMs;
+    const isSteady = rebalances || clock.now() - this.#steadySinceMs >= this.#options.rebalanceDelayMs;
     this.#repairs = this.#failed.due(this.#plan(state).filter(({ kind }) => isSteady || kind !== 'move'));
     const isRepaired = this.#repairs.every((repair) => repair.kind !== 'add' || this.#failed.has(repair));
     const mayBalance = isSteady && writers === 'all stay' && isRepaired;
@@ -274,7 +274,7 @@ export class ReReplicationController {
   /** Asks a disk to copy the segment. Adds its node to `silent` if there is no response. */
   async #fetch(repair: Repair, target: Replica, silent: Set<number>): Promise<Outcome> {
     const { shardUid, segment: record, sources } = repair;
-    let answer: ReplicaAnswer | undefined;
+    let answer: ReplicaReply | undefined;
     let isDamaged = true;
     for (const source of sources) {
       answer = await this.#deps.access.request(target, { kind: 'fetch', shardUid, record, source }, record.bytes);

@@ -179,6 +179,8 @@ export interface JournalOptions {
    * How long the set of nodes must be stable before writers are rebalanced, in milliseconds. Default: 10,000, which
    * outlasts a restart.
    */
+  readonly rebalanceDelayMs?: number;
+  /** @deprecated Use `rebalanceDelayMs`. */
   readonly spreadAfterMs?: number;
   /** The rate limit for re-replication, in bytes per second. Default: 50 MiB. */
   readonly repairBytesPerSecond?: number;
@@ -214,7 +216,7 @@ export interface JournalOptions {
   readonly firstOffset?: number;
 }
 
-type DeprecatedOption = 'leftAlone' | 'tendIntervalMs' | 'labelIndexBytes' | 'followerSilenceMs';
+type DeprecatedOption = 'spreadAfterMs' | 'leftAlone' | 'tendIntervalMs' | 'labelIndexBytes' | 'followerSilenceMs';
 
 export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory' | DeprecatedOption>> & {
   /** At least one directory, without duplicates. */
@@ -264,7 +266,7 @@ const RANGES: Readonly<Record<NumericOption, OptionRange>> = {
   takeOverRetryMs: { standard: 200, low: 1, high: 60_000 },
   auditIntervalMs: { standard: 10_000, low: 10, high: DAY_MS },
   repairGraceMs: { standard: 600_000, low: 0, high: DAY_MS },
-  spreadAfterMs: { standard: 10_000, low: 0, high: DAY_MS },
+  rebalanceDelayMs: { standard: 10_000, low: 0, high: DAY_MS, alias: 'spreadAfterMs' },
   repairBytesPerSecond: { standard: 50 * MiB, low: 1 * KiB, high: 16 * 1024 * MiB },
   tierAfterMs: { standard: 3_600_000, low: 0, high: 365 * DAY_MS },
   tierKeepLocalBytes: { standard: 10 * 1024 * MiB, low: 0, high: Number.MAX_SAFE_INTEGER },

@@ -47,7 +47,7 @@ export interface PushFrame extends SegmentKey {
   readonly batches: readonly Buffer[];
 }
 
-export type PushAnswer = SegmentKey &
+export type PushReply = SegmentKey &
   (
     | {
         /** A cumulative acknowledgement: the first `bytes` bytes of the segment are durable on the disk. */
@@ -89,7 +89,7 @@ export interface PushStream {
 
 /** Receives the responses on a push stream. Never called synchronously from send(). */
 export interface PushReceiver {
-  answered(answers: readonly PushAnswer[]): void;
+  answered(answers: readonly PushReply[]): void;
   /** Called when the stream has ended. In-flight messages may or may not have arrived, and the writer reconnects. */
   ended(reason: unknown): void;
 }
@@ -151,7 +151,7 @@ export interface Vote {
   readonly lastTimestampMs: number;
 }
 
-export type ReplicaAnswer =
+export type ReplicaReply =
   | Vote
   /** The replica is already fenced by a higher epoch, so the requester has been superseded. */
   | { readonly kind: 'higher-epoch'; readonly fencedEpoch: number }
@@ -176,9 +176,9 @@ export type ReplicaAnswer =
 /** Serves requests and pushes from other nodes. Called by the transport. */
 export interface ReplicaService {
   /** Handles a request for the disk `to`. Never rejects. */
-  handle(to: Replica, request: ReplicaRequest): Promise<ReplicaAnswer>;
+  handle(to: Replica, request: ReplicaRequest): Promise<ReplicaReply>;
   /** Accepts a push stream from a peer. `answer` sends responses and may be called at any time. */
-  accept(to: Replica, answer: (answers: readonly PushAnswer[]) => void): PushSink;
+  accept(to: Replica, answer: (answers: readonly PushReply[]) => void): PushSink;
 }
 
 export interface ReplicaTransport {
@@ -190,7 +190,7 @@ export interface ReplicaTransport {
    */
   serve(service: ReplicaService | undefined): void;
   /** Sends one request. Throws JournalError UNAVAILABLE if there is no response. */
-  call(to: Replica, request: ReplicaRequest, options: { readonly timeoutMs: number }): Promise<ReplicaAnswer>;
+  call(to: Replica, request: ReplicaRequest, options: { readonly timeoutMs: number }): Promise<ReplicaReply>;
   /**
    * Opens a stream to one disk and returns immediately. Messages are buffered until it is connected. A failed
    * connection attempt ends the stream.

@@ -28,7 +28,7 @@ import { JournalError } from '../model/errors.js';
 import { isReplicated, type Replica, type SegmentRecord, type ShardWriter } from '../model/meta-records.js';
 import { ackQuorum } from '../model/quorum.js';
 import { countRegistered, placeAdded, placeSegment } from '../model/replica-placement.js';
-import type { ReplicaAnswer, Vote } from '../model/replica-transport.js';
+import type { ReplicaReply, Vote } from '../model/replica-transport.js';
 import type { JournalMetadataStore, RegisteredShard } from '../registry/journal-metadata-store.js';
 import type { NodeListCache } from '../registry/node-list-cache.js';
 import type { ReplicaClient } from '../replica/replica-client.js';
@@ -212,11 +212,11 @@ export class WriterTakeover {
     { bumped: { record }, last }: Closing,
     votes: (Vote | undefined)[],
     rules: ClosingRules,
-  ): Promise<readonly (ReplicaAnswer | undefined)[]> {
+  ): Promise<readonly (ReplicaReply | undefined)[]> {
     const { access, clock } = this.#deps;
     const key = { shardUid: record.uid, epoch: last.epoch };
     const request = { kind: 'fence', ...key, writerEpoch: record.epoch, baseOffset: last.base } as const;
-    const answers: (ReplicaAnswer | undefined)[] = [];
+    const answers: (ReplicaReply | undefined)[] = [];
     await new Promise<void>((resolve) => {
       let isOver = false;
       let left = last.replicas.length;

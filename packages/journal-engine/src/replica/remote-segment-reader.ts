@@ -7,7 +7,7 @@ import { readHeader } from '../batch/batch-format.js';
 import { splitBatches } from '../batch/split-batches.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica } from '../model/meta-records.js';
-import type { ReadStart, ReplicaAnswer } from '../model/replica-transport.js';
+import type { ReadStart, ReplicaReply } from '../model/replica-transport.js';
 import type { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import type { Segment } from '../segment/segment.js';
 import type { ReplicaClient } from './replica-client.js';
@@ -113,7 +113,7 @@ export class RemoteSegmentReader {
 }
 
 /** Extracts the segment's batches from a response. */
-function outcomeOf(answer: ReplicaAnswer | undefined, { bytes }: Segment): readonly Buffer[] | Refusal {
+function outcomeOf(answer: ReplicaReply | undefined, { bytes }: Segment): readonly Buffer[] | Refusal {
   if (answer?.kind === 'batches') {
     const batches = splitBatches(answer.batches);
     // A holder that missed the close may have batches beyond the segment's end, which belong to no segment.

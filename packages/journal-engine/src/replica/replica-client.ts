@@ -3,7 +3,7 @@
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import type { Replica } from '../model/meta-records.js';
-import type { ReplicaAnswer, ReplicaRequest, ReplicaService, ReplicaTransport } from '../model/replica-transport.js';
+import type { ReplicaReply, ReplicaRequest, ReplicaService, ReplicaTransport } from '../model/replica-transport.js';
 import { timeoutFor } from '../model/size-scaled-timeout.js';
 
 export interface ReplicaClientDeps {
@@ -35,7 +35,7 @@ export class ReplicaClient {
    * Sends a request to a disk. Returns undefined if there was no response, in which case the outcome is unknown.
    * `bytes` is the maximum size of the batches sent or returned.
    */
-  async request(to: Replica, request: ReplicaRequest, bytes = 0): Promise<ReplicaAnswer | undefined> {
+  async request(to: Replica, request: ReplicaRequest, bytes = 0): Promise<ReplicaReply | undefined> {
     const { node, clock, server, transport } = this.#deps;
     const timeoutMs = this.timeoutMs(bytes);
     if (to.node === node) {

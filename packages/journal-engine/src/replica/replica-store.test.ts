@@ -6,7 +6,7 @@ import { Wal } from '@robustmq/wal';
 import { SimDisk } from '@robustmq/wal/testing';
 import { writeBatchHeader } from '../batch/batch-format.js';
 import { DiskState } from '../model/disk-state.js';
-import type { PushAnswer } from '../model/replica-transport.js';
+import type { PushReply } from '../model/replica-transport.js';
 import { ReplicaStore } from './replica-store.js';
 
 /** A header and the producer count. */
@@ -21,7 +21,7 @@ async function openStore() {
 }
 
 /** Sends an opening batch without producers, or an identical batch at a later position. */
-function pushTo(store: ReplicaStore, epoch: number, position = 0): Promise<PushAnswer> {
+function pushTo(store: ReplicaStore, epoch: number, position = 0): Promise<PushReply> {
   const batch = Buffer.alloc(BATCH_BYTES);
   const place = { baseOffset: 0, position, timestampMs: 0, recordCount: 0, offsetSpan: 0 };
   writeBatchHeader(batch, { ...place, shardUid: 7, epoch, generation: 0, kind: 'opening', hasProducer: false });

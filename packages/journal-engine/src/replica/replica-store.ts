@@ -18,7 +18,7 @@ import { bodyIsIntact, readHeader, walParts } from '../batch/batch-format.js';
 import { StoredProducers } from '../batch/producer-table.js';
 import type { DiskState } from '../model/disk-state.js';
 import type { SegmentRecord } from '../model/meta-records.js';
-import type { PushAnswer, PushFrame, RefusalReason, ReplicaAnswer, SegmentKey } from '../model/replica-transport.js';
+import type { PushFrame, PushReply, RefusalReason, ReplicaReply, SegmentKey } from '../model/replica-transport.js';
 import type { Segment } from '../segment/segment.js';
 import { encodeFences, type ReplicaFence } from '../wal-frames/fence-frame.js';
 import { WAL_KIND } from '../wal-frames/frame-kind.js';
@@ -37,7 +37,7 @@ export interface ReplicaStoreDeps {
 }
 
 type GenerationKey = SegmentKey & { readonly generation?: number };
-type Answer = (answer: PushAnswer) => void;
+type Answer = (answer: PushReply) => void;
 
 export class ReplicaStore {
   readonly #options: ReplicaStoreOptions;
@@ -141,7 +141,7 @@ export class ReplicaStore {
   }
 
   /** Appends batches for a recovering node. Resolves when they are durable. */
-  copy(frame: Omit<PushFrame, 'committedBytes'>): Promise<ReplicaAnswer> {
+  copy(frame: Omit<PushFrame, 'committedBytes'>): Promise<ReplicaReply> {
     return new Promise((resolve) => {
       let left = frame.batches.length;
       this.append({ ...frame, committedBytes: 0 }, (answer) => {
@@ -153,7 +153,7 @@ export class ReplicaStore {
   }
 
   /** Fences a segment and returns a vote once the fence is durable. */
-  fence(request: SegmentKey & { readonly writerEpoch: number; readonly baseOffset: number }): Promise<ReplicaAnswer> {
+  fence(request: SegmentKey & { readonly writerEpoch: number; readonly baseOffset: number }): Promise<ReplicaReply> {
     const { writerEpoch, baseOffset } = request;
     const known = this.find(request);
     // The requester's epoch may be outdated. It may have read the shard record before another node's takeover, but the
@@ -177,7 +177,7 @@ export class ReplicaStore {
     closeReplica(replica, record);
   }
 
-  #durableFence(replica: LocalReplica, writerEpoch: number): Promise<ReplicaAnswer> {
+  #durableFence(replica: LocalReplica, writerEpoch: number): Promise<ReplicaReply> {
     return new Promise((resolve) => {
       const settled = (error?: unknown) => {
         if (error) return resolve({ kind: 'failed', reason: 'the fence could not be written' });

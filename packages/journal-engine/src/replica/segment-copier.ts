@@ -22,7 +22,7 @@ import type { DiskState } from '../model/disk-state.js';
 import { JournalError } from '../model/errors.js';
 import type { Replica, SegmentRecord } from '../model/meta-records.js';
 import { isSameDisk } from '../model/replica-placement.js';
-import type { ReplicaAnswer, ReplicaRequest, ReplicaTransport } from '../model/replica-transport.js';
+import type { ReplicaReply, ReplicaRequest, ReplicaTransport } from '../model/replica-transport.js';
 import { timeoutFor } from '../model/size-scaled-timeout.js';
 import type { IndexCache } from '../segment/index-cache.js';
 import { type Segment, type SegmentName, segmentFileName, tempFileName } from '../segment/segment.js';
@@ -57,7 +57,7 @@ interface Fetch {
 
 export class SegmentCopier {
   readonly #deps: SegmentCopierDeps;
-  readonly #running = new Map<string, Promise<ReplicaAnswer>>();
+  readonly #running = new Map<string, Promise<ReplicaReply>>();
   /**
    * The files that this node has confirmed as complete. The requesting node may still list them in the metadata. Each
    * confirmation has its own symbol.
@@ -76,7 +76,7 @@ export class SegmentCopier {
   }
 
   /** Copies a segment to this disk, or joins the copy in progress. */
-  fetch(request: Fetch): Promise<ReplicaAnswer> {
+  fetch(request: Fetch): Promise<ReplicaReply> {
     const { shardUid, record } = request;
     const name = segmentFileName({ ...record, shardUid });
     if (this.#removing.has(name)) return Promise.resolve({ kind: 'failed', reason: 'the replica is being deleted' });
@@ -126,7 +126,7 @@ export class SegmentCopier {
   }
 
   /** Verifies a local replica by reading all of it. */
-  async verify({ shardUid, record }: Omit<Fetch, 'sources'>): Promise<ReplicaAnswer> {
+  async verify({ shardUid, record }: Omit<Fetch, 'sources'>): Promise<ReplicaReply> {
     const replica = this.#deps.store.find({ ...record, shardUid });
     if (!replica) return { kind: 'unknown' };
     const { segment } = replica;
@@ -135,7 +135,7 @@ export class SegmentCopier {
     return (await verifySegment(this.#deps.files, segment, record)) ? { kind: 'done' } : { kind: 'corrupt' };
   }
 
-  async #fetch({ shardUid, record, sources }: Fetch): Promise<ReplicaAnswer> {
+  async #fetch({ shardUid, record, sources }: Fetch): Promise<ReplicaReply> {
     const { store, files, flush } = this.#deps;
     const known = store.find({ ...record, shardUid });
     await flush();
@@ -226,7 +226,7 @@ export class SegmentCopier {
     source: Replica,
     request: Extract<ReplicaRequest, { kind: 'read' }>,
     missingBytes: number,
-  ): Promise<ReplicaAnswer> {
+  ): Promise<ReplicaReply> {
     const { replica, reader, transport, requestTimeoutMs } = this.#deps;
     // Size the timeout for all missing bytes, because they may be a single large batch.
     const timeoutMs = timeoutFor(requestTimeoutMs, missingBytes);

@@ -5,7 +5,7 @@
 //   - A read beyond the replica's durable end returns `not-yet`, never an empty result.
 
 import { assert } from '@robustmq/stdx/assert';
-import type { ReplicaAnswer, ReplicaRequest } from '../model/replica-transport.js';
+import type { ReplicaReply, ReplicaRequest } from '../model/replica-transport.js';
 import type { IndexCache } from '../segment/index-cache.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentFiles } from '../segment/segment-file-handles.js';
@@ -34,7 +34,7 @@ export class ReplicaReader {
     this.#deps = deps;
   }
 
-  async read(request: ReadRequest): Promise<ReplicaAnswer> {
+  async read(request: ReadRequest): Promise<ReplicaReply> {
     const replica = this.#deps.store.find(request);
     if (!replica) return { kind: 'unknown' };
     const { segment } = replica;
@@ -77,7 +77,7 @@ function isBefore(
   return header.offsetSpan === 0 || header.timestampMs < from.timestampMs;
 }
 
-function answerOf(list: readonly Buffer[], position: number, bytes: number): ReplicaAnswer {
+function answerOf(list: readonly Buffer[], position: number, bytes: number): ReplicaReply {
   assert(position >= 0 && list.length > 0, 'a response contains at least one batch');
   const [only] = list;
   const batches = list.length === 1 && only ? only : Buffer.concat(list);

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Backoff } from '@robustmq/stdx/backoff';
 import { ManualClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
-import { noPeers, type PushAnswer, type PushFrame, type PushReceiver } from '../model/replica-transport.js';
+import { noPeers, type PushFrame, type PushReceiver, type PushReply } from '../model/replica-transport.js';
 import type { StoredBatch } from '../shard/pending-batch-types.js';
 import { FollowerSender } from './follower-sender.js';
 import { PeerPushStream } from './peer-push-stream.js';
@@ -52,7 +52,7 @@ async function owing(count = BATCHES) {
   const answer = async (
     given: { kind: 'durable'; bytes: number } | { kind: 'refused'; reason: 'gap'; bytes: number },
   ) => {
-    receiver?.answered([{ ...SEGMENT, ...given } satisfies PushAnswer]);
+    receiver?.answered([{ ...SEGMENT, ...given } satisfies PushReply]);
     await clock.advanceAndSettle(0);
   };
   await clock.advanceAndSettle(0);

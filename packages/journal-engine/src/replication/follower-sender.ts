@@ -13,7 +13,7 @@ import { assert } from '@robustmq/stdx/assert';
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Replica } from '../model/meta-records.js';
-import type { PushAnswer, RefusalReason, SegmentKey } from '../model/replica-transport.js';
+import type { PushReply, RefusalReason, SegmentKey } from '../model/replica-transport.js';
 import type { StoredBatch } from '../shard/pending-batch-types.js';
 import type { PeerPushStream, PushedSegment } from './peer-push-stream.js';
 import type { FollowerState } from './slow-replica-roll-policy.js';
@@ -115,7 +115,7 @@ export class FollowerSender implements PushedSegment {
     if (this.isActive) this.#sendFrame([]);
   }
 
-  answered(answer: PushAnswer): void {
+  answered(answer: PushReply): void {
     if (answer.kind === 'durable') {
       this.#acked(answer.bytes);
       return;

@@ -11,8 +11,8 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import type { Replica } from '../model/meta-records.js';
 import {
   PUSH_MESSAGE_BYTES_MAX,
-  type PushAnswer,
   type PushFrame,
+  type PushReply,
   type PushStream,
   type ReplicaTransport,
   type SegmentKey,
@@ -21,7 +21,7 @@ import {
 /** A segment that is replicated over the stream. */
 export interface PushedSegment {
   readonly key: SegmentKey;
-  answered(answer: PushAnswer): void;
+  answered(answer: PushReply): void;
   /** Called after a reconnect. Earlier messages may have been lost. */
   reconnected(): void;
 }

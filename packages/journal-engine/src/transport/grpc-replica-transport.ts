@@ -27,7 +27,7 @@ import { checkOptions } from '../model/option-checks.js';
 import type {
   PushReceiver,
   PushStream,
-  ReplicaAnswer,
+  ReplicaReply,
   ReplicaRequest,
   ReplicaService,
   ReplicaTransport,
@@ -121,10 +121,10 @@ export class GrpcReplicaTransport implements ReplicaTransport {
     to: Replica,
     request: ReplicaRequest,
     { timeoutMs }: { readonly timeoutMs: number },
-  ): Promise<ReplicaAnswer> {
+  ): Promise<ReplicaReply> {
     const { client, address } = await this.#peer(to.node);
     const metadata = withDisk(callMetadata(this.#options, to.node), { from: this.#options.nodeId, to });
-    return await new Promise<ReplicaAnswer>((resolve, reject) => {
+    return await new Promise<ReplicaReply>((resolve, reject) => {
       const where = `journal node ${to.node} at ${address}`;
       const call = client.ask(requestToWire(request), metadata, (failure, response) => {
         timer.cancel();

@@ -19,7 +19,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { readU64, writeU64 } from '@robustmq/stdx/u64';
-import type { PushAnswer, PushFrame, RefusalReason } from '../model/replica-transport.js';
+import type { PushFrame, PushReply, RefusalReason } from '../model/replica-transport.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from './zero-copy-protobuf-codec.js';
 
 const FRAME_HEADER_BYTES = 32;
@@ -95,7 +95,7 @@ function readBatches(bytes: Buffer, { from, to, count }: { from: number; to: num
   return batches;
 }
 
-export function encodeAnswers(answers: readonly PushAnswer[]): Buffer {
+export function encodeAnswers(answers: readonly PushReply[]): Buffer {
   const message = Buffer.allocUnsafe(MESSAGE_HEADER_BYTES + answers.length * ANSWER_BYTES);
   let at = MESSAGE_HEADER_BYTES;
   for (const answer of answers) {
@@ -109,10 +109,10 @@ export function encodeAnswers(answers: readonly PushAnswer[]): Buffer {
 }
 
 /** Decodes responses. Throws RangeError on malformed input. */
-export function decodeAnswers(bytes: Buffer): PushAnswer[] {
+export function decodeAnswers(bytes: Buffer): PushReply[] {
   if (bytes.length % ANSWER_BYTES !== 0)
     throw new RangeError(`${bytes.length} bytes are not a whole number of responses`);
-  const answers: PushAnswer[] = [];
+  const answers: PushReply[] = [];
   for (let at = 0; at < bytes.length; at += ANSWER_BYTES) {
     const segment = {
       shardUid: bytes.readUInt32BE(at),

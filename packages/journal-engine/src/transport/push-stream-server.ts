@@ -6,7 +6,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Replica } from '../model/meta-records.js';
-import type { PushAnswer, ReplicaService } from '../model/replica-transport.js';
+import type { PushReply, ReplicaService } from '../model/replica-transport.js';
 import { decodePush, encodeAnswers } from './push-frame.js';
 
 export interface ServePushDeps {
@@ -19,7 +19,7 @@ export interface ServePushDeps {
 export function servePush(call: ServerDuplexStream<Buffer, Buffer>, deps: ServePushDeps): void {
   const { to, replicas, clock, gone } = deps;
   let state: 'open' | 'over' = 'open';
-  let gathered: PushAnswer[] = [];
+  let gathered: PushReply[] = [];
   const flush = () => {
     const answers = gathered;
     gathered = [];

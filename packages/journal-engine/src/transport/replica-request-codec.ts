@@ -2,7 +2,7 @@
 // protocol version, and the node that stores the batches verifies them.
 
 import type { AskRequest, AskResponse } from '../gen/robustmq/journal/v1/replica.js';
-import type { ReplicaAnswer, ReplicaRequest } from '../model/replica-transport.js';
+import type { ReplicaReply, ReplicaRequest } from '../model/replica-transport.js';
 
 const REQUESTS: ReadonlySet<string> = new Set([
   'fence',
@@ -23,7 +23,7 @@ const ANSWERS: ReadonlySet<string> = new Set([
   'not-yet',
   'done',
   'failed',
-] satisfies ReplicaAnswer['kind'][]);
+] satisfies ReplicaReply['kind'][]);
 const NOTHING = Buffer.alloc(0);
 
 export function requestToWire(request: ReplicaRequest): AskRequest {
@@ -38,15 +38,15 @@ export function requestFromWire({ request, batches }: AskRequest): ReplicaReques
   return parsed.kind === 'copy' ? { ...parsed, batches } : parsed;
 }
 
-export function answerToWire(answer: ReplicaAnswer): AskResponse {
+export function answerToWire(answer: ReplicaReply): AskResponse {
   if (answer.kind !== 'batches') return { answer: json(answer), batches: NOTHING };
   const { batches, ...rest } = answer;
   return { answer: json(rest), batches };
 }
 
 /** Decodes a response. Throws RangeError on malformed input. */
-export function answerFromWire({ answer, batches }: AskResponse): ReplicaAnswer {
-  const parsed = parse(answer, ANSWERS) as ReplicaAnswer; // parse() has checked the kind
+export function answerFromWire({ answer, batches }: AskResponse): ReplicaReply {
+  const parsed = parse(answer, ANSWERS) as ReplicaReply; // parse() has checked the kind
   return parsed.kind === 'batches' ? { ...parsed, batches } : parsed;
 }
 

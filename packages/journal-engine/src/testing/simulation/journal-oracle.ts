@@ -28,7 +28,7 @@ import {
   type ShardRecord,
 } from '../../model/meta-records.js';
 import { ackQuorum } from '../../model/quorum.js';
-import type { ReplicaAnswer, ReplicaRequest } from '../../model/replica-transport.js';
+import type { ReplicaReply, ReplicaRequest } from '../../model/replica-transport.js';
 import type { LocalReplica } from '../../replica/local-replica.js';
 import type { JournalInstance, SimJournalNode } from './sim-journal-node.js';
 
@@ -99,7 +99,7 @@ export class JournalOracle {
   }
 
   /** Checks that a vote includes everything that was durable on the disk. */
-  checkAnswer(to: Replica, request: ReplicaRequest, answer: ReplicaAnswer): void {
+  checkAnswer(to: Replica, request: ReplicaRequest, answer: ReplicaReply): void {
     if (request.kind !== 'fence' || answer.kind !== 'vote' || !this.#isOpen(request)) return;
     const before = this.#sightings.get(to.incarnation)?.get(`${request.shardUid}/${request.epoch}`);
     assert(

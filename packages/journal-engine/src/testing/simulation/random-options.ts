@@ -37,7 +37,7 @@ export function randomOptions(prng: Prng, replicationFactor: number): Omit<Journ
     takeOverRetryMs: 50,
     auditIntervalMs: 500,
     repairGraceMs: prng.pick([300, 5_000]),
-    spreadAfterMs: prng.pick([300, 3_000]),
+    rebalanceDelayMs: prng.pick([300, 3_000]),
     repairBytesPerSecond: 1024 * KiB,
   };
 }

@@ -8,12 +8,12 @@ import type { Prng } from '@robustmq/stdx/prng';
 import { JournalError } from '../../model/errors.js';
 import type { Replica } from '../../model/meta-records.js';
 import type {
-  PushAnswer,
   PushFrame,
   PushReceiver,
+  PushReply,
   PushSink,
   PushStream,
-  ReplicaAnswer,
+  ReplicaReply,
   ReplicaRequest,
   ReplicaService,
   ReplicaTransport,
@@ -41,7 +41,7 @@ export interface SimReplicaNetworkDeps {
   readonly prng: Prng;
   readonly hosts: ReadonlyMap<number, SimHost>;
   /** Called with every response that a node sends. */
-  readonly answered: (to: Replica, request: ReplicaRequest, answer: ReplicaAnswer) => void;
+  readonly answered: (to: Replica, request: ReplicaRequest, answer: ReplicaReply) => void;
 }
 
 export class SimReplicaNetwork {
@@ -121,7 +121,7 @@ export class SimReplicaNetwork {
     host: SimHost,
     to: Replica,
     { request, timeoutMs }: { readonly request: ReplicaRequest; readonly timeoutMs: number },
-  ): Promise<ReplicaAnswer> {
+  ): Promise<ReplicaReply> {
     const { world } = this.#deps;
     const { life } = host;
     return new Promise((resolve, reject) => {
@@ -235,7 +235,7 @@ class SimPushStream implements PushStream {
     return this.#sink.sink;
   }
 
-  #answer(answers: readonly PushAnswer[]): void {
+  #answer(answers: readonly PushReply[]): void {
     const { host, receiver } = this.#parts;
     this.#back.send(() => {
       if (this.#open && host.life === this.#life) receiver.answered(answers);
