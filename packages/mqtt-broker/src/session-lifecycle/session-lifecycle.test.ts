@@ -83,7 +83,7 @@ beforeEach(() => {
     cluster,
     registry,
     routing: {
-      onDetached: call('detached'),
+      onDetached: async () => call('detached')(),
       onEnded: step('deleted', 'cleanup'),
       onReleased: (_: Session, peers: string) => calls.push(`released, peers ${peers}`),
     },
