@@ -17,10 +17,8 @@ import { readRestoreRecord } from '../node/restore-record.js';
 import { JournalNodeCache } from './journal-node-cache.js';
 import { LostRecords } from './lost-message-report.js';
 import type { MetaRole } from './meta-role.js';
+import { OFFSET_COMMIT_INTERVAL_MS } from './open-storages.js';
 import { openTier } from './open-tiered-storage.js';
-
-/** The broker commits session cursors in the background, so fewer metadata writes matter more than their latency. */
-export const OFFSET_COMMIT_INTERVAL_MS = 100;
 
 export interface JournalRole extends AsyncDisposable {
   readonly storage: ShardStorage;

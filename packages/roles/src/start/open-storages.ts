@@ -20,7 +20,6 @@ import { closeOnRecovery, type Node, pathOf, runsRole } from '../node/node.js';
 import { readRestoreRecord, storageNamespaces } from '../node/restore-record.js';
 import { retryUntilReady } from '../rpc-clients/retry-until-ready.js';
 import { JournalNodeCache } from './journal-node-cache.js';
-import { OFFSET_COMMIT_INTERVAL_MS } from './journal-role.js';
 import type { MetaRole } from './meta-role.js';
 import { StorageRollbackDetector } from './storage-rollback-detector.js';
 import { VolatileStorage } from './volatile-storage.js';
@@ -44,6 +43,8 @@ export interface StorageRoleDeps {
 
 /** How long publishers are blocked while a shard accepts no writes. After that, their messages are rejected. */
 const BLOCKED_MS_MAX = 300_000;
+/** The broker commits session cursors in the background, so fewer metadata writes matter more than their latency. */
+export const OFFSET_COMMIT_INTERVAL_MS = 100;
 
 const JOURNAL_ADVICE =
   'Start more nodes that store messages (broker-only, or the journal role): a majority of journal.replication_factor must run';
