@@ -15,6 +15,7 @@ import { freePort, repositoryRoot } from '../src/server-process.js';
 /** Commands that other test files read from the manual and run, by page and prefix. */
 const TYPED_ELSEWHERE = {
   'docs/split-roles.md: ': ['split-roles'],
+  'docs/replication.md: ': ['replication'],
   'docs/backup.md: ': ['backup', 'backup-s3', 'etcd-postgres', 'libraries'],
   'docs/etcd-postgres.md: ': ['etcd-postgres'],
   'docs/recovery.md: robust-server': ['cluster-recovery'],

@@ -170,7 +170,7 @@ export const JOURNAL_PLANTED_FAULTS = [
   {
     name: 'moves-without-a-copy',
     what: 'a moved replica is deleted before its replacement is durable',
-    from: 5,
+    from: 30,
     file: `${JOURNAL}/cluster/re-replication-controller.ts`,
     changes: [
       [
