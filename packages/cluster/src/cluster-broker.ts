@@ -44,7 +44,7 @@ export interface ClusterBroker
   /** Returns the node's metrics in the Prometheus text format. Errors: CLOSED. */
   metrics(): Promise<string>;
   /**
-   * Moves the clients and shards to the peers, and releases all ports, files and timers. After 8 s, it stops waiting for
+   * Moves the clients and shards to the peers, and releases all ports, files and timers. After 6 s, it stops waiting for
    * the peers. Never rejects.
    */
   close(): Promise<void>;

@@ -27,7 +27,7 @@ const FIXED_SETTINGS = {
   // The application decides how long to wait for its load balancer. Fastify allows a closing hook ten seconds.
   'mqtt.cluster.drain_delay_seconds': 0,
   'mqtt.cluster.drain_seconds': 3,
-  'shutdown.deadline_ms': 8000,
+  'shutdown.deadline_ms': 6000,
 } as const;
 
 /** Reads neither a configuration file nor ROBUSTMQ_ variables. Errors: INVALID_ARGUMENT. */

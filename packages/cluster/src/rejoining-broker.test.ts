@@ -85,3 +85,13 @@ it('ends the waits of a rejoin on an abort or on close', async () => {
   expect(await next).toMatchObject({ done: true });
   await expect(published).rejects.toMatchObject({ code: 'CLOSED' });
 });
+
+it('ends a consumer whose read never finishes', async () => {
+  jest.spyOn(instance, 'consume').mockImplementation(async function* () {
+    yield await new Promise<never>(() => {});
+  });
+  const next = broker.consume('t').next();
+  closed.abort();
+  await evict();
+  expect(await next).toMatchObject({ done: true });
+});

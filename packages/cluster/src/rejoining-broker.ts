@@ -143,9 +143,13 @@ export class RejoiningBroker {
     for (let from = this.isServing ? start : resumeFrom; ; from = resumeFrom) {
       while (this.#serving === undefined && !this.#closed.aborted) await this.#nextInstance(signal);
       if (this.#serving === undefined || this.#closed.aborted) return;
-      const { broker, stopped } = this.#serving;
+      const instance = this.#serving;
+      const { broker, stopped } = instance;
       try {
-        for await (const message of broker.consume(topicFilter, { ...options, from })) {
+        const messages = broker.consume(topicFilter, { ...options, from });
+        while (!stopped.aborted) {
+          const { done, value: message } = await unlessStopped(instance, messages.next());
+          if (done) break;
           resumeFrom = { position: message.position + 1 };
           yield message;
         }
@@ -164,11 +168,7 @@ export class RejoiningBroker {
           reject(this.#closed.aborted ? closedError() : unavailableError());
           return;
         }
-        const { broker, pending } = this.#serving;
-        pending.add(reject);
-        void work(broker)
-          .then(resolve, reject)
-          .then(() => pending.delete(reject));
+        resolve(unlessStopped(this.#serving, work(this.#serving.broker)));
       };
       if (this.#serving !== undefined || this.#closed.aborted) return run();
       if (this.#waiting.size >= WAITING_MAX)
@@ -218,6 +218,14 @@ export class RejoiningBroker {
       }
     }
   }
+}
+
+/** Rejects when the instance stops, because its reads and writes may then never finish. */
+function unlessStopped<Result>({ pending }: Instance, work: Promise<Result>): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    pending.add(reject);
+    void work.then(resolve, reject).then(() => pending.delete(reject));
+  });
 }
 
 export const closedError = (): ClusterError => new ClusterError('CLOSED', 'the broker is closed');

@@ -6,6 +6,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
 import { waitAtMost } from '@robustmq/stdx/pause';
 import { RateLimitedLog } from '@robustmq/stdx/rate-limited-log';
+import { trackAcceptedSockets } from './client/accepted-sockets.js';
 import { requireSecret } from './client/rpc-secret.js';
 import { ServiceRouter } from './client/service-router.js';
 import { check, MetaError } from './errors.js';
@@ -23,7 +24,7 @@ const SERVER_OPTIONS = {
 };
 /** How long close() waits for responses in flight. Streams never finish on their own. */
 const CLOSE_TIMEOUT_MS = 500;
-const ADDRESS = /^(\[[0-9a-f:.]+\]|[^\s:/[\]]+):\d{1,5}$/i;
+const ADDRESS = /^(\[[0-9a-f:.]+\]|[^\s:/[\]]+):(\d{1,5})$/i;
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\]):/;
 
 export interface MemberServer extends RpcMount {
@@ -64,11 +65,14 @@ export async function startMemberServer(
     const message = `Node ${node} cannot listen on ${address}: ${cause.message}. Free the port, or set bind to a local address.`;
     throw new MetaError('ADDRESS_IN_USE', message, { cause });
   }
+  const [, host = '', port] = ADDRESS.exec(address) ?? [];
+  const destroySockets = trackAcceptedSockets(host, Number(port));
   return {
     mount: (definition, implementation) => router.mount(definition, implementation),
     close: async () => {
       await waitAtMost(clock, CLOSE_TIMEOUT_MS, new Promise((resolve) => server.tryShutdown(resolve)));
       server.forceShutdown();
+      destroySockets();
     },
   };
 }

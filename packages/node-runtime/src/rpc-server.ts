@@ -13,7 +13,7 @@ import {
   setLogVerbosity,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { requireSecret, ServiceRouter } from '@robustmq/meta-raft/client';
+import { requireSecret, ServiceRouter, trackAcceptedSockets } from '@robustmq/meta-raft/client';
 import { MiB } from '@robustmq/stdx/byte-size';
 import { type Clock, systemClock } from '@robustmq/stdx/clock';
 import { type Logger, nullLogger } from '@robustmq/stdx/logger';
@@ -119,6 +119,7 @@ class MountableServer implements RpcServer {
   readonly #health: ReturnType<typeof grpcHealth>;
   readonly #router: ServiceRouter;
   #port: number;
+  #destroySockets: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(options: RpcServerOptions, deps: RpcServerDeps) {
@@ -170,6 +171,7 @@ class MountableServer implements RpcServer {
         else resolve(port);
       });
     });
+    this.#destroySockets = trackAcceptedSockets(bind.host, this.#port);
     this.#log.debug({ address: formatAddress(this.address) }, 'gRPC server is listening');
   }
 
@@ -181,7 +183,7 @@ class MountableServer implements RpcServer {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#closeOnce();
+    this.#closing ??= this.#closeOnce().then(this.#destroySockets);
     return this.#closing;
   }
 

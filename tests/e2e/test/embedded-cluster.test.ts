@@ -150,10 +150,15 @@ it('loses none when an instance is paused, which rejoins with all that the appli
   });
 }, 240_000);
 
-it('lets each process exit by itself after close(), the last one without a quorum', async () => {
-  for (const { child, exited, ws } of [three, two, one]) {
-    if (child === three.child) (await mqtt.connectAsync(ws, { reconnectPeriod: 0 })).on('error', () => {});
+it('lets each process exit by itself after close(), even beside a paused peer or without a quorum', async () => {
+  const close = async ({ child, exited }: Instance) => {
     child.disconnect();
     expect(await exited).toEqual([0, null]);
-  }
-});
+  };
+  (await mqtt.connectAsync(three.ws, { reconnectPeriod: 0 })).on('error', () => {});
+  await close(three);
+  two.child.kill('SIGSTOP');
+  await close(one);
+  two.child.kill('SIGCONT');
+  await close(two);
+}, 90_000);

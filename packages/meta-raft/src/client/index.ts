@@ -1,6 +1,7 @@
 export type { GroupName } from '../driver/group-id.js';
 export { MetaError, type MetaErrorCode, type MetaErrorOptions } from '../errors.js';
 export type { RpcCredentials } from '../rpc-credentials.js';
+export { trackAcceptedSockets } from './accepted-sockets.js';
 export type {
   MemberEndpoint,
   /** @deprecated Use MemberEndpoint. */

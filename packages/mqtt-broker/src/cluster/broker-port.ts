@@ -37,7 +37,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
   readonly #tls: BrokerPortOptions['tls'];
   readonly #clock: Clock;
   readonly #server: Server;
-  readonly #accepted = new Set<Socket>();
+  readonly #sockets = new Set<Socket>();
   #accept: (transport: ClientTransport) => void = (transport) => {
     transport.open({ onBytes: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
     transport.destroy(); // not ready yet; the peer retries
@@ -51,10 +51,12 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
       tls === undefined
         ? createServer({ noDelay: true }, onSocket)
         : createTlsServer({ ...tls, noDelay: true, requestCert: true, rejectUnauthorized: true }, onSocket);
-    this.#server.on('connection', (socket: Socket) => {
-      this.#accepted.add(socket);
-      socket.once('close', () => this.#accepted.delete(socket));
-    });
+    this.#server.on('connection', (socket: Socket) => this.#track(socket));
+  }
+
+  #track(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => this.#sockets.delete(socket));
   }
 
   /** Starts listening. Errors: INVALID_ARGUMENT, and system errors such as EADDRINUSE. */
@@ -105,6 +107,7 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
       socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
         socket.setTimeout(0);
         socket.off('error', fail);
+        this.#track(socket);
         resolve(transportOver(socket, tls === undefined ? 'tcp' : 'tls'));
       });
     });
@@ -114,13 +117,16 @@ export class BrokerPort implements BrokerNetwork, AsyncDisposable {
     return this.close();
   }
 
-  /** Stops listening, and closes the accepted connections. Close the broker first. Errors: none. */
+  /** Stops listening, and closes the connections. Close the broker first. Errors: none. */
   async close(): Promise<void> {
     const isClosed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     const timer = this.#clock.setTimer(CLOSE_MS_MAX, () => {
-      for (const socket of this.#accepted) socket.destroy();
+      for (const socket of this.#sockets) socket.destroy();
     });
-    await isClosed;
+    await Promise.all([
+      isClosed,
+      ...Array.from(this.#sockets, (socket) => new Promise((resolve) => socket.once('close', resolve))),
+    ]);
     timer.cancel();
   }
 }
