@@ -8,6 +8,7 @@ import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import { forEachTimeSliced } from '@robustmq/stdx/time-sliced-loop';
 import { type Changes, PrefixWatcher } from '../metadata/prefix-watcher.js';
 import { readPrefix } from '../metadata/read-prefix.js';
@@ -290,12 +291,13 @@ export async function watchRules(
     }
     onRules(sortedByName(byName), byName);
   };
-  let active = Promise.resolve();
+  const reads = new SerialQueue();
+  let lastRead: Promise<void> | undefined;
   const onChange = (changes: Changes): void => {
-    active = active.then(() => read(changes)); // serializes the changes
+    lastRead = reads.run(() => read(changes));
   };
   const watched = await PrefixWatcher.open(aclPrefix(tenant), { meta, clock, logger, onChange, onProgress });
-  await active;
+  await lastRead;
   return watched;
 }
 

@@ -28,7 +28,7 @@ it('a renewed HTTP certificate is used, gRPC waits for a restart, and both repor
   using _http = await watchHttpCertificate(node, (pem) => used.push(pem.cert));
   using _grpc = await watchGrpcCertificates(node);
   const reload = async () => {
-    for (const { apply } of reloadable) await apply(config);
+    for (const { apply } of reloadable) await apply?.(config);
     const files = reloadable.flatMap((one) => one.files?.() ?? []);
     return {
       failures: files.flatMap(({ failure }) => failure ?? []),

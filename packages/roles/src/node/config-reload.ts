@@ -12,6 +12,7 @@ import {
   type RunContext,
 } from '@robustmq/node-runtime';
 import { errorMessage } from '@robustmq/stdx/coded-error';
+import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { FileStatus } from '@robustmq/stdx/watched-files';
 import { describePending } from './status-descriptions.js';
 
@@ -73,7 +74,7 @@ export interface Reload {
  * are serialized.
  */
 export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): Reload {
-  let reading: Promise<unknown> = Promise.resolve();
+  const reloads = new SerialQueue();
   let refusal: string | undefined;
   node.health.bind('reload', () => {
     const [failure, ...more] = fileFailures(node);
@@ -110,8 +111,8 @@ export function reloadOnSighup(node: ReloadingNode, load: () => LoadedConfig): R
     return { applied, pending, waiting, failures, say };
   };
   const reload = (cause: string): Promise<Reloaded> => {
-    const done = reading.then(() => readOnce(cause));
-    reading = done.catch((error: unknown) => {
+    const done = reloads.run(() => readOnce(cause));
+    done.catch((error: unknown) => {
       refusal = `the configuration was not reloaded: ${errorMessage(error)}`;
       node.log.error(`${cause}: ${refusal}`);
     });
