@@ -32,7 +32,7 @@ const git = (...args: string[]) => spawnSync('git', args, { cwd: repositoryRoot,
 /** A shallow clone does not have the commit. */
 const withHistory = git('cat-file', '-e', COMMIT).status === 0 ? describe : describe.skip;
 
-/** Returns the code blocks of the pages as files, such as `meta-raft-2.mjs` for the second block of that README. */
+/** Returns the code blocks of the pages as files, named after their page and numbered from 1. */
 async function programs(): Promise<Record<string, string>> {
   const files: Record<string, string> = { 'context.d.mts': CONTEXT };
   for (const [name, page] of Object.entries(PAGES)) {
@@ -81,6 +81,15 @@ export function testEarlierReadmes(installed: () => string): void {
       ['embed-4', '0 retained messages are there\n'],
     ])('%s starts a broker', async (name, output) => {
       expect(await project.start(`${name}.mjs`)).toBe(output);
+    });
+
+    it('node-runtime-1 serves, and shuts down', async () => {
+      const stopWhenServing = `
+        import { spawn } from 'node:child_process';
+        const child = spawn(process.execPath, ['node-runtime-1.mjs'], { env: { ROBUSTMQ_GRPC__BIND: '127.0.0.1:0' } });
+        for (const log of [child.stdout, child.stderr]) log.on('data', (text) => text.includes('serving') && child.kill());
+        child.on('close', (code) => console.log(child.killed, code));`;
+      expect(await project.run('--input-type=module', '--eval', stopWhenServing)).toBe('true 0\n');
     });
 
     const startNodes = (file: string) => Promise.all(['1', '2', '3'].map((nodeId) => project.start(file, nodeId)));
