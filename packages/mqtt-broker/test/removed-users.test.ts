@@ -134,7 +134,11 @@ describe('Changing a password', () => {
     await meta.put(key, await withNewHash(record, 'secret'));
     await broker.idle();
     expect(ann.isOpen).toBe(true);
-    await meta.put(key, Buffer.from('{"hash":"another"}'));
+    // An earlier release sets the same password again.
+    await meta.put(key, Buffer.from(JSON.stringify({ hash: await hashPassword('secret', Buffer.alloc(16)) })));
+    await broker.idle();
+    expect(ann.isOpen).toBe(true);
+    await new AccessStore(meta).setUser('ann', 'another');
     await broker.idle();
     expect(ann.isOpen).toBe(false);
   });
@@ -148,7 +152,7 @@ describe('Changing a password', () => {
     await using broker = await TestBroker.start({ meta, auth: { passwordFile } });
     const [ann, bob] = [await broker.connect(login('ann')), await broker.connect(login('bob'))];
     await writeFile(passwordFile, `ann:${await hashPassword('new', Buffer.alloc(16))}\nbob:${hash}\n`);
-    await meta.put(`${usersPrefix('default')}bob`, Buffer.from('{"hash":"another"}'));
+    await meta.put(`${usersPrefix('default')}bob`, Buffer.from('{"hash":"another","passwordId":"new"}'));
     await broker.broker.reconfigure({ rules: [], limits: {} });
     await broker.idle();
     await rm(folder, { recursive: true });

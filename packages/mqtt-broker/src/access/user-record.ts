@@ -76,6 +76,8 @@ export const KEEP_CONNECTIONS = Buffer.from('{"scram":"none","keepConnections":t
 export function closesConnections(before: Buffer, after: Buffer): boolean {
   if (before.equals(after)) return false;
   const fields = fieldsOf(after);
+  // An earlier release writes no id, and its new hash may be of the same password.
+  if (passwordIdOf(fields).startsWith(DERIVED_ID_PREFIX)) return false;
   return fields.keepConnections !== true && passwordIdOf(fields) !== passwordIdOf(fieldsOf(before));
 }
 
