@@ -1,9 +1,9 @@
 // Fills every kind of queue, runs each operation that has a preview, and compares the preview and the list of losses
 // with the messages that the subscribers then fail to receive.
 
-import type { BrokerHooks } from '@robustmq/mqtt-broker';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { createMemoryMeta } from '@robustmq/meta-raft/testing';
+import type { BrokerHooks } from '@robustmq/mqtt-broker';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { PacketType } from '@robustmq/mqtt-broker/client';
 import { type MemoryLink, TestClient } from '@robustmq/mqtt-broker/testing';
@@ -239,6 +239,15 @@ it('removing a user deletes the queue of its clean session', async () => {
   expect(await compare('deleteUser', { username: 'clean' })).toBe(EACH);
 });
 
+it.each([
+  [{ password: 'new' }, EACH],
+  [{ password: 'secret' }, 0],
+  [{ password: 'new', keepConnections: true }, 0],
+])('setting %j deletes %i messages of the clean session of the user', async (change, deleted) => {
+  await new AccessStore(api.meta).setUser('clean', 'secret', { scram: 'none' });
+  expect(await compare('setUser', { username: 'clean', scram: false, ...change })).toBe(deleted);
+});
+
 /** A sample with an output needs more than one broker, such as a journal. */
 const OTHERS = Object.entries(SAMPLES).filter(
   ([name, sample]) => OPERATIONS[name]?.preview && !('output' in sample) && !CASES.some(([tested]) => tested === name),
@@ -279,6 +288,9 @@ it('a dry run is refused like its operation', async () => {
     ['publish', { topic: '$delayed/soon/a' }],
     ['publish', { topic: 'a\u0001' }],
     ['deleteSession', { clientId: 'nobody' }],
+    ['setUser', { username: 'nobody' }],
+    ['setUser', { username: 'nobody', role: 'view' }],
+    ['setUser', { username: 'nobody', password: '' }],
     ['deleteBridgeQueue', { name: 'none' }],
   ] as const) {
     const [preview, real] = [await call(name, input, true), await call(name, input)];

@@ -47,6 +47,7 @@ export const accessCommands: readonly AdminCommand[] = [
     about: 'add a user or change its password; prompts for the password, or reads it from standard input',
     args: USER_ARG,
     flags: {
+      ...PREVIEW_FLAGS,
       'without-scram': {
         type: 'boolean',
         describe: 'store only the scrypt hash, which disables SCRAM-SHA-256 for this user',

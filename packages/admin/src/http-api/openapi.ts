@@ -111,8 +111,11 @@ function describeInput({ method, path, input, previewOutput }: Route, { written,
   return { parameters, requestBody };
 }
 
+/** These were released without a dry run. A union would change their result type in generated clients. */
+const PREVIEW_EXTENDS_OUTPUT = new Set(['reloadConfiguration', 'setUser']);
+
 function describeOutput(
-  { status = 200, replacedOutput, output, previewOutput, isEventStream }: Route,
+  { name = '', status = 200, replacedOutput, output, previewOutput, isEventStream }: Route,
   { refTo }: Schemas,
 ): object {
   if (output === Download) return { 200: { description: 'The file', content: { 'application/octet-stream': {} } } };
@@ -122,6 +125,8 @@ function describeOutput(
   });
   if (replacedOutput)
     return { 200: response('Replaced', refTo(replacedOutput)), [status]: response('Success', refTo(output)) };
+  if (PREVIEW_EXTENDS_OUTPUT.has(name))
+    return { 200: response('Success, or a dry run, which also has the fields of Preview', refTo(output)) };
   if (previewOutput === undefined) return { [status]: response('Success', refTo(output)) };
   if (status !== 200)
     return { 200: response('A dry run', refTo(previewOutput)), [status]: response('Success', refTo(output)) };

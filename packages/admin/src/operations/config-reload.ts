@@ -1,11 +1,14 @@
 // The reload of the node that receives the request.
 
 import { type Node, runningBroker } from '@robustmq/roles';
-import { type Preview, ReloadResult } from '../api-schemas/v2/index.js';
+import type { z } from 'zod';
+import { Preview, ReloadResult } from '../api-schemas/v2/index.js';
 import { plural } from '../peer-queries/status-descriptions.js';
 import { ON_RECONNECT, previewDeletion, withDeletion } from './message-deletion.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError, unavailable } from './operation-error.js';
+
+const ReloadPreview = ReloadResult.extend(Preview.shape);
 
 export const reloadConfiguration = defineOperation({
   summary: 'Reloads the configuration of this node',
@@ -14,6 +17,7 @@ export const reloadConfiguration = defineOperation({
   role: 'admin',
   needs: 'node',
   output: ReloadResult,
+  previewOutput: ReloadPreview,
   preview: (_input, context) => previewReload(context),
   run: async (_input, { node, audit }) => {
     const { applied, pending, waiting, failures, say } = await reloadOf(node)('dashboard').catch(asRefusal);
@@ -25,7 +29,10 @@ export const reloadConfiguration = defineOperation({
   audit: () => undefined,
 });
 
-async function previewReload({ node, cluster }: Context<'node'>): Promise<Omit<Preview, 'dryRun'>> {
+async function previewReload({
+  node,
+  cluster,
+}: Context<'node'>): Promise<Omit<z.output<typeof ReloadPreview>, 'dryRun'>> {
   const { config, applied, waiting } = await reloadOf(node).preview().catch(asRefusal);
   const [nodeId, broker] = [node.config.node_id, runningBroker(node)];
   const expiring = (await broker?.admin.deletionPreview.ofStreams(config.mqtt.topics.streams)) ?? [];
@@ -38,7 +45,13 @@ async function previewReload({ node, cluster }: Context<'node'>): Promise<Omit<P
     ),
   ];
   const streamMessages = expiring.reduce((sum, { messages }) => sum + messages, 0);
-  let preview = { message: sentences.join(' '), wouldDelete: { streamMessages } };
+  let preview = {
+    message: sentences.join(' '),
+    wouldDelete: { streamMessages },
+    applied: [...applied],
+    pending: [],
+    restartRequired: [...waiting],
+  };
   if (streamMessages > 0) {
     const deletion = await previewDeletion({ change: 'trim', ends: expiring }, cluster);
     preview = withDeletion(preview, deletion, 'Subscribers read their queues from the stream.');

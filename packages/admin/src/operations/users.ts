@@ -82,6 +82,22 @@ export const setUser = defineOperation({
   role: 'admin',
   needs: 'metadata',
   input: UserSettings,
+  preview: async ({ username: name, password, role, keepConnections }, context) => {
+    const store = await storeOf(context);
+    const preview = { message: `User ${name} would be saved.`, wouldDelete: {} };
+    if (password === undefined) {
+      if (role === undefined) throw noChange();
+      if ((await store.loginOf(name)) === undefined) throw noUser(name);
+      return preview;
+    }
+    const isChanged = await store
+      .wouldChangePassword(name, password)
+      .catch(asInvalidField(password === '' ? 'password' : 'username'));
+    if (!isChanged || keepConnections || (await configuredUserWarning(context.config().mqtt.auth, name)))
+      return preview;
+    const message = `The password of ${name} would change, and its connections would be closed.`;
+    return withDisconnect({ ...preview, message }, { kind: 'user', value: name }, context);
+  },
   run: (input, context) => saveUser(input, context).then(({ message, warnings }) => ({ message, warnings })),
   audit: (input) => describeChange(input.password === undefined ? 'changed' : 'set the password of', input),
 });
@@ -93,7 +109,7 @@ async function saveUser(settings: UserSettings, context: Context<'metadata'>): P
   const tokens = remainingTokensWarning(name, await tokensCreatedBy(name, context));
   const isDemoted = role !== undefined && role !== 'admin';
   if (password === undefined) {
-    if (role === undefined) throw new OperationError('INVALID_REQUEST', 'Specify a password or a role.');
+    if (role === undefined) throw noChange();
     if (!(await store.setRole(name, role))) throw noUser(name);
     const message = role === 'none' ? `${name} no longer has a role.` : `${name} has the role ${role}.`;
     return { message, replaced: true, warnings: presentWarnings([isDemoted ? tokens : undefined]) };
@@ -180,6 +196,7 @@ async function planRemoval(name: string, context: Context<'metadata'>) {
 const revokedText = (verb: string, tokens: readonly string[]): string =>
   tokens.length === 0 ? '' : ` Its API tokens ${verb} revoked: ${tokens.join(', ')}.`;
 
+const noChange = () => new OperationError('INVALID_REQUEST', 'Specify a password or a role.');
 const noUser = (name: string, hint?: string) => notFound(`User ${name} not found.`, hint);
 
 export const userOperations = { listUsers, createUser, getUser, setUser, deleteUser };

@@ -101,15 +101,8 @@ export class AccessStore {
     check.oneOf('connections', connections, ['close', 'keep']);
     check.oneOf('scram', scram, ['kept', 'none']);
     check.oneOf('role', role ?? 'none', [...USER_ROLES, 'none']);
-    checkName(name);
-    if (password === '') throw new MqttError('INVALID_OPTION', 'the password is empty');
-    const key = usersPrefix(this.#tenant) + name;
-    const found = await this.#meta.get(key);
-    const before = found && decodeUser(found.value);
-    const hash = before?.hash;
     // Provisioning scripts set the same password repeatedly, which must end no connection or login.
-    const isSame =
-      hash !== undefined && (await newPasswords.run(() => verifyPassword(Buffer.from(password), hash))) === 'equal';
+    const { key, found, before, isSame } = await this.#comparePassword(name, password);
     const value = await encodeUser({
       password,
       scram,
@@ -121,6 +114,24 @@ export class AccessStore {
     if (!succeeded) return await this.saveUser(name, password, options); // retry after a concurrent update
     if (found === undefined) return 'created';
     return isSame ? 'unchanged' : 'changed';
+  }
+
+  /** @internal Returns whether saveUser() would replace a different password. Errors: INVALID_OPTION; MetaError. */
+  async wouldChangePassword(name: string, password: string): Promise<boolean> {
+    const { found, isSame } = await this.#comparePassword(name, password);
+    return found !== undefined && !isSame;
+  }
+
+  async #comparePassword(name: string, password: string) {
+    checkName(name);
+    if (password === '') throw new MqttError('INVALID_OPTION', 'the password is empty');
+    const key = usersPrefix(this.#tenant) + name;
+    const found = await this.#meta.get(key);
+    const before = found && decodeUser(found.value);
+    const hash = before?.hash;
+    const isSame =
+      hash !== undefined && (await newPasswords.run(() => verifyPassword(Buffer.from(password), hash))) === 'equal';
+    return { key, found, before, isSame };
   }
 
   /** Sets the user's dashboard role. Returns false if the user does not exist. Errors: MetaError. */
