@@ -158,6 +158,7 @@ describe('An HTTP authorizer', () => {
     const second = await broker.connect(durable);
     await broker.idle();
     expect([second.pending.length, broker.broker.accessProblems.length]).toEqual([queued, queued]);
+    await broker.broker.recheckPermissions(); // also awaits the second attempt, which follows CONNACK
     status = 403;
     await broker.broker.recheckPermissions();
     expect([broker.broker.stats.subscriptions, broker.broker.accessProblems]).toEqual([0, []]);
@@ -219,6 +220,15 @@ describe('An HTTP authorizer', () => {
     await served.close();
     await Promise.allSettled(verdicts);
   });
+
+  it('has room for a message while many sessions resume', async () => {
+    await using served = await serve((_request, response) => response.end('{"result":"allow"}'));
+    const { authorizer, count } = open(served, { concurrencyMax: 8 });
+    const rechecks = Promise.allSettled(Array.from({ length: 5000 }, async () => authorizer.recheck(newClient(), 'a')));
+    expect(await authorizer.mayPublish(newClient(), 'a', { qos: 1 })).toBe('allow');
+    await rechecks;
+    expect(count('busy')).toBe(5000 - 8 - 512);
+  }, 60_000);
 
   it('decides for PUBLISH, SUBSCRIBE and wills of every version, after the rules', async () => {
     const topics: unknown[] = [];

@@ -174,6 +174,35 @@ describe("A permission that the application's authorizer revokes", () => {
     },
   );
 
+  it.each([
+    ['an invalid verdict', undefined],
+    ['a denial that follows the end of the connection', 'deny'],
+  ])('is not assumed from %s when a session resumes', async (_, verdict) => {
+    let answer: Promise<unknown> = Promise.resolve('allow');
+    const authorizer = { mayPublish: () => 'allow', maySubscribe: () => answer } as Authorizer;
+    await using broker = await TestBroker.start({ hooks: { authorizer } });
+    const first = await broker.connect(durable);
+    await first.subscribe('t', { qos: 1 });
+    first.disconnect();
+    await first.closed;
+    await broker.broker.publish({ topicName: 't', payload: '', qos: 1 });
+    let respond = (_verdict: unknown) => {};
+    answer = new Promise((resolve) => {
+      respond = resolve;
+    });
+    const second = broker.open();
+    second.sendConnect(durable);
+    await broker.idle();
+    if (verdict === 'deny') second.link.cut();
+    await broker.idle();
+    respond(verdict);
+    await broker.idle();
+    answer = Promise.resolve('allow');
+    const third = await broker.connect(durable);
+    await broker.idle();
+    expect([seenBy(second), seenBy(third)]).toEqual([[], ['t']]);
+  });
+
   it('is not granted by a verdict that was pending at that moment', async () => {
     const answers: ((verdict: 'allow' | 'deny') => void)[] = [];
     const authorizer: Authorizer = {

@@ -56,7 +56,7 @@ export interface Access extends AuthMethods {
   readonly acl: Acl;
   /** Checks the access rules and then, if configured, the HTTP authorizer. */
   readonly authorizer: Authorizer;
-  readonly httpAuthorizer?: Authorizer | undefined;
+  readonly httpAuthorizer?: Pick<HttpAuthorizer, 'recheck'> | undefined;
   /** Returns a message for each external service that is failing. */
   problems(): string[];
   /**

@@ -75,6 +75,8 @@ const MESSAGE_RETRY = { pausesMs: [100, 400, 1000, 1000, 1500], withinMs: 4500 }
 assert(MESSAGE_RETRY.withinMs < CONNECTION_OPTIONS.permissionTimeoutMs.standard, 'retries must fit in the timeout');
 /** Maximum queued requests. Further requests are undecided. */
 const WAITING_MAX = 4096;
+/** A mass reconnect must not fill the queue: that would disconnect publishers, whose reconnects would fill it again. */
+const RECHECK_WAITING_MAX = 512;
 /** The cache of all connections. It holds about half a million verdicts. */
 const CACHE_BYTES_MAX = 128 * MiB;
 const ENTRY_OVERHEAD_BYTES = 200;
@@ -131,6 +133,13 @@ export class HttpAuthorizer implements Authorizer {
 
   maySubscribe(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
     return this.#may(client, 'subscribe', topicFilter);
+  }
+
+  /** Authorizes an existing subscription, unless the service is overloaded. Errors: QUOTA_EXCEEDED. */
+  recheck(client: ClientIdentity, topicFilter: string): Verdict | Promise<Verdict> {
+    if (this.#waiting.length < RECHECK_WAITING_MAX) return this.maySubscribe(client, topicFilter);
+    this.#outcomes.busy++;
+    throw new MqttError('QUOTA_EXCEEDED', `acl.http: ${RECHECK_WAITING_MAX} requests are queued`);
   }
 
   #may(client: ClientIdentity, action: Action, topic: string, qos = 0): Verdict | Promise<Verdict> {

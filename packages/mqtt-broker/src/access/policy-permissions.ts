@@ -3,8 +3,8 @@
 //   - The access rules always apply. Subscriptions also wait for the application's authorizer and the HTTP authorizer.
 //   - A will must be published on time and in order. So for a due message, the application's authorizer applies only if
 //     it returns synchronously, and the HTTP authorizer is not called again.
-//   - An invalid verdict is 'deny'. If the authorizer throws, a subscription is 'undecided'. A due message is still
-//     published, because it was allowed when it was accepted.
+//   - An invalid synchronous verdict is 'deny'. If the authorizer throws, or resolves without a verdict as after a
+//     failed lookup, a subscription is 'undecided'. A due message is still published, because it was once allowed.
 //   - Queued and redelivered messages are checked against the access rules only. An authorizer approves filters and may
 //     compare them literally, so it could wrongly deny a topic that matches an approved filter.
 
@@ -21,6 +21,7 @@ import {
   type Verdict,
 } from './authorizer.js';
 import { isBridge } from './bridge-client-id.js';
+import type { HttpAuthorizer } from './http-authorizer.js';
 import { isThenable, settleWithTimeout } from './safe-callbacks.js';
 
 /** Placeholder address and protocol version for a client that may be offline when its permission is checked. */
@@ -43,7 +44,7 @@ export interface SubscriptionChecks {
 }
 
 interface AsyncCheckDeps {
-  readonly http: Authorizer | undefined;
+  readonly http: Pick<HttpAuthorizer, 'recheck'> | undefined;
   readonly clock: Clock;
   readonly timeoutMs: number;
 }
@@ -84,7 +85,7 @@ export class PolicyPermissions implements CurrentPermissions {
     this.#checks = deps && {
       rules: checkWith(() => ruled, deps),
       local: checkWith(() => this.#authorizer, deps),
-      http: http && checkWith(() => http, deps),
+      http: http && checkWith(() => ({ maySubscribe: (client, filter) => http.recheck(client, filter) }), deps),
     };
   }
 
@@ -153,15 +154,14 @@ export class PolicyPermissions implements CurrentPermissions {
   }
 }
 
-function checkWith(authorizer: () => Authorizer, deps: AsyncCheckDeps): SubscriptionCheck {
-  const read = (verdict: unknown): Decision => (verdict === 'allow' ? verdict : 'deny');
+function checkWith(authorizer: () => Pick<Authorizer, 'maySubscribe'>, deps: AsyncCheckDeps): SubscriptionCheck {
+  const read = (verdict: unknown): Decision => (verdict === 'allow' || verdict === 'deny' ? verdict : 'undecided');
   return (client, topicFilter, request) => {
     if (isBridge(client.clientId)) return 'allow';
     try {
       const verdict = authorizer().maySubscribe(client, topicFilter, request);
-      return isThenable(verdict)
-        ? settleWithTimeout<Decision>(verdict, deps, { read, failed: () => 'undecided' })
-        : read(verdict);
+      if (isThenable(verdict)) return settleWithTimeout<Decision>(verdict, deps, { read, failed: () => 'undecided' });
+      return verdict === 'allow' ? verdict : 'deny';
     } catch {
       return 'undecided';
     }

@@ -127,7 +127,7 @@ export class ConnectCoordinator {
     const session = resumed ?? this.#create(request);
     const claimed = lifecycle.connect(session, request, isWanted);
     if (claimed !== undefined) await claimed;
-    const prechecked = resumed && recheck.precheck(resumed, port);
+    const prechecked = resumed && recheck.precheck(resumed, port, request.isWaiting);
     if (prechecked !== undefined) await prechecked;
     const link = new SessionPacketHandler(session, { port, profile: wireProfile(connect) }, sessionPacketHandlerDeps);
     lifecycle.admit(link, ticket);

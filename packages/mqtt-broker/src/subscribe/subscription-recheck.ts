@@ -70,7 +70,10 @@ export class SubscriptionRecheck {
   readonly #loop: TimeSlicedLoop<void>;
   #changes = 0;
   /** The result of precheck() for each connection, and the value that `#changes` had then. */
-  readonly #prechecked = new WeakMap<SessionPort, CheckOutcome & { readonly asOf: number }>();
+  readonly #prechecked = new WeakMap<
+    SessionPort,
+    CheckOutcome & { readonly asOf: number; readonly isHttpChecked: boolean }
+  >();
   /** The value of `#changes` at the start of the last completed pass. */
   #passed = 0;
   /** Whether an authorizer has returned a promise since the last change. */
@@ -101,9 +104,10 @@ export class SubscriptionRecheck {
    * Checks a reconnecting client's subscriptions in batches before it is attached. Returns undefined if they can be
    * checked in one synchronous pass.
    */
-  precheck(session: Session, port: SessionPort): Promise<void> | undefined {
+  precheck(session: Session, port: SessionPort, isWaiting: () => boolean): Promise<void> | undefined {
     if (session.subscriptionCount <= (this.#deps.permissions.checks ? 0 : STEP_SUBSCRIPTIONS)) return undefined;
-    return this.#checkBeforeAttach({ session, port, isCurrent: () => true }); // the caller holds the client lock
+    // An authorizer may forget a client when its connection closes, so a later denial must not delete the queue.
+    return this.#checkBeforeAttach({ session, port, isCurrent: isWaiting });
   }
 
   async #checkBeforeAttach(client: Client): Promise<void> {
@@ -111,12 +115,15 @@ export class SubscriptionRecheck {
     const { permissions } = this.#deps;
     const { local = permissions.maySubscribe.bind(permissions), http } = permissions.checks ?? {};
     const ended: string[] = [];
-    // More requests could exceed the admission timeout, so those are sent after CONNACK.
-    if (http && session.subscriptionCount <= STEP_SUBSCRIPTIONS) await this.#checkInBatches(client, http, ended);
+    // More requests could exceed the admission timeout, so those are sent after CONNACK, as are failed ones.
+    const isHttpChecked =
+      !http ||
+      (session.subscriptionCount <= STEP_SUBSCRIPTIONS &&
+        !(await this.#checkInBatches(client, http, ended)).isUndecided);
     for (let round = 0; round < ROUNDS_MAX && this.#prechecked.get(port)?.asOf !== this.#changes; round++) {
       const asOf = this.#changes;
       const { isUndecided } = await this.#checkInBatches(client, local, ended);
-      this.#prechecked.set(port, { asOf, ended, isUndecided });
+      this.#prechecked.set(port, { asOf, ended, isUndecided, isHttpChecked });
     }
   }
 
@@ -189,8 +196,7 @@ export class SubscriptionRecheck {
     const isChecked = prechecked?.asOf === this.#changes;
     if (!isChecked) this.#withdraw({ session, port }, [...session.subscriptions.keys()], this.#decideNow, outcome);
     this.#finish(session, port, outcome);
-    if (!isChecked || session.subscriptionCount + outcome.ended.length > STEP_SUBSCRIPTIONS)
-      this.#scheduleAsyncCheck(session);
+    if (!isChecked || !prechecked.isHttpChecked) this.#scheduleAsyncCheck(session);
     this.#stopCheckingPerMessage(port);
     this.granting(port);
   }
