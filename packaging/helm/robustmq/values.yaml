@@ -46,10 +46,31 @@ resources:
 # How long a terminating pod waits for all messages to be fully replicated, from 0 to 600.
 replicationWaitSeconds: 300
 
-# Requires a separate machine for each pod. Disable it only for trials.
+# Requires a separate machine for each pod of a StatefulSet. Disable it only for trials.
 spread: true
 nodeSelector: {}
 tolerations: []
+
+zones:
+  # Spreads the pods of each StatefulSet across zones: "required", "preferred" or "none".
+  # Default: "preferred" with split roles, otherwise "none".
+  spread: ""
+  # From Kubernetes 1.35, a spread pod learns its zone from its labels. On earlier versions, list the zone of every node
+  # id, such as { "1": eu-west-1a }. Adding an entry restarts the pods one at a time.
+  byNodeId: {}
+
+# Installs metadata, journal and broker nodes as three StatefulSets. Never change `enabled` after the installation.
+# `nodeIds` and `founders` above are then the metadata nodes. Each role may have its own `settings`, `storage`,
+# `resources`, `nodeSelector` and `tolerations`, which are merged over those above.
+split:
+  enabled: false
+  meta:
+    storage: { size: 4Gi }
+  journal:
+    nodeIds: [101, 102, 103]
+  broker:
+    nodeIds: [201, 202, 203]
+    storage: { size: 1Gi }
 
 # Creates a PodMonitor for the Prometheus Operator.
 podMonitor: false

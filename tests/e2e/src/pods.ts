@@ -2,7 +2,7 @@
 // changes on every start.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
@@ -72,8 +72,8 @@ export const helm = (args: readonly string[], input = ''): string =>
 
 export const CHART = './packaging/helm/robustmq';
 
-/** Renders the chart with a values file, given as text. */
-export function renderChart(values = ''): Manifest {
+/** Renders the chart with a values file, given as text. With split roles, `setName` selects the StatefulSet. */
+export function renderChart(values = '', setName = 'robustmq'): Manifest {
   const rendered = helm(['template', 'robustmq', CHART, '--values', '-'], values);
   const objects = parseAllDocuments(rendered).map((one) => one.toJS());
   const find = (kind: string, name = 'robustmq') =>
@@ -81,9 +81,9 @@ export function renderChart(values = ''): Manifest {
   return {
     service: find('Service', 'robustmq-nodes'),
     clients: find('Service'),
-    budget: find('PodDisruptionBudget'),
+    budget: find('PodDisruptionBudget', setName),
     settings: find('ConfigMap'),
-    set: find('StatefulSet'),
+    set: find('StatefulSet', setName),
     backup: find('CronJob', 'robustmq-backup')?.spec.jobTemplate.spec.template,
     backupClaim: find('PersistentVolumeClaim', 'robustmq-backup'),
   };
@@ -126,7 +126,8 @@ export interface Pod {
 export class Pods {
   readonly #manifest: Manifest;
   readonly #directory: string;
-  readonly #running = new Map<number, Pod>();
+  /** By pod name. */
+  readonly #running = new Map<string, Pod>();
   #addresses = 0;
 
   constructor(manifest: Manifest, directory: string) {
@@ -134,10 +135,10 @@ export class Pods {
     this.#directory = directory;
   }
 
-  /** `text` overrides the settings of the manifest. */
-  async start(ordinal: number, text?: string): Promise<Pod> {
-    const { set, service, settings } = this.#manifest;
-    const { args, volumeMounts } = set.spec.template.spec.containers[0];
+  /** `text` overrides the settings of the manifest, and `set` its StatefulSet. */
+  async start(ordinal: number, text?: string, set = this.#manifest.set): Promise<Pod> {
+    const { service, settings } = this.#manifest;
+    const { args, env, volumeMounts } = set.spec.template.spec.containers[0];
     const name = `${set.metadata.name}-${ordinal}`;
     const address = LOOPBACK + ++this.#addresses;
     const path = args.at(-1)?.replace('$(POD_NAME)', name) ?? '';
@@ -153,15 +154,16 @@ export class Pods {
       'mqtt.listeners.ws.bind': 8083,
     };
     const set_ = Object.fromEntries(Object.entries(binds).map(([key, port]) => [key, `${address}:${port}`]));
-    await this.#publish(ordinal, address);
+    this.#publish([name, address]);
+    const zone = env.some((one) => one.name === 'ROBUSTMQ_ZONE') && { ROBUSTMQ_ZONE: `zone-${ordinal}` };
     const server = new ServerProcess({
       dataPath: join(this.#directory, name),
       args: ['--config', file],
       set: { ...set_, advertise_host: `${name}.${service.metadata.name}` },
-      env: { ...this.#environment(), ...ofServices(this.#manifest.clients) },
+      env: { ...zone, ...this.#environment(), ...ofServices(this.#manifest.clients) },
     });
     const pod = { address, server };
-    this.#running.set(ordinal, pod);
+    this.#running.set(name, pod);
     return pod;
   }
 
@@ -193,19 +195,18 @@ export class Pods {
   }
 
   async end(ordinal: number, signal: NodeJS.Signals): Promise<void> {
-    await this.#running.get(ordinal)?.server.end(signal);
-    this.#running.delete(ordinal);
-    await this.#publish(ordinal, undefined);
+    const name = `${this.#manifest.set.metadata.name}-${ordinal}`;
+    await this.#running.get(name)?.server.end(signal);
+    this.#running.delete(name);
+    this.#publish();
   }
 
-  async #publish(ordinal: number, address: string | undefined): Promise<void> {
-    const { set, service } = this.#manifest;
-    const all = [...this.#running].map(([other, pod]) => [other, pod.address] as const);
-    const names = [...all, ...(address === undefined ? [] : [[ordinal, address] as const])].map(([pod, at]) => [
-      `${set.metadata.name}-${pod}.${service.metadata.name}`,
-      at,
-    ]);
-    await writeFile(join(this.#directory, 'names.json'), JSON.stringify(Object.fromEntries(names)));
+  #publish(...starting: (readonly [name: string, address: string])[]): void {
+    const all = [...[...this.#running].map(([name, { address }]) => [name, address]), ...starting];
+    const names = all.map(([name, address]) => [`${name}.${this.#manifest.service.metadata.name}`, address]);
+    const file = join(this.#directory, 'names.json');
+    writeFileSync(`${file}.new`, JSON.stringify(Object.fromEntries(names)));
+    renameSync(`${file}.new`, file); // running pods must not read a partial file
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

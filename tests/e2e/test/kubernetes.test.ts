@@ -201,3 +201,60 @@ it('the objects match each other, and the ports and directories of the server', 
   },
   600_000,
 );
+
+const SPLIT = blocksIn(repositoryRoot, PAGE).find(({ text }) => text.startsWith('split:'))?.text ?? '';
+const ROLES = ['meta', 'journal', 'broker'];
+
+it('each split role has its own pods, disruption budget and zone constraint, and only brokers get clients', () => {
+  for (const role of ROLES) {
+    const { set, budget, service, clients, settings } = renderChart(SPLIT, `robustmq-${role}`);
+    const { metadata, spec } = set.spec.template;
+    const selector = { matchLabels: metadata.labels };
+    expect(metadata.labels).toEqual({ ...service.spec.selector, 'robustmq/role': role });
+    expect(clients.spec.selector).toEqual({ ...metadata.labels, 'robustmq/role': 'broker' });
+    expect([set.spec.selector, budget.spec]).toEqual([selector, { maxUnavailable: 1, selector }]);
+    expect(spec).toMatchObject({
+      topologySpreadConstraints: [{ whenUnsatisfiable: 'DoNotSchedule', labelSelector: selector }],
+    });
+    expect(JSON.stringify(set.spec.volumeClaimTemplates).includes('200Gi')).toBe(role === 'journal');
+    expect(parseToml(settings.data[`robustmq-${role}-1.toml`] ?? '')).toMatchObject({
+      roles: [role],
+      advertise_host: `robustmq-${role}-1.robustmq-nodes`,
+    });
+  }
+  expect(() => renderChart('split: { enabled: true, broker: { nodeIds: [3] } }')).toThrow('a node id occurs twice');
+});
+
+it('zones can be listed, and values without `split` and `zones` render no trace of them', () => {
+  const { settings, set } = renderChart('zones: { spread: required, byNodeId: { "2": west } }');
+  expect(parseToml(settings.data['robustmq-1.toml'] ?? '')).toMatchObject({ zone: 'west' });
+  expect(JSON.stringify(set)).not.toContain('ROBUSTMQ_ZONE'); // it would override the file
+  const plain = renderChart();
+  expect(JSON.stringify(plain)).not.toMatch(/zone|role/i);
+  expect(renderChart('split: null\nzones: null')).toEqual(plain);
+});
+
+(process.platform === 'linux' ? it : test.skip)(
+  'the pods of split roles form a cluster in any order, know their zones, and can be backed up',
+  async () => {
+    const values = `nodeIds: [1]\nfounders: [1]\nbackup: { enabled: true }\nsplit: { enabled: true, broker: { nodeIds: [201] } }`;
+    await using pods = new Pods(renderChart(values, 'robustmq-broker'), directory);
+    const started: (Pod & { readonly path: string })[] = [];
+    for (const role of ROLES.toReversed()) {
+      const { set } = renderChart(values, `robustmq-${role}`);
+      const { path } = set.spec.template.spec.containers[0].readinessProbe.httpGet;
+      for (let pod = 0; pod < set.spec.replicas; pod++)
+        started.push({ ...(await pods.start(pod, undefined, set)), path });
+    }
+    await Promise.all(started.map(({ server }) => server.ready()));
+    const client = await connect(`mqtt://${started[0]?.address}:1883`, DASHBOARD);
+    await client.subscribeAsync('plant/#', { qos: 1 });
+    const received = new Promise((resolve) => client.once('message', (_topic, payload) => resolve(String(payload))));
+    await client.publishAsync('plant/press', 'stored', { qos: 1 });
+    expect(await received).toBe('stored');
+    for (const { address, path } of started) expect((await fetch(`http://${address}:8080${path}`)).status).toBe(200);
+    expect((await pods.exec(0, ['journal', 'nodes', '--json'])).stdout).toMatch(/zone-0.*zone-1.*zone-2/s);
+    expect(await pods.backUp()).toMatchObject({ code: 0 });
+  },
+  300_000,
+);

@@ -11,6 +11,26 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "robustmq.selector" -}}
 {{ include "robustmq.labels" . }}
 app.kubernetes.io/component: server
+{{- with .role }}
+robustmq/role: {{ . }}
+{{- end }}
+{{- end }}
+
+{{/*
+The StatefulSets as a JSON array, with the metadata nodes first and the brokers last. Each element can serve as a
+template context: it has `name`, `role` (empty for all roles), and the role's own `Values`.
+`split` and `zones` may be missing, because `helm upgrade --reuse-values` ignores the defaults of a newer chart.
+*/}}
+{{- define "robustmq.sets" -}}
+{{- $name := include "robustmq.name" . }}
+{{- $split := .Values.split | default dict }}
+{{- $sets := list }}
+{{- range $role := ternary (list "meta" "journal" "broker") (list "") (default false $split.enabled) }}
+{{- $values := mergeOverwrite (dict "zones" dict) (toJson $.Values | fromJson) (deepCopy (get $split $role | default dict)) }}
+{{- $set := dict "name" (printf "%s-%s" $name $role | trimSuffix "-") "role" $role "Values" $values }}
+{{- $sets = append $sets (merge $set (dict "Release" $.Release "Chart" (dict "AppVersion" $.Chart.AppVersion))) }}
+{{- end }}
+{{- toJson $sets }}
 {{- end }}
 
 {{/* The fields that server and backup pods share. */}}

@@ -26,7 +26,7 @@ spec:
               args:
                 - backup
                 - create
-                - --config=/etc/robustmq/{{ $name }}-0.toml # for meta.peers; any node's file will do
+                - --config=/etc/robustmq/{{ (last (include "robustmq.sets" . | fromJsonArray)).name }}-0.toml # for meta.peers; any node's file will do
                 - {{ printf "--to=%s" ($backup.s3 | default "/backup/robustmq") | quote }}
                 - --keep={{ int $backup.keep }}
               env:

@@ -1,4 +1,5 @@
 {{- $name := include "robustmq.name" . }}
+{{- $sets := include "robustmq.sets" . | fromJsonArray }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,22 +23,24 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  selector: {{- include "robustmq.selector" . | nindent 4 }}
+  selector: {{- include "robustmq.selector" (last $sets) | nindent 4 }}
   ports:
     {{- range $listener, $port := .Values.service.ports }}
     - { name: {{ $listener }}, port: {{ int $port }}, targetPort: {{ $listener }}, protocol: {{ include "robustmq.protocol" $listener }} }
     {{- end }}
+{{- range $sets }}
 {{- if gt (len .Values.nodeIds) 1 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ $name }}
+  name: {{ .name }}
   labels: {{- include "robustmq.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "robustmq.selector" . | nindent 6 }}
+{{- end }}
 {{- end }}
 {{- if .Values.podMonitor }}
 ---

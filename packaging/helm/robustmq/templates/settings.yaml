@@ -2,24 +2,50 @@
 {{- if gt (len .Values.founders) (len .Values.nodeIds) }}
 {{- fail "founders lists more nodes than nodeIds. For a new cluster, set both to the same ids." }}
 {{- end }}
+{{- $sets := include "robustmq.sets" . | fromJsonArray }}
+{{- $meta := first $sets }}
+{{- $split := .Values.split | default dict }}
+{{- if dig "meta" "nodeIds" nil $split }}
+{{- fail "split.meta.nodeIds is not a value: nodeIds and founders list the metadata nodes." }}
+{{- end }}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (ternary $name (printf "%s-meta" $name) (ne $meta.role "")) }}
+{{- fail "split.enabled cannot change, because the new pods would start with empty volumes. Install another release." }}
+{{- end }}
+{{- $ids := list }}
+{{- range $sets }}{{ $ids = concat $ids .Values.nodeIds }}{{ end }}
+{{- if ne (len $ids) (len (uniq $ids)) }}
+{{- fail "a node id occurs twice in nodeIds, split.journal.nodeIds and split.broker.nodeIds. Give each pod its own." }}
+{{- end }}
 {{- $founders := list }}
 {{- range .Values.founders }}{{ $founders = append $founders (int .) }}{{ end }}
 {{- $peers := dict }}
 {{- range $pod, $id := .Values.nodeIds }}
-{{- $_ := set $peers (toString (int $id)) (printf "%s-%d.%s-nodes:1228" $name $pod $name) }}
+{{- $_ := set $peers (toString (int $id)) (printf "%s-%d.%s-nodes:1228" $meta.name $pod $name) }}
 {{- end }}
 {{- $defaults := dict "grpc" (dict "bind" "0.0.0.0:1228") "http" (dict "bind" "0.0.0.0:8080") "meta" (dict "peers" $peers) }}
 {{- /* A pod waits for its peers without restarting. */}}
 {{- $_ := set $defaults "start" (dict "deadline_ms" 3600000) }}
-{{- $shared := mergeOverwrite $defaults (deepCopy .Values.settings) }}
+{{- if $meta.role }}
+{{- /* The server's default depends on the number of metadata nodes. */}}
+{{- $_ := set $defaults "journal" (dict "replication_factor" (ternary 3 1 (gt (len $split.journal.nodeIds) 1))) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
   labels: {{- include "robustmq.labels" . | nindent 4 }}
 data:
+  {{- range $set := $sets }}
+  {{- /* JSON has turned the integers in $set.Values into floats, so use the original settings. */}}
+  {{- $shared := mergeOverwrite (deepCopy $defaults) (deepCopy $.Values.settings) (deepCopy (dig .role "settings" dict $split)) }}
   {{- range $pod, $id := .Values.nodeIds }}
   {{- $own := dict "node_id" (int $id) }}
-  {{- if not (has (int $id) $founders) }}{{ $_ := set $own "meta" (dict "join" true) }}{{ end }}
-  {{ $name }}-{{ $pod }}.toml: | {{- mergeOverwrite (deepCopy $shared) $own | toToml | trim | nindent 4 }}
+  {{- if and (eq $set.name $meta.name) (not (has (int $id) $founders)) }}{{ $_ := set $own "meta" (dict "join" true) }}{{ end }}
+  {{- with $set.role }}
+  {{- $_ := set $own "roles" (list .) }}
+  {{- $_ := set $own "advertise_host" (printf "%s-%d.%s-nodes" $set.name $pod $name) }}
+  {{- end }}
+  {{- with dig "byNodeId" (toString (int $id)) "" $set.Values.zones }}{{ $_ := set $own "zone" . }}{{ end }}
+  {{ $set.name }}-{{ $pod }}.toml: | {{- mergeOverwrite (deepCopy $shared) $own | toToml | trim | nindent 4 }}
+  {{- end }}
   {{- end }}

@@ -1,8 +1,12 @@
 {{- $name := include "robustmq.name" . }}
+{{- range include "robustmq.sets" . | fromJsonArray }}
+{{- $hasClients := has .role (list "" "broker") }}
+{{- $zoneSpread := .Values.zones.spread | default (ternary "none" "preferred" (eq .role "")) }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ .name }}
   labels: {{- include "robustmq.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
@@ -17,6 +21,9 @@ spec:
       annotations:
         # Excludes nodeIds: replacing a lost node must not restart the two that are left.
         checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
+        {{- with .Values.zones.byNodeId }}
+        checksum/zones: {{ values . | sortAlpha | toJson | sha256sum | quote }} # without the ids, as above
+        {{- end }}
     spec:
       {{- include "robustmq.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.replicationWaitSeconds 30 }}
@@ -28,6 +35,14 @@ spec:
               labelSelector:
                 matchLabels: {{- include "robustmq.selector" . | nindent 18 }}
       {{- end }}
+      {{- if ne $zoneSpread "none" }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq $zoneSpread "required") }}
+          labelSelector:
+            matchLabels: {{- include "robustmq.selector" . | nindent 14 }}
+      {{- end }}
       containers:
         - name: robustmq
           {{- include "robustmq.container" . | nindent 10 }}
@@ -35,10 +50,14 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- if and (ne $zoneSpread "none") (not .Values.zones.byNodeId) }}
+            - name: ROBUSTMQ_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            {{- end }}
             {{- include "robustmq.env" . | nindent 12 }}
           ports:
             {{- range $listener, $port := .Values.service.ports }}
-            {{- if ne $listener "http" }}
+            {{- if and $hasClients (ne $listener "http") }}
             - { name: {{ $listener }}, containerPort: {{ int $port }}, protocol: {{ include "robustmq.protocol" $listener }} }
             {{- end }}
             {{- end }}
@@ -54,8 +73,8 @@ spec:
                   - -c
                   - until robust-server stop --when-safe --config "/etc/robustmq/$POD_NAME.toml"; do sleep 2; done
           {{- end }}
-          readinessProbe: # whether the pod accepts clients
-            httpGet: { path: /health/ready, port: http }
+          readinessProbe: # whether the pod {{ ternary "accepts clients" "serves its role" $hasClients }}
+            httpGet: { path: /health/{{ ternary "ready" "node" $hasClients }}, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe: # whether a restart would help
@@ -79,3 +98,4 @@ spec:
         {{- end }}
         resources:
           requests: { storage: {{ quote .Values.storage.size }} }
+{{- end }}
