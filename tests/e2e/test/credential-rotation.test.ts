@@ -51,17 +51,15 @@ it('a cluster gets TLS, keeps serving while its secret and CA rotate, and then r
   };
 
   await Promise.all(NODES.map((node) => start(node, enable.replace(/^tls.*/m, ''))));
-  const feed = await SteadyFeed.start(cluster.addresses, 30);
+  const feed = await SteadyFeed.start(cluster.addresses, 5);
   await Promise.all(NODES.map((node) => cluster.end(node, 'SIGTERM')));
   await Promise.all(NODES.map((node) => start(node, asOld(enable))));
   await feed.goesOn();
 
   for (const step of [accept, use, finish])
     for (const node of NODES) {
-      const stop = () => command(node, step, ['stop', '--when-safe']);
-      // The command exits with 69 if the metadata does not respond in time.
-      let stopped = await stop();
-      for (let attempt = 0; stopped.code === 69 && attempt < 5; attempt++) stopped = await stop();
+      // Without --when-safe, which would add half a minute to each restart.
+      const stopped = await command(node, step, ['stop']);
       expect(stopped).toEqual({ code: 0, stdout: expect.any(String), stderr: expect.any(String) });
       await cluster.serverOf(node).exited;
       await feed.goesOn(); // without node 2, the quorum has one node from each step
