@@ -238,7 +238,7 @@ it('zones can be listed, and values without `split` and `zones` render no trace 
   'the pods of split roles form a cluster in any order, know their zones, and can be backed up',
   async () => {
     const values = `nodeIds: [1]\nfounders: [1]\nbackup: { enabled: true }\nsplit: { enabled: true, broker: { nodeIds: [201] } }`;
-    await using pods = new Pods(renderChart(values, 'robustmq-broker'), directory);
+    await using pods = new Pods(renderChart(values, 'robustmq-meta'), directory);
     const started: (Pod & { readonly path: string })[] = [];
     for (const role of ROLES.toReversed()) {
       const { set } = renderChart(values, `robustmq-${role}`);
@@ -253,7 +253,11 @@ it('zones can be listed, and values without `split` and `zones` render no trace 
     await client.publishAsync('plant/press', 'stored', { qos: 1 });
     expect(await received).toBe('stored');
     for (const { address, path } of started) expect((await fetch(`http://${address}:8080${path}`)).status).toBe(200);
-    expect((await pods.exec(0, ['journal', 'nodes', '--json'])).stdout).toMatch(/zone-0.*zone-1.*zone-2/s);
+    expect(await pods.exec(0, ['journal', 'nodes', '--json'])).toEqual({
+      code: 0,
+      stdout: expect.stringMatching(/zone-0.*zone-1.*zone-2/s),
+      stderr: expect.any(String),
+    });
     expect(await pods.backUp()).toMatchObject({ code: 0 });
   },
   300_000,
