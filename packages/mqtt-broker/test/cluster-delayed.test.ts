@@ -123,7 +123,7 @@ it('is deduplicated when resent after its broker could not determine whether it 
   const readers = [await subscriber(a, 'live'), await subscriber(c, 'kept')];
   const first = await cluster.connect(b, durable('p', { acks: 'manual' }));
   const { append, describeShard } = b.storage;
-  b.storage.append = async (...given) => {
+  b.storage.append = async (...given: Parameters<typeof append>) => {
     await append.apply(b.storage, given);
     Object.assign(b.storage, { append });
     throw new StorageError('UNKNOWN_OUTCOME', 'failure injected by a test');
@@ -147,7 +147,7 @@ it('with an unknown append outcome is not reported as lost, and such messages ar
   [cluster, a, b, c] = await threeBrokers({ delayedMessagesMax: 2 });
   const { append } = b.storage;
   let failure: 'UNKNOWN_OUTCOME' | 'DISK_FULL' = 'UNKNOWN_OUTCOME';
-  b.storage.append = async (...given) => {
+  b.storage.append = async (...given: Parameters<typeof append>) => {
     if (given[0].endsWith('/delayed')) throw new StorageError(failure, 'failure injected by a test');
     return append.apply(b.storage, given);
   };

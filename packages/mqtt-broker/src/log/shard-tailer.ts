@@ -3,6 +3,7 @@ import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import {
+  type FollowHandler,
   parseOffset,
   type ShardId,
   type ShardStorage,
@@ -55,7 +56,7 @@ export class ShardTailer {
   #follow(): () => void {
     const { storage, clock, logger } = this.#deps;
     const { id, holds } = this.#shard;
-    return storage.follow(id, parseOffset(this.next), {
+    const handler: FollowHandler = {
       onRecords: ({ records, next }) => {
         assert(next >= this.next, 'the read position must not decrease');
         this.next = next;
@@ -70,7 +71,9 @@ export class ShardTailer {
         const timer = clock.setTimer(RETRY_MS, () => this.#resumeFollowing());
         this.#stop = () => timer.cancel();
       },
-    });
+    };
+    // A driver that overrides follow() may call the deprecated name.
+    return storage.follow(id, parseOffset(this.next), { ...handler, onOver: handler.onError });
   }
 
   /** Skips permanently lost records. The empty batch notifies callers that are waiting for an offset. */

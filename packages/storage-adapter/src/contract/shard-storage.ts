@@ -231,6 +231,13 @@ export abstract class ShardStorage implements AsyncDisposable {
   append(
     shard: string,
     records: readonly AppendRecord<BytesLike>[],
+    options?: AppendOptions<number>,
+  ): Promise<AppendResult>;
+  /** The signature with a driver's types, from which the types of mocks and wrappers are inferred. */
+  append(shard: ShardId, records: readonly AppendRecord[], options?: AppendOptions): Promise<AppendResult>;
+  append(
+    shard: string,
+    records: readonly AppendRecord<BytesLike>[],
     options: AppendOptions<number> = {},
   ): Promise<AppendResult> {
     try {
@@ -317,11 +324,18 @@ export abstract class ShardStorage implements AsyncDisposable {
    * so the listener must read what it has not received. Returns an unsubscribe function.
    */
   watch(shard: string, listener: AppendListener): () => void;
+  // TypeScript erases `Compat` to `any` when it checks an override, so a subclass may declare only the callback form of
+  // watch() and follow().
   /**
    * Yields the current log end, and then the latest one whenever it has advanced. Ends when the signal aborts or the
    * storage is closed. Errors: those of follow().
    */
-  watch(shard: string, options?: WatchOptions): AsyncIterableIterator<Offset>;
+  watch<Compat extends never = never>(
+    shard: string,
+    options?: WatchOptions | Compat,
+  ): AsyncIterableIterator<Offset> | Compat;
+  /** The signature with a driver's types, from which the types of mocks and wrappers are inferred. */
+  watch(shard: ShardId, listener: AppendListener): () => void;
   watch(shard: string, given: WatchOptions | AppendListener = {}): AsyncIterableIterator<Offset> | (() => void) {
     const id = this.#target(shard);
     check.object('options or listener', given);
@@ -348,7 +362,11 @@ export abstract class ShardStorage implements AsyncDisposable {
    * closed. Errors: SHARD_NOT_FOUND, also if the shard is deleted later; OFFSET_OUT_OF_RANGE, also if retention
    * overtakes the consumer.
    */
-  follow(shard: string, options?: FollowOptions): AsyncIterableIterator<StoredRecord>;
+  follow<Compat extends never = never>(
+    shard: string,
+    options?: FollowOptions | Compat,
+    handler?: Compat,
+  ): AsyncIterableIterator<StoredRecord> | Compat;
   /** Passes pages of records, and any error, to callbacks instead. Returns a function that stops following. */
   follow(shard: string, from: number, handler: FollowHandler | FollowListener): () => void;
   follow(
