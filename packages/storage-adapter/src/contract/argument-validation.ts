@@ -80,10 +80,13 @@ function parseRecord(record: AppendRecord<BytesLike>): AppendRecord {
   const payload = check.bytes('payload', record.payload);
   if (payload.length > recordBytesMax)
     throw new StorageError('RECORD_TOO_LARGE', `a payload of ${payload.length} bytes, at most ${recordBytesMax}`);
-  const parsed = key === undefined ? { payload } : { payload, key: parseText('key', key, keyBytesMax) };
+  const parsed: { payload: Buffer; key?: string; tags?: string[] } =
+    key === undefined ? { payload } : { payload, key: parseText('key', key, keyBytesMax) };
   if (tags === undefined) return parsed;
   if (check.array('tags', tags).length > tagsMax) throw invalidArgument(`${tags.length} tags, at most ${tagsMax}`);
-  return { ...parsed, tags: Array.from(tags, (tag) => parseText('one of the tags', tag, tagBytesMax)) };
+  parsed.tags = [...tags];
+  for (const tag of parsed.tags) parseText('one of the tags', tag, tagBytesMax);
+  return parsed;
 }
 
 export function parseProducer(producer: Producer, records: number): Producer {
