@@ -8,7 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import type { MetaClient, Operation, RangeOptions } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
-import { JournalError } from '../model/errors.js';
+import { check, checkMeta, JournalError } from '../model/errors.js';
 import {
   decodeGivenUp,
   decodeLost,
@@ -53,6 +53,7 @@ const SEGMENTS_PER_TRANSACTION = Math.floor(OPERATIONS_MAX / 3);
 
 /** A dry run of declareNodesLost(). */
 export async function previewNodeLoss(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
+  checkArguments(meta, options);
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
@@ -72,6 +73,7 @@ export async function previewNodeLoss(meta: MetaClient, options: NodeLossOptions
  * changing.
  */
 export async function declareNodesLost(meta: MetaClient, options: NodeLossOptions): Promise<NodeLossReport> {
+  checkArguments(meta, options);
   const { survivor, nowMs } = options;
   const nodes = new Set(options.nodes);
   const known = await nodesOf(meta);
@@ -95,11 +97,13 @@ export async function declareNodesLost(meta: MetaClient, options: NodeLossOption
  * count.
  */
 export async function isRecovered(meta: MetaClient): Promise<boolean> {
+  checkMeta(meta);
   return (await withMetaErrors(() => meta.get(JOURNAL_KEYS.recovered))) !== undefined;
 }
 
 /** Deletes the list of lost ranges after an operator has acknowledged it. */
 export async function forgetLostRanges(meta: MetaClient): Promise<void> {
+  checkMeta(meta);
   await withMetaErrors(() => meta.delete({ prefix: JOURNAL_KEYS.lost }));
 }
 
@@ -108,6 +112,7 @@ export async function lostRanges(
   meta: MetaClient,
   options?: Pick<RangeOptions, 'consistency'>,
 ): Promise<readonly LostRange[]> {
+  checkMeta(meta);
   const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.lost }, options));
   return kvs.map(({ key, value }) => decodeLost(key, value));
 }
@@ -126,6 +131,14 @@ export async function assertNotGivenUp(meta: MetaClient, directory: string, inca
     'DISK_GIVEN_UP',
     `${directory} is a disk of node ${node} that was declared lost on ${since}, and the cluster has continued without it. Empty the directory to let the node rejoin`,
   );
+}
+
+function checkArguments(meta: MetaClient, options: NodeLossOptions): void {
+  checkMeta(meta);
+  const { nodes, survivor, nowMs } = check.object('options', options);
+  for (const node of check.array('nodes', nodes)) check.integer('one of the nodes', node);
+  check.integer('survivor', survivor);
+  if (!Number.isFinite(nowMs)) throw check.error('nowMs', nowMs, 'Unix milliseconds');
 }
 
 async function lostDisks(meta: MetaClient): Promise<ReadonlySet<string>> {

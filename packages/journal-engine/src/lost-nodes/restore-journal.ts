@@ -17,6 +17,7 @@ import type { StoredRecord } from '@robustmq/storage-adapter';
 import { type Disk, Wal } from '@robustmq/wal';
 import { extendDigest } from '../batch/batch-format.js';
 import { openJournalDirectory } from '../disk/directory-lock-and-identity.js';
+import { check, checkMeta } from '../model/errors.js';
 import {
   encodeRecord,
   JOURNAL_KEYS,
@@ -25,6 +26,7 @@ import {
   type SegmentRecord,
   type ShardRecord,
 } from '../model/meta-records.js';
+import { checkOptions } from '../model/option-checks.js';
 import { type RetentionPause, withPause } from '../model/retention-pauses.js';
 import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { updateReplicationPolicy } from '../registry/replication-policy.js';
@@ -80,6 +82,13 @@ export async function restoreJournal(
   options: JournalRestoreOptions,
   deps: { readonly disk: Disk; readonly clock: Clock },
 ): Promise<JournalRestoreResult> {
+  checkMeta(meta);
+  checkOptions(check, 'options', options, ['clusterName']);
+  check.integer('nodeId', options.nodeId);
+  check.nonEmptyString('directory', options.directory);
+  check.integer('replicationFactor', options.replicationFactor, { low: 1 });
+  check.array('from', options.from);
+  checkOptions(check, 'deps', deps, ['disk', 'clock']);
   const { nodeId: node, directory } = options;
   const { disk, clock } = deps;
   const { incarnation, segmentsDirectory, walDirectory, lock } = await openJournalDirectory(disk, directory, options);

@@ -43,3 +43,7 @@ export class JournalError extends CodedError<JournalErrorCode> {
 }
 
 export const check: ArgumentChecks = new ArgumentChecks((problem) => new JournalError('INVALID_ARGUMENT', problem));
+
+export function checkMeta(meta: unknown): void {
+  check.object('meta', meta, ['range']);
+}

@@ -1,6 +1,7 @@
 // Administration of journal nodes: lists what each node holds, drains nodes and unregisters them.
 
 import type { MetaClient } from '@robustmq/meta-raft/client';
+import { check, checkMeta } from '../model/errors.js';
 import {
   decodeLive,
   decodeNode,
@@ -38,6 +39,7 @@ export interface JournalNodeUsage {
 
 /** Returns the journal nodes sorted by id. Throws JournalError UNAVAILABLE if the metadata service does not respond. */
 export async function listJournalNodes(meta: MetaClient): Promise<readonly JournalNodeUsage[]> {
+  checkMeta(meta);
   const { kvs } = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.nodes }));
   const live = await withMetaErrors(() => meta.range({ prefix: JOURNAL_KEYS.live }));
   const alive = new Map(
@@ -96,6 +98,7 @@ function isSpareIn(
  * Returns the highest replication factor of any shard, or 1 if there are no shards. Throws JournalError UNAVAILABLE.
  */
 export async function highestReplicationFactor(meta: MetaClient): Promise<number> {
+  checkMeta(meta);
   return await new JournalMetadataStore(meta, 0).highestReplicationFactor();
 }
 
@@ -104,6 +107,9 @@ export async function highestReplicationFactor(meta: MetaClient): Promise<number
  * Returns `unknown` if the node never ran the journal. Throws JournalError UNAVAILABLE.
  */
 export async function setJournalNodeMode(meta: MetaClient, node: number, mode: NodeMode): Promise<'set' | 'unknown'> {
+  checkMeta(meta);
+  check.integer('node', node);
+  check.oneOf('mode', mode, ['serves', 'drains']);
   return await new JournalMetadataStore(meta, node).setMode(mode);
 }
 
@@ -112,6 +118,8 @@ export async function setJournalNodeMode(meta: MetaClient, node: number, mode: N
  * UNAVAILABLE.
  */
 export async function excludeJournalNode(meta: MetaClient, node: number): Promise<'left out' | 'is live'> {
+  checkMeta(meta);
+  check.integer('node', node);
   if (await withMetaErrors(() => meta.get(JOURNAL_KEYS.liveNode(node)))) return 'is live';
   await new JournalMetadataStore(meta, node).setAway();
   return 'left out';
@@ -125,6 +133,7 @@ export async function forgetJournalNode(
   meta: MetaClient,
   node: number,
 ): Promise<'forgotten' | 'unknown' | 'is live' | 'has something'> {
+  check.integer('node', node);
   const found = (await listJournalNodes(meta)).find((one) => one.node === node);
   if (!found) return 'unknown';
   if (found.standing === 'live') return 'is live';

@@ -1,7 +1,7 @@
 // Reads and updates the cluster's ReplicationPolicy. All functions throw JournalError UNAVAILABLE.
 
 import { type MetaClient, unchanged } from '@robustmq/meta-raft/client';
-import { JournalError } from '../model/errors.js';
+import { check, checkMeta, JournalError } from '../model/errors.js';
 import { decodePolicy, encodeRecord, JOURNAL_KEYS, type ReplicationPolicy } from '../model/meta-records.js';
 import { withMetaErrors } from './transaction-builders.js';
 
@@ -9,6 +9,7 @@ const ATTEMPTS_MAX = 10;
 const key = JOURNAL_KEYS.policy;
 
 export async function readReplicationPolicy(meta: MetaClient): Promise<ReplicationPolicy> {
+  checkMeta(meta);
   const found = await withMetaErrors(() => meta.get(key));
   return found ? decodePolicy(key, found.value) : {};
 }
@@ -18,6 +19,8 @@ export async function updateReplicationPolicy(
   meta: MetaClient,
   update: (policy: ReplicationPolicy, revision: number) => ReplicationPolicy | undefined,
 ): Promise<void> {
+  checkMeta(meta);
+  check.function('update', update);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const found = await withMetaErrors(() => meta.get(key));
     const next = update(found ? decodePolicy(key, found.value) : {}, found?.modRevision ?? 0);

@@ -13,6 +13,8 @@ import { copyFiles, type Disk, type DiskLock, replaceLog } from '@robustmq/wal';
 import { readHeader } from '../batch/batch-format.js';
 import { IDENTITY, type Identity, readIdentity, writeIdentity } from '../disk/directory-lock-and-identity.js';
 import { batchesBelow } from '../disk/recover-replicas.js';
+import { check } from '../model/errors.js';
+import { checkOptions } from '../model/option-checks.js';
 import { isSameDisk } from '../model/replica-placement.js';
 import { JournalMetadataStore, type LoadedRegistry } from '../registry/journal-metadata-store.js';
 import { segmentFileName } from '../segment/segment.js';
@@ -33,11 +35,20 @@ export interface JournalRepairDeps {
 
 const FILES_MAX = 64;
 
+function checkArguments(options: JournalRepairOptions, deps: JournalRepairDeps): void {
+  checkOptions(check, 'options', options, ['clusterName']);
+  check.integer('nodeId', options.nodeId);
+  for (const path of check.array('directories', options.directories))
+    check.nonEmptyString('one of the directories', path);
+  checkOptions(check, 'deps', deps, ['disk', 'meta']);
+}
+
 /** Reports the corruption in each directory, skipping missing ones. Throws like surveyDisk(). */
 export async function inspectJournal(
   options: JournalRepairOptions,
   deps: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {
+  checkArguments(options, deps);
   const loaded = await new JournalMetadataStore(deps.meta, options.nodeId).load();
   return (await surveyAll(loaded, options, deps)).map(({ damage }) => damage);
 }
@@ -50,6 +61,8 @@ export async function repairJournal(
   options: JournalRepairOptions & { readonly stamp: string },
   deps: JournalRepairDeps,
 ): Promise<readonly DiskDamage[]> {
+  checkArguments(options, deps);
+  check.string('stamp', options.stamp);
   const { disk, meta } = deps;
   const loaded = await new JournalMetadataStore(meta, options.nodeId).load();
   const locks: DiskLock[] = [];
