@@ -241,7 +241,10 @@ tests:
       - { series: 'up{job="robustmq",instance="a"}', values: 1x50 }
       - { series: 'up{job="robustmq",instance="b"}', values: _x20 1x30 }
       - { series: 'cluster_tolerated_node_failures{job="robustmq",instance="a",component="metadata"}', values: 1x50 }
-      - { series: 'cluster_tolerated_node_failures{job="robustmq",instance="a",component="messages"}', values: 0x40 -1x9 }
+      - {
+          series: 'cluster_tolerated_node_failures{job="robustmq",instance="a",component="messages"}',
+          values: 0x40 -1x9,
+        }
     alert_rule_test:
       - { alertname: RobustMQNoFaultTolerance, eval_time: 19m } # a single node
       - alertname: RobustMQNoFaultTolerance

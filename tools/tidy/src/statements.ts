@@ -12,11 +12,7 @@ export function checkStatements(file: SourceFile): Finding[] {
     if (isBareError(node))
       add('bare-error', node, 'throw the coded error class of this package: code, reason, what to do next');
     if (dottedName(node['callee']) === 'assert' && textOf(node) === 'TemplateLiteral')
-      add(
-        'assert-text',
-        node,
-        'this message is built on every call: pass the value as a third argument',
-      );
+      add('assert-text', node, 'this message is built on every call: pass the value as a third argument');
   }
   return findings;
 }

@@ -10,13 +10,7 @@ const rules = (findings: readonly { rule: string }[]) => findings.map((finding) 
 
 describe('environment', () => {
   it('confines the clock, randomness, environment and exit to one file each', () => {
-    const strays = [
-      'Date.now()',
-      'Math.random()',
-      'setTimeout(f, 1)',
-      'process.env.HOME',
-      'process.exit(1)',
-    ];
+    const strays = ['Date.now()', 'Math.random()', 'setTimeout(f, 1)', 'process.env.HOME', 'process.exit(1)'];
     for (const stray of strays)
       expect(rules(checkEnvironment(file(`const f = 1;\nexport const x = ${stray};`)))).toEqual(['environment']);
     expect(checkEnvironment(file('setTimeout(f, 1);', 'packages/stdx/src/clock.ts'))).toEqual([]);

@@ -1,10 +1,10 @@
-import type { MissingNode } from '@robustmq/roles';
-import { withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import { MqttError } from '@robustmq/mqtt-broker';
+import type { MissingNode } from '@robustmq/roles';
 import * as z from 'zod';
 import { isBase64 } from '../api-schemas/publish.js';
 import { HALF_CHARACTER, isWellFormed, qos, topicName, toUnreachableNodes } from '../api-schemas/v2/common-fields.js';
 import { PublishResult } from '../api-schemas/v2/index.js';
+import { withoutStandbys } from '../peer-queries/peer-query-fan-out.js';
 import { describeMissing, int, OUTCOMES, plural } from '../peer-queries/status-descriptions.js';
 import { type Context, defineOperation } from './operation.js';
 import { OperationError } from './operation-error.js';
@@ -107,7 +107,8 @@ function describePublish(
     counts.length > 0 && `${counts.join(', ')}.`,
   ].filter(Boolean);
   if (sentences.length > 0) return sentences.join(' ');
-  if (missing.length > 0) return `Published. No client of a responding node is subscribed to ${topic}.${describeMissing(missing)}`;
+  if (missing.length > 0)
+    return `Published. No client of a responding node is subscribed to ${topic}.${describeMissing(missing)}`;
   const retention = retain ? 'is retained for future subscribers' : 'was not retained, so it is discarded';
   return `Not delivered: no client is subscribed to ${topic}. The message ${retention}.`;
 }
