@@ -43,7 +43,7 @@ describe('a follower', () => {
     leaderCalls = { propose: never, keepLeaseAlive: never, leaseRemaining: never };
     machine = await MetaStateMachine.open(await openMemoryDatabase(), clock);
     const replication = {
-      status: () => ({ node: 1, leader }),
+      status: () => ({ nodeId: 1, leader }),
       get isFull() {
         return isFull;
       },
@@ -133,7 +133,7 @@ it('a leader whose clock is ahead does not evict deduplication records', async (
   /** The state machines of successive leaders. */
   const leaderAt = (wallTimeMs: number) => {
     const replication = {
-      status: () => ({ node: 1, leader: 1 }),
+      status: () => ({ nodeId: 1, leader: 1 }),
       space: 'enough',
       onLeadership: () => () => {},
       propose,
