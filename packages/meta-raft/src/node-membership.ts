@@ -20,7 +20,7 @@ import { demoteSelf, type JoinedCluster, type JoinOptions, joinCluster, promoteS
 import type { ClusterAccess } from './service/membership-operations-interface.js';
 import type { CommandResult } from './state/command.js';
 
-export interface NodeClusterDeps {
+export interface NodeMembershipDeps {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
   /** The member addresses that this node learned when it joined during this startup. */
@@ -34,7 +34,7 @@ export interface NodeClusterDeps {
 const DEMOTION_TIMEOUT_MS = 2_000;
 
 export class NodeMembership implements ClusterAccess {
-  readonly #parts: NodeClusterDeps;
+  readonly #parts: NodeMembershipDeps;
   readonly #addresses: MemberAddresses;
   readonly #group: RaftGroup<CommandResult>;
   readonly #others: readonly RaftGroup<CommandResult>[];
@@ -45,7 +45,7 @@ export class NodeMembership implements ClusterAccess {
   /** The cached gRPC client for the leader. */
   #leader: { readonly address: string; readonly client: ClusterClient } | undefined;
 
-  constructor(parts: NodeClusterDeps) {
+  constructor(parts: NodeMembershipDeps) {
     this.#parts = parts;
     const { groups, options, deps } = parts;
     const [first, ...others] = groups;

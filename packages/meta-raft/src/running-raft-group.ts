@@ -31,7 +31,7 @@ export interface OpenGroup {
   readonly group: RaftGroup<CommandResult>;
 }
 
-export interface ServedGroupDeps extends OpenGroup {
+export interface RunningRaftGroupDeps extends OpenGroup {
   readonly options: ResolvedMetaOptions;
   readonly deps: MetaNodeDeps;
   readonly cluster: NodeMembership;
@@ -44,9 +44,9 @@ export interface ServedGroupDeps extends OpenGroup {
 export class RunningRaftGroup {
   readonly access: ReplicatedStateAccess;
   readonly client: MetaClient;
-  readonly #parts: ServedGroupDeps;
+  readonly #parts: RunningRaftGroupDeps;
 
-  constructor(parts: ServedGroupDeps) {
+  constructor(parts: RunningRaftGroupDeps) {
     this.#parts = parts;
     const { name, options, deps, group, machine, cluster, metrics, closing } = parts;
     const { clock, logger } = deps;

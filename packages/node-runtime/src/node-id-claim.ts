@@ -15,7 +15,7 @@ import { limitedSignal } from './timeout-signal.js';
 /** The limit on retries when the key changes concurrently. */
 const ATTEMPTS_MAX = 10;
 
-export interface NodeClaimDeps {
+export interface NodeIdClaimDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly log: Logger;
@@ -30,12 +30,12 @@ export interface ClaimOptions {
 }
 
 export class NodeIdClaim {
-  readonly #deps: NodeClaimDeps;
+  readonly #deps: NodeIdClaimDeps;
   readonly #ttlMs: number;
   readonly #key: string;
   #record: NodeRecord;
 
-  constructor(record: NodeRecord, ttlMs: number, deps: NodeClaimDeps) {
+  constructor(record: NodeRecord, ttlMs: number, deps: NodeIdClaimDeps) {
     this.#record = record;
     this.#ttlMs = ttlMs;
     this.#deps = deps;

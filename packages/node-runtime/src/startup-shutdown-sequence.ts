@@ -23,7 +23,7 @@ const PROGRESS_MS = 10_000;
 /** A shorter wait is a normal part of a start, and is not logged. */
 const SHORT_WAIT_MS = 2_000;
 
-export interface StartStepsOptions {
+export interface StartupShutdownSequenceOptions {
   readonly log?: Logger;
   readonly clock?: Clock;
   /** The default time that a step may run without reporting progress, in milliseconds. */
@@ -54,7 +54,7 @@ interface Opened {
 }
 
 export class StartupShutdownSequence implements AsyncDisposable {
-  readonly #options: StartStepsOptions;
+  readonly #options: StartupShutdownSequenceOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
   readonly #opened: Opened[] = [];
@@ -70,7 +70,7 @@ export class StartupShutdownSequence implements AsyncDisposable {
   #reminder: Timer | undefined;
   #waitTimer: Timer | undefined;
 
-  constructor(options: StartStepsOptions) {
+  constructor(options: StartupShutdownSequenceOptions) {
     this.#options = options;
     this.#log = options.log ?? nullLogger;
     this.#clock = options.clock ?? systemClock;

@@ -14,15 +14,15 @@ import { minimumWindow } from '../queue/rejection-hold.js';
 import { connectRemote, type RemoteConnection, type RemoteOptions } from './connect-remote.js';
 import { publishConnected, publishDisconnected } from './connection-state-topic.js';
 import type { Dial } from './dial-socket.js';
-import { MessageRelay, needsPublishedAt, type RelayDeps, type RelayOptions } from './message-relay.js';
+import { MessageRelay, type MessageRelayDeps, type MessageRelayOptions, needsPublishedAt } from './message-relay.js';
 import { RemoteSubscriptions } from './remote-subscriptions.js';
 import { NOTHING_SYNCED, type RetainedHistory, RetainedSync } from './retained-sync.js';
 
-export type MqttSessionOptions = RemoteOptions & RelayOptions & { readonly queue: Queue };
+export type MqttSessionOptions = RemoteOptions & MessageRelayOptions & { readonly queue: Queue };
 
-export interface MqttSessionDeps extends Omit<RelayDeps, 'onMisconfigured'>, Omit<LocalSessionDeps, 'events'> {
+export interface MqttSessionDeps extends Omit<MessageRelayDeps, 'onMisconfigured'>, Omit<LocalSessionDeps, 'events'> {
   readonly records: QueueRecords;
-  readonly history: RelayDeps['history'] & { readonly retained: RetainedHistory };
+  readonly history: MessageRelayDeps['history'] & { readonly retained: RetainedHistory };
   readonly dial: Dial;
 }
 

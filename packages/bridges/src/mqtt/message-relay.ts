@@ -37,7 +37,7 @@ import {
   withPublishedAt,
 } from './user-properties.js';
 
-export interface RelayOptions {
+export interface MessageRelayOptions {
   readonly name: string;
   readonly out: TopicRoutes;
   readonly in: TopicRoutes;
@@ -50,7 +50,7 @@ export interface RelayOptions {
 }
 
 /** Whether the local broker must add the publish time to messages. */
-export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt }: RelayOptions): boolean =>
+export const needsPublishedAt = ({ maxAgeMs, sendsPublishedAt }: MessageRelayOptions): boolean =>
   maxAgeMs !== undefined || sendsPublishedAt;
 
 /** The limits that the remote broker announced. */
@@ -70,7 +70,7 @@ export interface RelayHistory extends RejectionHistory {
   readonly poison: PoisonDetector;
 }
 
-export interface RelayDeps {
+export interface MessageRelayDeps {
   readonly clock: Clock;
   readonly stats: BridgeStats;
   /** State that persists across reconnects. */
@@ -118,8 +118,8 @@ interface Outbound {
 }
 
 export class MessageRelay {
-  readonly #options: RelayOptions;
-  readonly #deps: RelayDeps;
+  readonly #options: MessageRelayOptions;
+  readonly #deps: MessageRelayDeps;
   readonly #local: ClientConnection;
   readonly #acks: AckPacer;
   readonly #remote: ClientConnection;
@@ -148,9 +148,9 @@ export class MessageRelay {
   #hasClosed = false;
 
   constructor(
-    options: RelayOptions,
+    options: MessageRelayOptions,
     sides: { readonly local: ClientConnection; readonly remote: ClientConnection; readonly limits: RemoteLimits },
-    deps: RelayDeps,
+    deps: MessageRelayDeps,
   ) {
     this.#options = options;
     this.#deps = deps;

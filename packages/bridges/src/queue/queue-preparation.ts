@@ -8,9 +8,9 @@ import { ROUTES_MAX, TopicRoutes } from '../contract/topic-routes.js';
 import { BridgeError } from '../errors.js';
 import { clientIdOf, connectLocal, IGNORED } from './local-session.js';
 import { activeFor, applyChanges, changesOf } from './reconcile-subscriptions.js';
-import { countDeadLetters, queueDeadLetters, type ResendDeps } from './resend-dead-letters.js';
+import { countDeadLetters, type DeadLetterResenderDeps, queueDeadLetters } from './resend-dead-letters.js';
 
-export interface QueueDeps extends ResendDeps {
+export interface QueueDeps extends DeadLetterResenderDeps {
   /** Whether other nodes are active too. Their configuration may be newer. */
   readonly isShared?: boolean;
 }

@@ -10,7 +10,7 @@ import type { StreamEntry } from '../contract/stream-reader-interface.js';
 import type { TopicRoutes } from '../contract/topic-routes.js';
 import { connectLocal, IGNORED, type LocalBroker, replayFrom, streamsOf, subscribeLocal } from './local-session.js';
 
-export interface ResendDeps {
+export interface DeadLetterResenderDeps {
   readonly broker: LocalBroker;
   readonly clock: Clock;
   readonly records: QueueRecords;
@@ -32,9 +32,9 @@ export class DeadLetterResender {
   isRequested = false;
   readonly #name: string;
   readonly #out: TopicRoutes;
-  readonly #deps: ResendDeps;
+  readonly #deps: DeadLetterResenderDeps;
 
-  constructor(name: string, out: TopicRoutes, deps: ResendDeps) {
+  constructor(name: string, out: TopicRoutes, deps: DeadLetterResenderDeps) {
     this.#name = name;
     this.#out = out;
     this.#deps = deps;
@@ -60,7 +60,11 @@ export class DeadLetterResender {
 }
 
 /** Counts the outbound dead letters that have not been resent. Errors: MetaError, StorageError. */
-export async function countDeadLetters(name: string, deps: ResendDeps, out?: TopicRoutes): Promise<ResendCount> {
+export async function countDeadLetters(
+  name: string,
+  deps: DeadLetterResenderDeps,
+  out?: TopicRoutes,
+): Promise<ResendCount> {
   const count = { letters: 0, unrouted: 0, hasMore: false };
   for await (const letter of pending(name, deps)) {
     if (isInbound(letter)) continue;
@@ -73,7 +77,7 @@ export async function countDeadLetters(name: string, deps: ResendDeps, out?: Top
 }
 
 /** Adds the dead letters to the queue, which must have no reader. Errors: UNREACHED, MetaError, StorageError. */
-export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<void> {
+export async function queueDeadLetters(name: string, deps: DeadLetterResenderDeps): Promise<void> {
   const { broker, records } = deps;
   let first: StreamEntry | undefined;
   let last: StreamEntry | undefined;
@@ -94,7 +98,7 @@ export async function queueDeadLetters(name: string, deps: ResendDeps): Promise<
 
 const filterOf = (name: string): string => `${deadLetterPrefix(name)}#`;
 
-async function* pending(name: string, { broker, records }: ResendDeps): AsyncGenerator<StreamEntry> {
+async function* pending(name: string, { broker, records }: DeadLetterResenderDeps): AsyncGenerator<StreamEntry> {
   const [filter, read] = [filterOf(name), streamsOf(broker)];
   if (broker.admin.bridges.shardOf(filter) === undefined) return;
   const { resent = { next: 0 } } = (await records.get(name)) ?? {};

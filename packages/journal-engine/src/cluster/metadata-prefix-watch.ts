@@ -8,7 +8,7 @@ import type { Prng } from '@robustmq/stdx/prng';
 /** Backoff for restarting a broken watch. */
 const RETRY = { firstMs: 100, longestMs: 5_000 };
 
-export interface KeyWatchDeps {
+export interface MetadataPrefixWatchDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly prng: Prng;
@@ -17,12 +17,12 @@ export interface KeyWatchDeps {
 
 export class MetadataPrefixWatch {
   readonly #prefix: string;
-  readonly #deps: KeyWatchDeps;
+  readonly #deps: MetadataPrefixWatchDeps;
   readonly #backoff: Backoff;
   readonly #stopping = new AbortController();
   #pause: Timer | undefined;
 
-  constructor(prefix: string, deps: KeyWatchDeps) {
+  constructor(prefix: string, deps: MetadataPrefixWatchDeps) {
     this.#prefix = prefix;
     this.#deps = deps;
     this.#backoff = new Backoff(RETRY, deps.prng);

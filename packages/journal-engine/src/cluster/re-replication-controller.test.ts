@@ -5,7 +5,7 @@ import { nullLogger } from '@robustmq/stdx/logger';
 import { encodeRecord, JOURNAL_KEYS } from '../model/meta-records.js';
 import { JournalMetadataStore } from '../registry/journal-metadata-store.js';
 import { NodeListCache } from '../registry/node-list-cache.js';
-import { type AuditorDeps, ReReplicationController } from './re-replication-controller.js';
+import { ReReplicationController, type ReReplicationControllerDeps } from './re-replication-controller.js';
 
 /**
  * Returns the requests to take over from node 2, which node 1 considers dead. `auditors` names the auditor in each
@@ -41,7 +41,7 @@ async function takeOvers(...auditors: readonly number[]): Promise<readonly strin
     rebalanceDelayMs: 0,
     repairBytesPerSecond: 1,
   };
-  const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
+  const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as ReReplicationControllerDeps; // it copies nothing
   const auditor = new ReReplicationController(options, deps);
   for (const node of auditors) {
     await meta.put(JOURNAL_KEYS.auditor, Buffer.from(String(node)));
@@ -85,7 +85,7 @@ async function holders(nodes: number, draining: readonly number[], leftAlone?: '
     registry,
     directory,
     access,
-  } as unknown as AuditorDeps); // no other member is used
+  } as unknown as ReReplicationControllerDeps); // no other member is used
   const found: string[] = [];
   for (let round = 0; round < 5; round++) {
     clock.advance(1_000);
@@ -145,7 +145,7 @@ it.each([
   const directory = new NodeListCache(meta);
   await directory.load();
   const options = { nodeId: 1, auditIntervalMs: 1, repairGraceMs: 1, rebalanceDelayMs: 1e9, repairBytesPerSecond: 1 };
-  const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as AuditorDeps; // it copies nothing
+  const deps = { clock, logger: nullLogger, meta, registry, directory } as unknown as ReReplicationControllerDeps; // it copies nothing
   const auditor = new ReReplicationController(options, deps);
   await auditor.runRound();
   await meta.close();

@@ -45,7 +45,7 @@ import { type ClusterState, planReplicaChanges, type ReplicaChange } from './rep
 import { planBalance, type WriterMove } from './writer-balance.js';
 import { selectWriter, viewOf } from './writer-selection.js';
 
-export interface AuditorOptions {
+export interface ReReplicationControllerOptions {
   readonly nodeId: number;
   readonly auditIntervalMs: number;
   readonly repairGraceMs: number;
@@ -53,7 +53,7 @@ export interface AuditorOptions {
   readonly rebalanceDelayMs: number;
 }
 
-export interface AuditorDeps {
+export interface ReReplicationControllerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly meta: MetaClient;
@@ -70,8 +70,8 @@ interface Repair extends WantedCopy, Omit<ReplicaChange, 'shard'> {
 type Outcome = 'done' | 'failed' | 'later';
 
 export class ReReplicationController {
-  readonly #options: AuditorOptions;
-  readonly #deps: AuditorDeps;
+  readonly #options: ReReplicationControllerOptions;
+  readonly #deps: ReReplicationControllerDeps;
   readonly #goneSinceMs = new Map<string, number>();
   readonly #failed: RepairFailureTracker;
   #lastStandings = '';
@@ -93,7 +93,7 @@ export class ReReplicationController {
   belowAttainable = 0;
   repaired = 0;
 
-  constructor(options: AuditorOptions, deps: AuditorDeps) {
+  constructor(options: ReReplicationControllerOptions, deps: ReReplicationControllerDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#failed = new RepairFailureTracker(deps);

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@robustmq/stdx/clock';
-import { type HandoverDeps, ShutdownHandover } from './shutdown-handover.js';
+import { ShutdownHandover, type ShutdownHandoverDeps } from './shutdown-handover.js';
 
 it('does not wait if the metadata has no quorum, and logs that', async () => {
   const clock = new ManualClock();
@@ -17,7 +17,7 @@ it('does not wait if the metadata has no quorum, and logs that', async () => {
       },
     },
   };
-  const left = new ShutdownHandover(deps as unknown as HandoverDeps).run();
+  const left = new ShutdownHandover(deps as unknown as ShutdownHandoverDeps).run();
   await clock.advanceAndSettle(2_500);
   await left;
   expect([rounds, ...log]).toEqual([
@@ -49,7 +49,9 @@ it.each([
     },
   };
   const startedMs = clock.now();
-  const waited = new ShutdownHandover(deps as unknown as HandoverDeps).run().then(() => clock.now() - startedMs);
+  const waited = new ShutdownHandover(deps as unknown as ShutdownHandoverDeps)
+    .run()
+    .then(() => clock.now() - startedMs);
   for (let step = 0; step <= 80; step++) await clock.advanceAndSettle(step === 0 ? 0 : 100);
   expect(await waited).toBe(waitsMs);
 });

@@ -32,7 +32,7 @@ const HANDOVER_MS = 8_000;
 const META_TIMEOUT_MS = 2_500;
 const POLL_MS = 100;
 
-export interface HandoverDeps {
+export interface ShutdownHandoverDeps {
   readonly node: number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,10 +44,10 @@ export interface HandoverDeps {
 }
 
 export class ShutdownHandover {
-  readonly #deps: HandoverDeps;
+  readonly #deps: ShutdownHandoverDeps;
   #running: Promise<void> | undefined;
 
-  constructor(deps: HandoverDeps) {
+  constructor(deps: ShutdownHandoverDeps) {
     this.#deps = deps;
   }
 

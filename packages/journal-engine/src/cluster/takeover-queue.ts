@@ -8,13 +8,13 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { pause } from '@robustmq/stdx/pause';
 import type { Prng } from '@robustmq/stdx/prng';
-import { type TakenShard, type TakeoverDeps, WriterTakeover } from '../recovery/writer-takeover.js';
+import { type TakenShard, WriterTakeover, type WriterTakeoverDeps } from '../recovery/writer-takeover.js';
 
 export interface TakeoverQueueDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;
-  readonly takeOver: Omit<TakeoverDeps, 'isBlockingOthers'>;
+  readonly takeOver: Omit<WriterTakeoverDeps, 'isBlockingOthers'>;
   readonly taken: (shard: TakenShard) => Promise<void>;
 }
 

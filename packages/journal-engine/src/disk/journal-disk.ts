@@ -25,9 +25,9 @@ import type { ShardLog } from '../shard/shard-log.js';
 import { TailCache } from '../shard/tail-cache.js';
 import { WalBatchWriter } from '../shard/wal-batch-writer.js';
 import type { OpenDisk } from './open-disk.js';
-import { type FlusherOptions, SegmentFlusher } from './segment-flusher.js';
+import { SegmentFlusher, type SegmentFlusherOptions } from './segment-flusher.js';
 
-export interface JournalDiskOptions extends WriteBudgetOptions, FlusherOptions, ReplicaStoreOptions {
+export interface JournalDiskOptions extends WriteBudgetOptions, SegmentFlusherOptions, ReplicaStoreOptions {
   readonly tailCacheBytes: number;
   readonly requestTimeoutMs: number;
 }

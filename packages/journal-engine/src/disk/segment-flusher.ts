@@ -38,14 +38,14 @@ const WRITERS = 4;
  */
 const SIDECAR_EVERY_BYTES = 16 * 1024 * 1024;
 
-export interface FlusherOptions {
+export interface SegmentFlusherOptions {
   readonly flushIntervalMs: number;
   readonly flushBytes: number;
   readonly checkpointBytes: number;
   readonly checkpointIntervalMs: number;
 }
 
-export interface FlusherDeps {
+export interface SegmentFlusherDeps {
   readonly clock: Clock;
   readonly wal: Wal;
   readonly files: DirectoryFiles;
@@ -58,8 +58,8 @@ export interface FlusherDeps {
 }
 
 export class SegmentFlusher {
-  readonly #options: FlusherOptions;
-  readonly #deps: FlusherDeps;
+  readonly #options: SegmentFlusherOptions;
+  readonly #deps: SegmentFlusherDeps;
   #dirty = new Set<Segment>();
   readonly #tasks = new SerialQueue();
   #timer: Timer | undefined;
@@ -67,7 +67,7 @@ export class SegmentFlusher {
   #checkpointedAtMs: number;
   checkpoints = 0;
 
-  constructor(options: FlusherOptions, deps: FlusherDeps) {
+  constructor(options: SegmentFlusherOptions, deps: SegmentFlusherDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#checkpointedAtMs = deps.clock.now();

@@ -45,7 +45,7 @@ const COPY_BYTES = 1024 * 1024;
 /** After this many retries, an attempt yields to other shards, because it may be blocked for a long time. */
 const PAUSES_MAX = 5;
 
-export interface TakeoverDeps {
+export interface WriterTakeoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: JournalMetadataStore;
@@ -89,12 +89,12 @@ type Closed = { readonly kind: 'closed'; readonly closing: Closing; readonly rec
 type Ended = Closed | Exclude<TakeoverOutcome, { kind: 'taken' }>;
 
 export class WriterTakeover {
-  readonly #deps: TakeoverDeps;
+  readonly #deps: WriterTakeoverDeps;
   readonly #name: string;
   readonly #writer: ShardWriter;
   #pauses = 0;
 
-  constructor(name: string, deps: TakeoverDeps) {
+  constructor(name: string, deps: WriterTakeoverDeps) {
     this.#deps = deps;
     this.#name = name;
     this.#writer = { node: deps.access.node, token: deps.newToken() };

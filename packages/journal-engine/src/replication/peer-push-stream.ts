@@ -26,7 +26,7 @@ export interface PushedSegment {
   reconnected(): void;
 }
 
-export interface PeerPushDeps {
+export interface PeerPushStreamDeps {
   readonly clock: Clock;
   readonly transport: ReplicaTransport;
   readonly backoff: Backoff;
@@ -36,7 +36,7 @@ export interface PeerPushDeps {
 
 export class PeerPushStream {
   readonly to: Replica;
-  readonly #deps: PeerPushDeps;
+  readonly #deps: PeerPushStreamDeps;
   readonly #segments = new Map<string, PushedSegment>();
   #stream: PushStream | undefined;
   #gathered: PushFrame[] = [];
@@ -45,7 +45,7 @@ export class PeerPushStream {
   #unackedBytes = 0;
   #largestBytes = 0;
 
-  constructor(to: Replica, deps: PeerPushDeps) {
+  constructor(to: Replica, deps: PeerPushStreamDeps) {
     this.to = to;
     this.#deps = deps;
   }

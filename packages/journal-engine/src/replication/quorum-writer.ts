@@ -123,7 +123,7 @@ export class QuorumWriter implements BatchReplication, SegmentWriter, FollowerOw
     return this.#state;
   }
 
-  /** Whether every follower has every record and knows that it is committed, so that tend() has nothing to do. */
+  /** Whether every follower has every record and knows that it is committed, so that checkFollowers() has nothing to do. */
   get isIdle(): boolean {
     const isAnnounced = this.#announcedBytes >= this.#sentBytes && this.#retained.length === 0;
     return this.#state === 'open' && isAnnounced && this.#followers.every((follower) => follower.isIdle);

@@ -7,7 +7,7 @@ import type { Slab } from '../batch/batch-memory-pool.js';
 import type { Segment } from '../segment/segment.js';
 import type { BatchTail, StoredBatch } from './pending-batch-types.js';
 
-export interface OpenSegmentDeps {
+export interface ActiveSegmentDeps {
   readonly clock: Clock;
   readonly tail: BatchTail;
   readonly indexIntervalBytes: number;
@@ -24,12 +24,12 @@ interface BatchContent {
 }
 
 export class ActiveSegment {
-  readonly #deps: OpenSegmentDeps;
+  readonly #deps: ActiveSegmentDeps;
   #segment: Segment;
   #position = 0;
   #lastTimestampMs: number;
 
-  constructor(segment: Segment, lastTimestampMs: number, deps: OpenSegmentDeps) {
+  constructor(segment: Segment, lastTimestampMs: number, deps: ActiveSegmentDeps) {
     this.#deps = deps;
     this.#lastTimestampMs = lastTimestampMs;
     this.#segment = segment;

@@ -24,7 +24,7 @@ import type { Segment } from '../segment/segment.js';
 import type { OpenShardHandles, ShardHandle } from './open-shard-handles.js';
 import type { ShardLog } from './shard-log.js';
 
-export interface RollerDeps {
+export interface SegmentRollerDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly shards: OpenShardHandles;
@@ -36,7 +36,7 @@ export interface RollerDeps {
 }
 
 export class SegmentRoller {
-  readonly #deps: RollerDeps;
+  readonly #deps: SegmentRollerDeps;
   readonly #preparing = new Set<ShardLog>();
   /** Each shard's most recent close, to serialize the closes. */
   readonly #closes = new WeakMap<ShardLog, SerialQueue>();
@@ -44,7 +44,7 @@ export class SegmentRoller {
   readonly #failures: RateLimitedLog;
   rolls = 0;
 
-  constructor(deps: RollerDeps) {
+  constructor(deps: SegmentRollerDeps) {
     this.#deps = deps;
     this.#failures = new RateLimitedLog(deps.clock, deps.logger, RETRY_LOG_LIMITS);
   }

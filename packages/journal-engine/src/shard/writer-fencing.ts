@@ -21,7 +21,7 @@ import { toStorageError } from '../registry/metadata-error-mapping.js';
 import { fenceOffsets, ignoreFenced, isClaimed, raiseClaim } from '../registry/writer-claim-store.js';
 import type { ShardHandle } from './open-shard-handles.js';
 
-export interface StorageClaimsDeps {
+export interface WriterFencingDeps {
   readonly meta: MetaClient;
   /** The metadata store for group offsets. */
   readonly offsets: MetaClient;
@@ -33,12 +33,12 @@ export interface StorageClaimsDeps {
 const nameOf = ({ writer = '' }: Claim) => writer;
 
 export class WriterFencing {
-  readonly #deps: StorageClaimsDeps;
+  readonly #deps: WriterFencingDeps;
   readonly #unclaimed: GroupOffsets;
   /** For each writer, the highest known epoch and its offset store. Lower epochs can no longer commit. */
   readonly #newest = new Map<string, { readonly epoch: number; readonly offsets: GroupOffsets }>();
 
-  constructor(deps: StorageClaimsDeps) {
+  constructor(deps: WriterFencingDeps) {
     this.#deps = deps;
     this.#unclaimed = this.#offsetsIn(undefined);
   }

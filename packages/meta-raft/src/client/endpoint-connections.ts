@@ -21,7 +21,7 @@ export interface Endpoint {
   close(): void;
 }
 
-export interface EndpointsOptions {
+export interface EndpointConnectionsOptions {
   /** host:port each. */
   readonly addresses: readonly string[];
   readonly secret: string | undefined;
@@ -71,7 +71,7 @@ export class EndpointConnections {
   readonly backend: Backend;
 
   /** Throws INVALID if there is no address or one is malformed. */
-  constructor(options: EndpointsOptions) {
+  constructor(options: EndpointConnectionsOptions) {
     if (options.addresses.length === 0)
       throw new MetaError('INVALID', 'No endpoint is given. Give at least one host:port.');
     for (const address of options.addresses) {

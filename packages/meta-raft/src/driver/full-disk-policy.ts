@@ -20,7 +20,7 @@ export interface LogSpace {
   readonly space: MemberDiskSpace;
 }
 
-export interface GroupSpaceOptions {
+export interface FullDiskPolicyOptions {
   readonly group: GroupId;
   readonly raft: Raft;
   readonly disk: LogSpace;
@@ -36,12 +36,12 @@ const YIELD_AFTER_MS = 1_000;
 const YIELD_AGAIN_MS = 5_000;
 
 export class FullDiskPolicy {
-  readonly #options: GroupSpaceOptions;
+  readonly #options: FullDiskPolicyOptions;
   #entries: 'taken' | 'refused' = 'taken';
   /** The time of the next leadership transfer, or undefined while the disk has enough space. */
   #yieldAtMs: number | undefined;
 
-  constructor(options: GroupSpaceOptions) {
+  constructor(options: FullDiskPolicyOptions) {
     this.#options = options;
   }
 

@@ -10,7 +10,7 @@ import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
 import { type Disk, DiskSpaceReserve, nextSpaceLookMs } from '@robustmq/wal';
 
-export interface SpaceGuardOptions {
+export interface DiskSpaceGuardOptions {
   readonly directory: string;
   /**
    * The node counts as low on disk if it has this many free bytes or fewer. Values below 1 MiB are treated as 1 MiB.
@@ -28,7 +28,7 @@ const NEEDED_BYTES = MiB;
 const RESUME_FACTOR = 1.25;
 
 export class DiskSpaceGuard {
-  readonly #options: SpaceGuardOptions;
+  readonly #options: DiskSpaceGuardOptions;
   readonly #deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger };
   readonly #ballast: DiskSpaceReserve;
   #timer: Timer | undefined;
@@ -39,7 +39,7 @@ export class DiskSpaceGuard {
   #checking: Promise<void> = Promise.resolve();
 
   constructor(
-    options: SpaceGuardOptions,
+    options: DiskSpaceGuardOptions,
     deps: { readonly disk: Disk; readonly clock: Clock; readonly logger: Logger },
   ) {
     this.#options = options;

@@ -16,7 +16,7 @@ import { encodeSnapshotFile } from './snapshot-file.js';
 /** Larger states are not copied, because the copy is rewritten every few thousand changes. */
 const COPIED_BYTES_MAX = 8 * MiB;
 
-export interface StateCopyDeps {
+export interface StateBackupDeps {
   readonly disk: Disk;
   readonly logger: Logger;
 }
@@ -28,9 +28,9 @@ export function stateCopyPath(directory: string, name: GroupName): string {
 export class StateBackup {
   readonly #directory: string;
   readonly #name: GroupName;
-  readonly #deps: StateCopyDeps;
+  readonly #deps: StateBackupDeps;
 
-  constructor(directory: string, name: GroupName, deps: StateCopyDeps) {
+  constructor(directory: string, name: GroupName, deps: StateBackupDeps) {
     this.#directory = directory;
     this.#name = name;
     this.#deps = deps;

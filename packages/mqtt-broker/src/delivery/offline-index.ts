@@ -227,10 +227,10 @@ export class OfflineIndex {
       }
     };
     await forEachTimeSliced(this.#clock, steps(), () => {});
-    if (ranges > RANGES_MAX) await this.#thin(ranges);
+    if (ranges > RANGES_MAX) await this.#coalesce(ranges);
   }
 
-  async #thin(ranges: number): Promise<void> {
+  async #coalesce(ranges: number): Promise<void> {
     assert(this.#indexed.size > 0, 'indexed offsets require an indexed filter');
     const each = Math.floor(RANGES_MAX / 2 / this.#indexed.size);
     await forEachTimeSliced(this.#clock, this.#indexed, (places) => places.coalesce(each));

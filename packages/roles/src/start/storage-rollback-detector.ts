@@ -27,7 +27,7 @@ interface Checkpoint {
 type Checkpoints = ReadonlyMap<string, Checkpoint>;
 type Observed = Pick<ExternalShardStorage, 'confirmedEnds' | 'rollbacks'>;
 
-export interface StorageOffsetsDeps {
+export interface StorageRollbackDetectorDeps {
   readonly meta: MetaClient;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -35,7 +35,7 @@ export interface StorageOffsetsDeps {
 
 export class StorageRollbackDetector {
   readonly #type: string;
-  readonly #deps: StorageOffsetsDeps;
+  readonly #deps: StorageRollbackDetectorDeps;
   readonly #rounds: PeriodicTask;
   readonly #closing = new AbortController();
   /**
@@ -46,7 +46,7 @@ export class StorageRollbackDetector {
   #latest: Checkpoints;
   #storage: Observed | undefined;
 
-  private constructor(type: string, deps: StorageOffsetsDeps, checkpoints: Checkpoints) {
+  private constructor(type: string, deps: StorageRollbackDetectorDeps, checkpoints: Checkpoints) {
     this.#type = type;
     this.#deps = deps;
     this.#atStart = checkpoints;
@@ -56,7 +56,7 @@ export class StorageRollbackDetector {
   }
 
   /** To be called before the storage is opened. Errors: MetaError. */
-  static async read(type: string, deps: StorageOffsetsDeps): Promise<StorageRollbackDetector> {
+  static async read(type: string, deps: StorageRollbackDetectorDeps): Promise<StorageRollbackDetector> {
     return new StorageRollbackDetector(type, deps, decode((await deps.meta.get(keyOf(type)))?.value));
   }
 

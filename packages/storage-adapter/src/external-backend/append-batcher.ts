@@ -17,7 +17,7 @@ interface WaitingAppend extends GroupedAppend {
   reject(error: unknown): void;
 }
 
-export interface EngineAppendsDeps {
+export interface AppendBatcherDeps {
   readonly engine: ExternalEngine;
   readonly clock: Clock;
   /** Identifies this instance among the backend's writers. */
@@ -42,12 +42,12 @@ export interface EngineAppendsDeps {
  */
 export class AppendBatcher {
   readonly #shard: ShardId;
-  readonly #deps: EngineAppendsDeps;
+  readonly #deps: AppendBatcherDeps;
   #waiting: WaitingAppend[] = [];
   #sequence = 0;
   #running: Promise<void> | undefined;
 
-  constructor(shard: ShardId, deps: EngineAppendsDeps) {
+  constructor(shard: ShardId, deps: AppendBatcherDeps) {
     this.#shard = shard;
     this.#deps = deps;
   }

@@ -11,7 +11,7 @@ import type { Disk } from './disk.js';
 
 const CHUNK_BYTES = MiB;
 
-export interface BallastOptions {
+export interface DiskSpaceReserveOptions {
   readonly path: string;
   readonly bytes: number;
 }
@@ -21,12 +21,12 @@ export interface BallastOptions {
  * disk is full.
  */
 export class DiskSpaceReserve {
-  readonly #options: BallastOptions;
+  readonly #options: DiskSpaceReserveOptions;
   readonly #deps: { readonly disk: Disk; readonly logger: Logger };
   /** `zeros`: an earlier version created the file and filled it with zeros. */
   #state: 'unknown' | 'held' | 'zeros' | 'given-up' = 'unknown';
 
-  constructor(options: BallastOptions, deps: { readonly disk: Disk; readonly logger: Logger }) {
+  constructor(options: DiskSpaceReserveOptions, deps: { readonly disk: Disk; readonly logger: Logger }) {
     assert(options.bytes >= 0, 'the ballast size is not negative');
     this.#options = options;
     this.#deps = deps;

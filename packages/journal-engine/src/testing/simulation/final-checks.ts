@@ -31,7 +31,7 @@ export interface JudgedRun {
   readonly awaited: <T>(asked: Promise<T>) => Promise<T | undefined>;
 }
 
-export interface JournalVerdictDeps {
+export interface FinalChecksDeps {
   readonly nodes: readonly SimJournalNode[];
   readonly shards: readonly SimShard[];
   readonly network: SimReplicaNetwork;
@@ -43,9 +43,9 @@ export interface JournalVerdictDeps {
 
 export class FinalChecks {
   readonly #run: JudgedRun;
-  readonly #deps: JournalVerdictDeps;
+  readonly #deps: FinalChecksDeps;
 
-  constructor(run: JudgedRun, deps: JournalVerdictDeps) {
+  constructor(run: JudgedRun, deps: FinalChecksDeps) {
     this.#run = run;
     this.#deps = deps;
   }

@@ -5,7 +5,7 @@ import type { GroupName } from '../../driver/group-id.js';
 import type { SimWorld } from './sim-event-loop.js';
 import type { SimNode } from './sim-node.js';
 
-export interface SimBackgroundDeps {
+export interface SimBackgroundWritesDeps {
   readonly world: SimWorld;
   readonly prng: Prng;
   readonly nodes: readonly SimNode[];
@@ -16,10 +16,10 @@ const PAUSE_MS = { shortest: 20, longest: 600 };
 const KEYS = 20;
 
 export class SimBackgroundWrites {
-  readonly #deps: SimBackgroundDeps;
+  readonly #deps: SimBackgroundWritesDeps;
   #state: 'working' | 'stopped' = 'working';
 
-  constructor(deps: SimBackgroundDeps) {
+  constructor(deps: SimBackgroundWritesDeps) {
     this.#deps = deps;
   }
 

@@ -8,7 +8,7 @@ import type { NodeLossBudget } from './node-loss-budget.js';
 import type { SimWorld } from './sim-event-loop.js';
 import { LOG_DIRECTORY, type SimNode } from './sim-node.js';
 
-export interface SimDamageDeps {
+export interface SimBitFlipsDeps {
   readonly world: SimWorld;
   readonly prng: Prng;
   readonly budget: NodeLossBudget;
@@ -19,10 +19,10 @@ export interface SimDamageDeps {
 const LATER_MS = 400;
 
 export class SimBitFlips {
-  readonly #deps: SimDamageDeps;
+  readonly #deps: SimBitFlipsDeps;
   #flipped = 0;
 
-  constructor(deps: SimDamageDeps) {
+  constructor(deps: SimBitFlipsDeps) {
     this.#deps = deps;
   }
 
