@@ -44,6 +44,7 @@ resources:
   limits: { memory: 2Gi }
 
 # How long a terminating pod waits for all messages to be fully replicated, from 0 to 600.
+# Use 0 with a replication factor of 1, one voter or one broker, where a stop never becomes safe.
 replicationWaitSeconds: 300
 
 # Requires a separate machine for each pod of a StatefulSet. Disable it only for trials.
