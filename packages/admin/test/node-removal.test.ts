@@ -1,6 +1,7 @@
 // A safe stop or a removal must not take away a node that the cluster depends on.
 
-import { mkdtemp, rm, stat } from 'node:fs/promises';
+import { spawnSync } from 'node:child_process';
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
@@ -105,6 +106,12 @@ describe('stop --when-safe', () => {
     await expect(stop()).rejects.toThrow('waiting: the metadata is unavailable');
   });
 
+  it('waits while the replication factor is being lowered', async () => {
+    await journal({ live: [1, 2, 3], shards: [[1, 2, 3]] });
+    await put(JOURNAL_KEYS.policy, { replicationFactor: 1 });
+    await expect(stop()).rejects.toThrow(/^waiting: .*lowered to 1/);
+  });
+
   it('takes no lock on a single node', async () => {
     for (const key of ['nodes/2', 'nodes/3']) await meta.client.delete({ key });
     expect([await stop(1), await stop(1)]).toEqual(['stopped', 'stopped']);
@@ -116,6 +123,21 @@ describe('stop --when-safe', () => {
   ])('refuses at once if node %i can never stop, and advises %s', async (node, remedy) => {
     await journal({ live: [1, 2, 3], shards: [[2]] });
     await expect(stop(node)).rejects.toMatchObject({ code: 'NOT_SAFE', message: expect.stringContaining(remedy) });
+  });
+
+  it('lets the Debian package restart after a permanent refusal, but after no other error', async () => {
+    await journal({ live: [1, 2, 3], shards: [[2]] });
+    const refusal = await stop().catch((error: Error) => error.message);
+    const postinst = await readFile(new URL('../../../packaging/debian/postinst', import.meta.url), 'utf8');
+    const script = `${postinst.slice(0, postinst.indexOf('case "$1"'))}
+      may_restart() { true; }
+      runuser() { [ -z "$ERROR" ] || { echo "$ERROR" >&2; false; }; }
+      systemctl() { printf %s "$1"; }
+      restart`;
+    const actionAfter = (ERROR: string) =>
+      spawnSync('/bin/sh', ['-c', script], { env: { ERROR }, encoding: 'utf8' }).stdout;
+    const errors = ['', refusal, `still not safe after 10 minutes: ${refusal}`, 'cannot connect'];
+    expect(errors.map(actionAfter)).toEqual(['restart', 'restart', '', '']);
   });
 
   it('waits for the other broker to return from its own safe stop', async () => {
@@ -229,6 +251,15 @@ describe('decommission', () => {
       expect(await nodesLeft()).toEqual([1, 2]);
     },
   );
+
+  it('keeps a running node while the node that must replace its replicas is offline', async () => {
+    await register([4]);
+    await put(JOURNAL_KEYS.node(4), { incarnation: '4' });
+    await journal({ live: [1, 2, 4], shards: [[1, 2, 4]] });
+    await expect(type('decommission 4', { stopAt: /left/ })).rejects.toThrow(
+      /1 segment left.*node 3, which is offline/,
+    );
+  });
 
   it('refuses an unknown node and the only voter, even by force', async () => {
     await expect(type('decommission 33 --force')).rejects.toThrow('node 33 not found');

@@ -96,7 +96,8 @@ export async function startJournalNode(
   );
   rpc.mount(REPLICA_SERVICE, transport.service);
   let service: JournalService | undefined;
-  const journal = await openJournal({ ...options, replicationFactor }, { ...deps, meta, transport }, async () => {
+  const factor = { replicationFactor, isFactorDerived: options.replicationFactor === undefined };
+  const journal = await openJournal({ ...options, ...factor }, { ...deps, meta, transport }, async () => {
     service?.close();
     await transport.close();
     await own?.close();

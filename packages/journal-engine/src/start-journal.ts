@@ -253,12 +253,13 @@ async function recoverEngine(
     const [first] = present;
     assert(first !== undefined, 'a node starts with a disk');
     const { incarnation } = first;
-    await applyRaisedOption(meta, loaded.node?.configuredFactor, options.replicationFactor);
+    const configuredFactor = options.isFactorDerived ? 1 : options.replicationFactor;
+    await applyRaisedOption(meta, loaded.node?.configuredFactor, configuredFactor);
     await registry.registerNode({
       incarnation: first.incarnation,
       disks: registered,
       mode: loaded.node?.mode ?? 'serves',
-      configuredFactor: options.replicationFactor,
+      configuredFactor,
       ...(options.zone ? { zone: options.zone } : {}),
       ...(options.twoNodePolicy === 'continue' ? { leftAlone: 'goes on' } : {}),
     });

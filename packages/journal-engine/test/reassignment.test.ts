@@ -152,6 +152,15 @@ it('a factor that was lowered to 1 survives a restart with the old option, and f
   expect(await cluster.replicaCounts()).toEqual([3]);
 });
 
+it('a factor that was lowered to 1 follows a new option that equals the earlier default', async () => {
+  const cluster = await Cluster.filled(3, 3, { replicationFactor: 3, isFactorDerived: true });
+  await cluster.request({ replicationFactor: 1 });
+  await cluster.start(cluster.nodes);
+  expect(await readReplicationPolicy(cluster.meta)).toEqual({ replicationFactor: 1 });
+  await cluster.start(cluster.nodes, { isFactorDerived: false });
+  expect(await readReplicationPolicy(cluster.meta)).toEqual({ replicationFactor: 3 });
+});
+
 it('with factor 2, continues after the disk of the writer was replaced', async () => {
   const cluster = await Cluster.filled(3, 3, { replicationFactor: 2, rebalanceDelayMs: 1e6 });
   const [writer] = cluster.nodes;

@@ -67,6 +67,8 @@ interface Plan {
   /** Set while the node is registered. */
   readonly running: ProbedNode | undefined;
   readonly segments: number;
+  /** Offline journal nodes that may have to replace the replicas of the running node. */
+  readonly awaited: readonly number[];
   readonly warnings: readonly string[];
 }
 
@@ -88,6 +90,7 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
   if (running && !running.summary && !running.isStopping) throw stillRegistered(node);
   const member = membership?.members.find(({ id }) => id === node);
   if (membership && member) assertAllowed(checkRemoval(membership, member)); // even if forced
+  const awaited = running && !request.force ? offlineJournalNodes(topology).filter((id) => id !== node) : [];
   return {
     request,
     topology,
@@ -95,9 +98,17 @@ async function planDecommission(request: RemovalRequest, context: Context<'metad
     hasBegun: isMarked && disk?.mode !== 'serves',
     isMember: member !== undefined,
     running,
-    segments: segmentsToMove(topology.journal, node),
+    segments: segmentsToMove(topology.journal, node, awaited),
+    awaited,
     warnings: running?.isStopping ? [] : assertSafe(checkDecommission(topology, node), request),
   };
+}
+
+function offlineJournalNodes({ journal: { disks } }: ClusterTopology): number[] {
+  const serving = new Set(disks.filter(({ mode }) => mode === 'serves').map(({ replica }) => replica.node));
+  return [...serving].filter(
+    (id) => !disks.some(({ replica, standing }) => replica.node === id && standing === 'live'),
+  );
 }
 
 async function begin(request: RemovalRequest, context: Context<'metadata'>): Promise<void> {
@@ -111,9 +122,12 @@ async function begin(request: RemovalRequest, context: Context<'metadata'>): Pro
   await context.audit(`started to decommission node ${node}${request.force ? ', by force' : ''}`);
 }
 
-const movingReplicas = (node: number, segments: number): Step => ({
+const movingReplicas = (node: number, segments: number, awaited: readonly number[] = []): Step => ({
   phase: 'movingReplicas',
-  message: `Moving the replicas of node ${node}: ${plural(segments, 'segment')} left.`,
+  message: [
+    `Moving the replicas of node ${node}: ${plural(segments, 'segment')} left.`,
+    ...awaited.map((id) => `They may need node ${id}, which is offline: start or decommission it.`),
+  ].join(' '),
 });
 
 /** Empties a running node, and then stops it. */
@@ -121,7 +135,7 @@ async function retire(plan: Plan, running: ProbedNode, context: Context<'metadat
   const { nodeId: node, summary, isStopping } = running;
   const stopping = { phase: 'stopping', message: `Node ${node} is stopping.` } as const;
   if (isStopping || summary === undefined) return stopping;
-  if (plan.segments > 0) return movingReplicas(node, plan.segments);
+  if (plan.segments > 0) return movingReplicas(node, plan.segments, plan.awaited);
   // A shutdown drains the clients, but a removed member exits without doing so.
   if (plan.isMember && summary.clients > 0 && (await drainClients(running, context)))
     return { phase: 'movingClients', message: `Moving the clients of node ${node}: ${summary.clients} left.` };

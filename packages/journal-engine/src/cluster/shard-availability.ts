@@ -94,17 +94,20 @@ export function segmentsBeingReplicated({ disks, sets }: ReplicaLayout): number 
 
 /**
  * Counts the segments that a drain of the node has yet to move, and is able to move. If too few nodes remain to replace
- * its replica, a segment only has to be on all of them.
+ * its replica, a segment only has to be on all of them. The `awaited` nodes are offline, but count as remaining.
  * @internal
  */
-export function segmentsToMove(layout: ReplicaLayout, node: number): number {
-  const others = targetsOf(layout.disks).filter((target) => target.node !== node);
+export function segmentsToMove(layout: ReplicaLayout, node: number, awaited: readonly number[] = []): number {
+  const disks = layout.disks.map(
+    (disk): NodeView => (awaited.includes(disk.replica.node) ? { ...disk, standing: 'live' } : disk),
+  );
+  const others = targetsOf(disks).filter((target) => target.node !== node);
   return countSegments(
     layout.sets.filter((set) => {
       if (!set.isMovable || !set.replicas.some((replica) => replica.node === node)) return false;
       const { unreadable, unwritable } = unavailableShards({ ...layout, sets: [set] }, { nodes: [], kind: 'failure' });
       if (unreadable.length + unwritable.length > 0) return false;
-      const holders = liveNodesOf(set.replicas, layout.disks);
+      const holders = liveNodesOf(set.replicas, disks);
       return others.length >= set.replicationFactor || others.some((other) => !holders.includes(other.node));
     }),
   );

@@ -121,7 +121,7 @@ export interface JournalNodeRecord {
   /** Set if JournalOptions.twoNodePolicy is `continue`. */
   readonly leftAlone?: 'goes on';
   readonly zone?: string;
-  /** The node's `replicationFactor` option. Absent if its version ignores zones and the ReplicationPolicy. */
+  /** The node's `replicationFactor` option, or 1 if unset. Absent if its version ignores zones and the ReplicationPolicy. */
   readonly configuredFactor?: number;
 }
 

@@ -114,6 +114,8 @@ export interface JournalOptions {
    * even number adds no fault tolerance. Default: 1. Range: 1 to 7.
    */
   readonly replicationFactor?: number;
+  /** Whether `replicationFactor` is a default that the operator did not choose. @internal */
+  readonly isFactorDerived?: boolean;
   /**
    * The behavior when one node of a two-node cluster is down. With `wait` (the default), appends wait for that node,
    * so every record is on two disks. With `continue`, the remaining node acknowledges alone and re-replicates later.
@@ -226,7 +228,7 @@ export type ResolvedJournalOptions = Required<Omit<JournalOptions, 'directory' |
 
 type NumericOption = Exclude<
   keyof JournalOptions,
-  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'zone' | 'twoNodePolicy'
+  DeprecatedOption | 'directory' | 'lostDisks' | 'clusterName' | 'nodeId' | 'zone' | 'twoNodePolicy' | 'isFactorDerived'
 >;
 
 const DAY_MS = 86_400_000;
@@ -299,7 +301,7 @@ assert(
 
 /** Applies the defaults. Throws INVALID_OPTION for a value that is out of range. */
 export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOptions {
-  const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, zone = '' } = given;
+  const { lostDisks = [], clusterName = 'robustmq', nodeId = 1, zone = '', isFactorDerived = false } = given;
   const { twoNodePolicy = given.leftAlone === 'goes on' ? 'continue' : 'wait' } = given;
   check.oneOf('twoNodePolicy', twoNodePolicy, ['wait', 'continue']);
   for (const disk of check.array('lostDisks', lostDisks)) check.string('one of the lostDisks', disk);
@@ -314,7 +316,17 @@ export function resolveJournalOptions(given: JournalOptions): ResolvedJournalOpt
   if (typeof zone !== 'string') throw invalid('zone', 'must be a string');
   const resolved = resolveRanges(RANGES, given, refused);
   const missingDirectories = typeof given.directory === 'string' ? 'created' : 'refused';
-  return { directories, missingDirectories, lostDisks, clusterName, nodeId, zone, twoNodePolicy, ...resolved };
+  return {
+    directories,
+    missingDirectories,
+    lostDisks,
+    clusterName,
+    nodeId,
+    zone,
+    twoNodePolicy,
+    isFactorDerived,
+    ...resolved,
+  };
 }
 
 function refused(problem: string): JournalError {

@@ -25,6 +25,8 @@ export interface ReplicaSet {
 export interface ReplicaLayout extends JournalDisks {
   /** Omits the segments that need no disk, because they are in the object store or were declared lost. */
   readonly sets: readonly ReplicaSet[];
+  /** The factor that was set for the whole cluster. The sets may not have reached it yet. */
+  readonly targetFactor?: number | undefined;
 }
 
 /** A standalone journal has no liveness record, so its disks are `gone`. Throws JournalError UNAVAILABLE. @internal */
@@ -49,5 +51,10 @@ export async function readReplicaLayout(meta: MetaClient): Promise<ReplicaLayout
       sets.set(key, set);
     }
   }
-  return { disks, isRecovered: nodes.isRecovered, sets: [...sets.values()] };
+  return {
+    disks,
+    isRecovered: nodes.isRecovered,
+    sets: [...sets.values()],
+    targetFactor: nodes.policy.replicationFactor,
+  };
 }

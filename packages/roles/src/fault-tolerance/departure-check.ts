@@ -1,6 +1,11 @@
 // Decides whether one node may stop or be removed, and if not, whether waiting helps. Pure.
 
-import { afterReReplication, type Departure, segmentsBeingReplicated } from '@robustmq/journal-engine/client';
+import {
+  afterReReplication,
+  type Departure,
+  liveNodesOf,
+  segmentsBeingReplicated,
+} from '@robustmq/journal-engine/client';
 import { lowestReplicationFactor, replicationFactorCommand, servingNodes, startAdvice } from './fault-tolerance.js';
 import { type ClusterTopology, countOf, describeOutage, type Outage, outagesWithout } from './outages.js';
 
@@ -51,7 +56,7 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
   const matters = (outage: Outage) => isOnline || outage.component !== 'messages' || outage.unreadable.length > 0;
   const outagesIn = (state: ClusterTopology) => outagesWithout(state, { nodes: [node], kind }).filter(matters);
   const outages = outagesIn(own);
-  if (outages.length === 0) return undefined;
+  if (outages.length === 0) return isOnline ? checkSurplusReplicas(own) : undefined;
   const reason = `Without node ${node}, ${outages.map(describeOutage).join(', and ')}.`;
   const offline = topology.nodes.filter((one) => !one.isOnline).map(({ id }) => id);
   if (!isOnline) {
@@ -64,6 +69,14 @@ function checkDeparture(topology: ClusterTopology, node: number, kind: Departure
   const needs = outagesIn(caughtUp(own)).length === 0 ? 'time' : 'nodes';
   const otherwise = needs === 'time' ? 'The other nodes are catching up.' : 'Check the disks of the other nodes.';
   return { needs, reason, advice: offline.length > 0 ? startAdvice(offline) : otherwise };
+}
+
+/** Until a lower factor is applied, any replica that makes a departure look safe may be deleted. */
+function checkSurplusReplicas({ journal: { sets, disks, targetFactor } }: ClusterTopology): Obstacle | undefined {
+  if (targetFactor === undefined) return undefined;
+  if (sets.every(({ replicas }) => liveNodesOf(replicas, disks).length <= targetFactor)) return undefined;
+  const reason = `The replication factor is still being lowered to ${targetFactor}.`;
+  return { needs: 'time', reason, advice: `\`${replicationFactorCommand(targetFactor)}\` shows the progress.` };
 }
 
 function dependingOn({ nodes, metadata, journal, brokers }: ClusterTopology, node: number): ClusterTopology {

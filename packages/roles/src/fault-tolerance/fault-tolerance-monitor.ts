@@ -11,6 +11,9 @@ const CACHE_MS_MIN = 1_000;
 const CACHE_MS_MAX = 60_000;
 /** A large cluster is read less often. */
 const CACHE_MS_PER_SEGMENT = 2;
+/** While nothing changes, polls read the topology at an interval that grows with the cluster. */
+const STEADY_MS_PER_SEGMENT = 20;
+const STEADY_MS_MAX = 600_000;
 /** After a node has come or gone, every poll reads the topology for this long. */
 const SETTLE_MS = 20_000;
 
@@ -34,6 +37,7 @@ export class FaultToleranceMonitor {
   #last: { readonly topology: ClusterTopology; readonly report: FaultToleranceReport } | undefined;
   #reading: Promise<void> | undefined;
   #hasFailed = false;
+  #steadyIntervalMs = CACHE_MS_MAX;
   #readAtMs = Number.NEGATIVE_INFINITY;
   #freshUntilMs = Number.NEGATIVE_INFINITY;
   #polled = { state: '', sinceMs: 0 };
@@ -70,8 +74,8 @@ export class FaultToleranceMonitor {
       this.#polled = { state, sinceMs: nowMs };
       this.#freshUntilMs = nowMs;
     }
-    const isSteady = nowMs - this.#polled.sinceMs > SETTLE_MS && !this.#hasFailed && !this.unavailableMessages;
-    if (!isSteady || nowMs - this.#readAtMs >= CACHE_MS_MAX) void this.#refresh();
+    const isSteady = this.#readAtMs - this.#polled.sinceMs > SETTLE_MS && !this.#hasFailed && !this.unavailableMessages;
+    if (!isSteady || nowMs - this.#readAtMs >= this.#steadyIntervalMs) void this.#refresh();
   }
 
   async #refresh(): Promise<void> {
@@ -91,6 +95,7 @@ export class FaultToleranceMonitor {
     const measuredAt = new Date(clock.wallTime()).toISOString();
     this.#last = { topology, report: { ...faultToleranceOf(topology, program), measuredAt, stale: false } };
     const segments = topology.journal.sets.reduce((sum, set) => sum + set.segments, 0);
+    this.#steadyIntervalMs = Math.min(Math.max(segments * STEADY_MS_PER_SEGMENT, CACHE_MS_MAX), STEADY_MS_MAX);
     this.#freshUntilMs = clock.now() + Math.min(CACHE_MS_MIN + segments * CACHE_MS_PER_SEGMENT, CACHE_MS_MAX);
   }
 }

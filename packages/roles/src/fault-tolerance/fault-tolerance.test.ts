@@ -11,15 +11,15 @@ type Shape = Partial<
     'voters' | 'learners' | 'journal' | 'brokers' | 'open' | 'closed' | 'down' | 'draining' | 'full' | 'zones',
     string
   >
-> & { factor?: number; isRelaxed?: boolean };
+> & { factor?: number; targetFactor?: number; segments?: number; isRelaxed?: boolean };
 
 function cluster(shape: Shape): ClusterTopology {
   const { voters = '123', learners = '', journal = voters, brokers = journal, open = journal, closed = open } = shape;
-  const { factor = open.length, isRelaxed = false } = shape;
+  const { factor = open.length, isRelaxed = false, segments = 1 } = shape;
   const ids = (digits = '') => [...new Set(digits)].map(Number);
   const isOnline = (id: number) => !ids(shape.down).includes(id);
   const diskOf = (node: number) => ({ node, incarnation: `${node}` });
-  const rules = { replicationFactor: factor, isMovable: factor > 1, isRelaxed, shards: new Set(['s']), segments: 1 };
+  const rules = { replicationFactor: factor, isMovable: factor > 1, isRelaxed, shards: new Set(['s']), segments };
   return {
     nodes: ids(voters + learners + journal + brokers).map((id) => ({
       id,
@@ -33,6 +33,7 @@ function cluster(shape: Shape): ClusterTopology {
     brokers: { all: ids(brokers), healthy: ids(brokers).filter(isOnline) },
     journal: {
       isRecovered: false,
+      targetFactor: shape.targetFactor,
       disks: ids(journal).map((node) => ({
         replica: diskOf(node),
         standing: isOnline(node) ? 'live' : 'gone',
@@ -104,6 +105,10 @@ it.each<[keyof typeof CHECKS, Shape, RegExp]>([
   ['stop', { closed: '12' }, /^time: .*being copied/],
   ['stop', { open: '1', isRelaxed: true }, /^safe/],
   ['removal', { open: '1', isRelaxed: true }, /^reconfiguration: .*store=relaxed/],
+  ['stop', { targetFactor: 3 }, /^safe/],
+  ['stop', { targetFactor: 1 }, /^time: .*lowered to 1/],
+  ['removal', { targetFactor: 1, open: '2', closed: '123' }, /^time: .*lowered to 1/],
+  ['removal', { targetFactor: 1, down: '1' }, /^safe/],
   ['removal', { voters: '12' }, /^safe/],
   ['removal', { down: '1' }, /^safe/],
   ['removal', { down: '1', closed: '1' }, /^nodes: .*Start node 1/],
@@ -139,6 +144,24 @@ describe('the monitor', () => {
     expect(late).toMatchObject({ toleratedNodeFailures: 1, stale: true });
     source.isLeaderless = true;
     expect(await monitor.report()).toMatchObject({ toleratedNodeFailures: 0, limitedBy: ['metadata'], stale: true });
+  });
+
+  it.each([
+    [1, 10],
+    [50_000, 1],
+  ])('with %i segments per set, reads %i times in ten quiet minutes', async (segments, expected) => {
+    const { clock, source, monitor } = monitored();
+    let reads = 0;
+    source.read = async () => {
+      reads++;
+      return cluster({ segments });
+    };
+    for (let second = 0; second < 720; second += 5) {
+      if (second === 120) reads = 0;
+      monitor.onPoll('unchanged');
+      await clock.advanceAndSettle(5_000);
+    }
+    expect(reads).toBe(expected);
   });
 
   it('finds unavailable messages when a node leaves, without being asked', async () => {

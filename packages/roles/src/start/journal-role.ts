@@ -55,6 +55,7 @@ export async function startJournalRole(
     tailCacheBytes: config.journal.tail_cache_bytes,
     diskReserveBytes: config.journal.disk_reserve_bytes,
     replicationFactor,
+    isFactorDerived: !node.loaded.given.has('journal.replication_factor'),
     firstOffset: (await readRestoreRecord(meta.client)).firstOffset,
     twoNodePolicy: leftAlone === 'waits' ? ('wait' as const) : ('continue' as const),
     offsetCommitIntervalMs: OFFSET_COMMIT_INTERVAL_MS,
