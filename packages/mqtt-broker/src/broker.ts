@@ -371,13 +371,13 @@ export class Broker implements AsyncDisposable {
       transport.destroy();
       return;
     }
-    const turnedAway = this.#connectLimiter.judge({
+    const refusal = this.#connectLimiter.check({
       address: transport.peer.address,
       open: this.connectionCount,
       load,
     });
-    if (turnedAway !== undefined) {
-      this.#refuse(transport, turnedAway);
+    if (refusal !== undefined) {
+      this.#refuse(transport, refusal);
       return;
     }
     if (load !== undefined) load.open++;
@@ -724,8 +724,8 @@ export class Broker implements AsyncDisposable {
   }
 
   /** Refuses a connection. The client receives the reason unless too many refusals are already in progress. */
-  #refuse(transport: ClientTransport, turnedAway: LimitRefusal): void {
-    this.#countRejected(turnedAway.limit, transport.peer.address);
+  #refuse(transport: ClientTransport, refusal: LimitRefusal): void {
+    this.#countRejected(refusal.limit, transport.peer.address);
     if (this.#refusing >= REFUSING_MAX) {
       transport.destroy();
       return;
@@ -736,6 +736,6 @@ export class Broker implements AsyncDisposable {
       assert(this.#refusing >= 0, 'the refusal count must not be negative');
       this.#forget(connection);
     };
-    this.#start(new Connection(transport, this.#connectionDeps, { onClosed, limitRefusal: turnedAway }));
+    this.#start(new Connection(transport, this.#connectionDeps, { onClosed, limitRefusal: refusal }));
   }
 }

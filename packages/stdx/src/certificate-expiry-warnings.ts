@@ -39,8 +39,13 @@ export class CertificateExpiryWarnings {
     this.#remedy = remedy;
   }
 
-  /** Checks all files in use. Call it at startup and then periodically. */
+  /** @deprecated Use `check`. */
   look(files: readonly FileInForce[]): void {
+    this.check(files);
+  }
+
+  /** Checks all files in use. Call it at startup and then periodically. */
+  check(files: readonly FileInForce[]): void {
     const nowMs = this.#clock.wallTime();
     const logged = new Map<string, Logged>();
     for (const { file, pem } of files) {
@@ -69,11 +74,11 @@ export class CertificateExpiryWarnings {
 export function watchExpiry(files: readonly FileInForce[], clock: Clock, logger: Logger): Disposable {
   const report = new CertificateExpiryWarnings(clock, logger, 'replace the file and restart this node');
   let timer: Timer;
-  const look = (): void => {
-    report.look(files);
-    timer = clock.setTimer(HOUR_MS, look);
+  const check = (): void => {
+    report.check(files);
+    timer = clock.setTimer(HOUR_MS, check);
   };
-  look();
+  check();
   return { [Symbol.dispose]: () => timer.cancel() };
 }
 

@@ -56,13 +56,13 @@ export class ClientRateLimiter {
   /** Errors: RATE_EXCEEDED if the client must be disconnected. */
   onMessage(): void {
     const bucket = this.#messages;
-    if (bucket !== undefined) this.#judge('message_rate', bucket.charge(1, this.#clock.now()));
+    if (bucket !== undefined) this.#checkRate('message_rate', bucket.charge(1, this.#clock.now()));
   }
 
   /** Errors: RATE_EXCEEDED if the client must be disconnected. */
   onBytes(bytes: number): void {
     const bucket = this.#bytes;
-    if (bucket !== undefined) this.#judge('byte_rate', bucket.charge(bytes, this.#clock.now()));
+    if (bucket !== undefined) this.#checkRate('byte_rate', bucket.charge(bytes, this.#clock.now()));
   }
 
   /** Called when the connection closes. */
@@ -71,7 +71,7 @@ export class ClientRateLimiter {
     this.#pause = undefined;
   }
 
-  #judge(limit: 'message_rate' | 'byte_rate', debtMs: number): void {
+  #checkRate(limit: 'message_rate' | 'byte_rate', debtMs: number): void {
     assert(debtMs >= 0, 'the debt must not be negative');
     if (debtMs === 0) return;
     if (this.#pause === undefined) this.#reader.onRateExceeded(limit);

@@ -51,7 +51,7 @@ export class ConnectLimiter {
    * Returns the reason to refuse a client, or undefined to accept it. The narrowest limit is checked first, so that a
    * client refused by that limit does not use up the shared budget.
    */
-  judge(client: {
+  check(client: {
     readonly address: string;
     readonly open: number;
     readonly load: ListenerLoad | undefined;

@@ -310,7 +310,8 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
     this.holdReading('peers');
     const asOf = permissions.changes;
     const answers = await subscriptions.acquireExclusive(this.session, packet, refusals);
-    const judged = permissions.changes === asOf ? answers : answers.map((code, i) => code ?? this.#judge(packet, i));
+    const judged =
+      permissions.changes === asOf ? answers : answers.map((code, i) => code ?? this.#checkSubscription(packet, i));
     const isHere = this.#state !== 'retired';
     const subscribed = isHere ? subscriptions.subscribe(this, packet, judged) : undefined;
     subscriptions.leaveUnused(this.session, packet);
@@ -322,7 +323,7 @@ export class SessionPacketHandler implements LinkToSession, LinkToClient {
    * Authorizes a filter again because permissions have changed since the first check. Returns undefined if the filter
    * is still allowed.
    */
-  #judge({ subscriptions }: SubscribePacket, i: number): ReasonCode | undefined {
+  #checkSubscription({ subscriptions }: SubscribePacket, i: number): ReasonCode | undefined {
     const request = at(subscriptions, i);
     const { topicFilter } = request;
     if (this.#deps.permissions.maySubscribe(this.port, withoutPrefix(topicFilter), request) === 'allow')

@@ -183,7 +183,7 @@ export class TlsCredentials {
   }
 
   #logExpiry(): void {
-    this.#expiry.look(Array.from(this.#loaded.contents, ([file, pem]) => ({ file, pem })));
+    this.#expiry.check(Array.from(this.#loaded.contents, ([file, pem]) => ({ file, pem })));
   }
 
   /** Returns undefined to keep the default context, which may have several certificates. */

@@ -29,7 +29,7 @@ export async function watchHttpCertificate(
   files.onReload = (outcome) => {
     const { cert, key } = files.value;
     if (cert === undefined || key === undefined) return;
-    expiry.look([{ file: paths.cert ?? '', pem: cert }]);
+    expiry.check([{ file: paths.cert ?? '', pem: cert }]);
     if (outcome !== 'replaced') return;
     use({ cert, key });
     node.log.info({ file: paths.cert }, 'the HTTP certificate was reloaded');

@@ -104,7 +104,7 @@ export class PostgresConnectionPool {
     await this.#with(async (client) => {
       const [row] = await this.#rows(client, "SELECT current_setting('transaction_read_only') AS state", [], 'usual');
       if (row?.['state'] !== 'on') return;
-      this.#distrust();
+      this.#replaceConnections();
       throw new StorageError('UNAVAILABLE', READ_ONLY_TEXT);
     });
   }
@@ -128,7 +128,7 @@ export class PostgresConnectionPool {
       return await act(client);
     } catch (error) {
       failure = toStorageError(error, 'UNKNOWN_OUTCOME');
-      if (stateOf(failure.cause) === READ_ONLY) this.#distrust();
+      if (stateOf(failure.cause) === READ_ONLY) this.#replaceConnections();
       throw failure;
     } finally {
       client.off('error', ignore);
@@ -156,7 +156,7 @@ export class PostgresConnectionPool {
   }
 
   /** Replaces all connections, because after a failover the host name may resolve to another server. */
-  #distrust(): void {
+  #replaceConnections(): void {
     this.#trusted = new WeakSet();
   }
 }

@@ -50,7 +50,7 @@ export class FinalChecks {
     this.#deps = deps;
   }
 
-  async judge(): Promise<void> {
+  async verify(): Promise<void> {
     const whole = new Map<ShardId, WholeShard>();
     for (const { name: shard } of this.#deps.shards) {
       const all = await this.#run.awaited(this.#deps.clients.readAll(shard));
@@ -58,8 +58,8 @@ export class FinalChecks {
       whole.set(shard, all);
       await this.#judgeCompaction(shard, all);
     }
-    this.#run.guard(() => this.#deps.clients.judge(whole));
-    this.#run.guard(() => this.#deps.writers?.judge(whole));
+    this.#run.guard(() => this.#deps.clients.verify(whole));
+    this.#run.guard(() => this.#deps.writers?.verify(whole));
     for (const { record, segments } of this.#deps.oracle.chains.values())
       for (const segment of segments.filter(({ state }) => state === 'closed'))
         for (const replica of segment.replicas) await this.#judgeCopy(record, segment, replica);

@@ -233,10 +233,10 @@ class JournalSimulation {
     await this.#awaited(Promise.all([this.#clients.stop(), this.#writers?.stop()]));
     await this.#converge();
     await this.#hangOne();
-    await this.#judge();
+    await this.#verify();
     if (this.#objects) {
       await this.#passDay(this.#objects);
-      await this.#judge();
+      await this.#verify();
     }
     return this.#report();
   }
@@ -447,10 +447,10 @@ class JournalSimulation {
     return this.#tierOracle?.orphans(this.#oracle.chains.values(), this.#dayBeganMs) ?? [];
   }
 
-  async #judge(): Promise<void> {
+  async #verify(): Promise<void> {
     if (this.#violation !== undefined) return;
     this.#phase = 'verdict';
-    await this.#verdict.judge();
+    await this.#verdict.verify();
   }
 
   /** Advances the simulation until the promise settles. Returns undefined if it does not. */

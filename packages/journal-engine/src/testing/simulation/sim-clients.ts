@@ -129,7 +129,7 @@ export class SimClients {
   }
 
   /** Checks all responses against the final content of every shard. */
-  judge(whole: ReadonlyMap<ShardId, WholeShard>): void {
+  verify(whole: ReadonlyMap<ShardId, WholeShard>): void {
     for (const [shard, all] of whole) this.#history(shard).checkComplete(all);
     const kept = new Set<string>(this.#deps.shards.filter(({ cleanup }) => cleanup === 'keep').map(({ name }) => name));
     const last = [...whole]

@@ -66,7 +66,7 @@ export class SimWriters {
   }
 
   /** Checks the writers' records in the final read. */
-  judge(whole: ReadonlyMap<ShardId, WholeShard>): void {
+  verify(whole: ReadonlyMap<ShardId, WholeShard>): void {
     const found = whole.get(this.#deps.shard)?.found ?? [];
     const lives = new Map<string, number>();
     for (const [offset, { value }] of [...found].sort(([a], [b]) => a - b)) {

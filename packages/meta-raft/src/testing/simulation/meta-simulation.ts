@@ -127,7 +127,7 @@ class MetaSimulation {
     this.#heal();
     await this.#converge();
     const atTheEnd = await this.#readEverything();
-    if (atTheEnd && this.#violation === undefined) this.#guard(() => this.#judge(atTheEnd));
+    if (atTheEnd && this.#violation === undefined) this.#guard(() => this.#verify(atTheEnd));
     return this.#report();
   }
 
@@ -273,7 +273,7 @@ class MetaSimulation {
     return kvs;
   }
 
-  #judge(atTheEnd: readonly KeyValue[]): void {
+  #verify(atTheEnd: readonly KeyValue[]): void {
     const machine = this.#leader()?.running?.machine;
     assert(machine, 'a cluster that works has a leader');
     const leasesEndByMs = this.#world.nowMs - CALL_SETTLES_MS;
