@@ -168,6 +168,7 @@ const OF_SERVERS = {
       'broker-mode-switch',
       'replaced-nodes',
       'kubernetes',
+      'credential-rotation',
       'debian',
       'damaged-member',
       'upgrade-from-active-standby',
