@@ -1,11 +1,11 @@
-// The tests that run only in `npm run test:all`, so that `npm test` finishes within five minutes on two cores,
+// The tests that run only in `npm run test:all`, so that `npm test` takes about five minutes on two cores,
 // including the installation. Each list starts with the longest test, because Jest starts them in this order.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Tests that take more than about three seconds. All other tests in these directories run in `npm test`. */
+/** Tests that take more than about three seconds. */
 const LONG_TESTS = {
   'tools/tidy': ['test/repository', 'test/promised-names'],
   'packages/storage-adapter': [
@@ -15,6 +15,7 @@ const LONG_TESTS = {
     'test/postgres-operators',
     'src/routed/routed-shard-storage',
     'src/level/level-shard-storage',
+    'test/s3-responses',
   ],
   'packages/journal-engine': [
     'test/remote-storage',
@@ -42,6 +43,8 @@ const LONG_TESTS = {
     'test/replicated-handover',
     'test/bit-flips',
     'test/lost-nodes',
+    'test/several-disks',
+    'test/trim-during-read',
   ],
   'packages/bridges': [
     'test/model',
@@ -50,6 +53,8 @@ const LONG_TESTS = {
     'test/kafka-sink',
     'test/mqtt-out',
     'test/rejection-hold',
+    'test/sink-session',
+    'test/loop-detection',
   ],
   'packages/cluster': ['test/create-cluster-broker'],
   'packages/kafka-server': ['test/real-clients', 'test/connections'],
@@ -71,81 +76,62 @@ const LONG_TESTS = {
     'test/meta-clients',
     'src/state/kv-state-machine',
     'src/storage/persistent-state-machine',
+    'test/damaged-log',
+    'test/membership-admin',
+    'test/driver-cluster',
   ],
   'packages/mqtt-broker': [
-    'test/slow-links',
-    'test/wrong-arguments',
-    'test/engine-model',
-    'test/traffic-diagnostics',
-    'test/quic',
-    'test/enhanced-auth',
-    'test/access',
-    'test/http-authorizer',
-    'test/cluster-mass-failover',
-    'test/stream-change-duplicates',
     'src/parsers',
-    'test/cluster-silent-topics',
-    'test/plugin-loops',
-    'test/restart-writes',
-    'test/stream-changes',
-    'test/removed-users',
-    'test/index-checkpoints',
-    'test/rewind-failures',
-    'test/clock-steps',
     'src/session/stale-record-cleanup',
-    'test/mass-connect',
-    'test/import',
-    'test/many-subscriptions',
-    'test/delayed-order',
-    'test/fake-timers',
-    'test/cluster-races',
-    'test/attacks',
-    'test/broker-port',
-    'test/embedding-guide',
-    'test/many-receivers',
-    'test/cluster-overlapping',
-    'test/dual-stack-listeners',
-    'test/cluster-offline-writes',
-    'test/cluster-trimmed',
-    'test/lost-while-starting',
-    'test/cluster-qos-upgrade',
-    'test/type-compatibility',
     'src/delivery/outbound-memory-pool',
     'src/access/password-hash',
-    'test/sockets',
     'src/protocol/codec-fuzz',
-    'test/offline-index-consistency',
-    'test/attacks-authenticated',
-    'test/application-transports',
-    'test/cluster-partition',
-    'test/cluster-large-messages',
+    'src/access/password-authenticator',
   ],
-  'packages/roles': ['test/shared-claim', 'test/broker-restart', 'test/fault-tolerance-simulation'],
-  'packages/backup': ['test/backup-s3-store', 'test/apply-recovery', 'test/backup-restore'],
+  'packages/backup': [
+    'test/backup-s3-store',
+    'test/apply-recovery',
+    'test/backup-restore',
+    'src/backups/create-backup',
+  ],
   'packages/mosquitto-import': ['test/import-differential', 'test/import-command', 'test/tls-devices'],
-  'packages/admin': [
-    'test/deletion-previews',
-    'test/dashboard-live',
-    'test/dashboard-access',
-    'test/ended-logins',
-    'test/dashboard-login',
-    'test/dashboard-rewind',
-    'test/dashboard-openapi',
-    'test/operation-table',
-    'test/access-commands',
-    'test/command-table',
-    'test/dashboard-clients',
-    'test/dashboard-silent',
-    'test/node-removal',
-    'test/api-tokens',
-  ],
   'apps/robust-bench': ['test/load'],
   'packages/wal': ['test/faults', 'test/crash'],
   'packages/node-runtime': ['test/rpc-tls'],
 };
 
-/** Every test in these directories starts servers or runs a simulation. Only the `short` tests run in `npm test`. */
-const OF_SERVERS = {
+/** In these packages, `npm test` runs only the `short` files of `test/`, because each starts servers or a simulation. */
+const MOSTLY_LONG = {
+  'packages/mqtt-broker': {
+    short: [
+      'aedes',
+      'cluster-session-handover',
+      'cluster-will-order',
+      'connect-clauses',
+      'connection',
+      'create-broker',
+      'engine',
+      'engine-clauses',
+      'engine-guarantees',
+      'hooks',
+      'offline-delivery',
+      'protocol-checks',
+      'retained-reader',
+      'share-group-cursors',
+      'storage-failures',
+      'subscriptions',
+      'wills',
+    ],
+    longest: ['slow-links', 'engine-model', 'traffic-diagnostics', 'quic', 'enhanced-auth', 'access', 'streams'],
+  },
+  'packages/admin': {
+    short: ['api-v2', 'http-server'],
+    longest: ['dashboard-live', 'dashboard-access', 'dashboard-login'],
+  },
+  'packages/roles': {
+    short: ['config-check', 'startup-banner'],
+    longest: ['fault-tolerance-simulation', 'shared-claim'],
+  },
   'tests/acceptance': {
     short: ['rejected-clients'],
     longest: ['cluster', 'data-directories', 'split-roles', 'one-node'],
@@ -185,7 +171,7 @@ const OF_SERVERS = {
 };
 
 /** The directories that have long tests. */
-export const FOLDERS = [...Object.keys(LONG_TESTS), ...Object.keys(OF_SERVERS)];
+export const FOLDERS = Object.keys({ ...LONG_TESTS, ...MOSTLY_LONG });
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -197,11 +183,14 @@ export const POOLED = ['packages', 'apps', 'tools']
 
 /** Returns the long tests of a package, as paths relative to its directory. */
 export function longTestsIn(folder) {
-  const { short, longest } = OF_SERVERS[folder] ?? {};
-  if (short === undefined) return (LONG_TESTS[folder] ?? []).map((name) => `${name}.test.ts`);
+  const { short, longest } = MOSTLY_LONG[folder] ?? {};
+  const listed = (LONG_TESTS[folder] ?? []).map((name) => `${name}.test.ts`);
+  if (short === undefined) return listed;
   const files = readdirSync(join(root, folder, 'test')).filter((name) => name.endsWith('.test.ts'));
   const others = files.map((name) => name.replace('.test.ts', '')).filter((name) => !longest.includes(name));
-  return [...longest, ...others.filter((name) => !short.includes(name))].map((name) => `test/${name}.test.ts`);
+  return [...longest, ...others.filter((name) => !short.includes(name))]
+    .map((name) => `test/${name}.test.ts`)
+    .concat(listed);
 }
 
 /** Returns the paths of the existing Jest results of the `short` or `long` tests. */
