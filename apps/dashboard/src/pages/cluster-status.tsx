@@ -74,9 +74,11 @@ function withoutState<Item>(columns: readonly Column<Item>[]): Column<Item>[] {
   );
 }
 
-/** A healthy single node needs no warning about its quorum. */
-const describeMembers = ({ items, quorum, message }: MemberList): string =>
-  items.length === 1 && quorum?.available ? 'The metadata is stored on one node.' : message;
+function describeMembers({ items, quorum, message }: MemberList): string {
+  if (!quorum?.available) return message;
+  if (items.length === 1) return 'The metadata is stored on one node.';
+  return `The metadata has a quorum, with ${quorum.healthyVoterCount} of ${plural(quorum.voterCount, 'voter')}.`;
+}
 
 function quorumClass(quorum: Quorum | undefined): string {
   if (quorum === undefined) return '';

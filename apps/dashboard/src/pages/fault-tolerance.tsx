@@ -33,8 +33,9 @@ function stateOf(components: readonly Component[]): string {
 export function FaultToleranceSection(): JSX.Element {
   const polled = usePolling<FaultTolerance>('/cluster/fault-tolerance', {}, 5000);
   const { data } = polled;
-  // Without a quorum, the server responds with its last result.
-  const staleSinceMs = data?.stale ? Date.parse(data.measuredAt) : polled.staleSinceMs;
+  // A server that cannot read the metadata repeats its last result, until it knows that the quorum is lost.
+  const hasNoQuorum = data?.components.some(({ name, available }) => name === 'metadata' && !available);
+  const staleSinceMs = data?.stale && !hasNoQuorum ? Date.parse(data.measuredAt) : polled.staleSinceMs;
   return (
     <PolledSection title="Fault tolerance" polled={{ ...polled, staleSinceMs }}>
       {data && <p class={`summary ${stateOf(data.components)}`}>{data.message}</p>}
