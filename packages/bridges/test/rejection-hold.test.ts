@@ -1,7 +1,9 @@
 // One sender of invalid messages does not stop a bridge, and a target that rejects everything keeps its queue.
 
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import type { Sink } from '../src/index.js';
+import { HttpPost } from '../src/webhook/http-post.js';
+import { WebhookSink } from '../src/webhook/webhook-sink.js';
 import { TwoBrokers, texts } from './two-brokers.js';
 
 const numbered = (prefix: string, count: number) => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
@@ -109,6 +111,29 @@ it.each(Object.keys(SINKS))('%s: valid messages pass invalid ones of the same to
   await run.publish(() => 't/a', numbered('good', 10));
   await run.pass(10);
   expect([run.target.accepted, run.bridge.stats.refused]).toEqual([numbered('good', 10), 30]);
+});
+
+it('A webhook that rejects everything keeps its queue although an outage interrupts each batch', async () => {
+  let requests = 0;
+  let isBroken = true;
+  using check = jest.spyOn(WebhookSink.prototype, 'check');
+  check.mockResolvedValue([]);
+  using send = jest.spyOn(HttpPost.prototype, 'send');
+  send.mockImplementation(async () => {
+    const failure = ++requests % 15 === 0 ? 503 : 404;
+    return { status: isBroken ? failure : 200, text: '', retryAfter: undefined };
+  });
+  await using two = await TwoBrokers.start();
+  const url = 'http://target';
+  const createSink = () => new WebhookSink({ url, batch: 25, concurrency: 1, headers: {} }, two.clock);
+  const { stats } = await two.startBridge({ url: [url], out: ['t/#'] }, { createSink });
+  await Promise.all(numbered('', 120).map((payload) => two.edge.broker.publish({ topicName: 't/a', payload, qos: 1 })));
+  for (let step = 0; step < 40; step++) await two.advance(1000);
+  const { refused } = stats;
+  expect(refused).toBeLessThanOrEqual(20);
+  isBroken = false;
+  for (let step = 0; step < 15; step++) await two.advance(1000);
+  expect(stats).toMatchObject({ refused, sent: 120 - refused });
 });
 
 it('Other topics pass many messages on which the remote broker closes the connection', async () => {

@@ -37,9 +37,9 @@ export interface SinkWork {
   /**
    * Stores rejected messages as dead letters. The map has the rejection reason for each batch index. A sink with
    * checkpoints must call this before it commits a checkpoint. If the call throws, the batch fails and no message
-   * counts as rejected.
+   * counts as rejected. `deferredCount` is the number of other messages in the batch that the target has not accepted.
    */
-  readonly storeRejected: (refused: ReadonlyMap<number, string>) => Promise<void>;
+  readonly storeRejected: (refused: ReadonlyMap<number, string>, deferredCount?: number) => Promise<void>;
   /**
    * A sink with checkpoints must ask this after storeRejected(). If it returns false, the checkpoint would pass held
    * messages: the sink must roll back, and gets the batch again later.

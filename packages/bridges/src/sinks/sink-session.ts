@@ -285,11 +285,12 @@ export class SinkSession {
       await this.#storeRejected(batch, new Map(reasons));
       for (const [index] of reasons) deadLetters.add(index);
     };
-    const storeRejected = async (reasons: ReadonlyMap<number, string>) => {
+    const storeRejected = async (reasons: ReadonlyMap<number, string>, deferredCount = 0) => {
       for (const index of reasons.keys()) rejected.add(index);
-      if (reasons.size === batch.length) {
-        const why = `the target rejects every message: ${reasons.get(batch.length - 1)}`;
-        if (hold.onRejected(batch, why) === 'hold') isHeld = true;
+      if (reasons.size > 0 && reasons.size + deferredCount === batch.length) {
+        const why = `the target rejects every message: ${reasons.get(batch.findLastIndex((_, index) => reasons.has(index)))}`;
+        const items = batch.filter((_, index) => reasons.has(index));
+        if (hold.onRejected(items, why) === 'hold') isHeld = true;
       }
       // No window bounds QoS 0 messages, and the broker does not keep them.
       await store([...reasons].filter(([index]) => !isHeld || at(batch, index).packet.qos === 0));

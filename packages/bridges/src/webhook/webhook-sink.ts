@@ -90,7 +90,7 @@ export class WebhookSink implements Sink {
   async write(batch: readonly SinkMessage[], { signal, storeRejected }: SinkWork): Promise<Deferrals> {
     const outcomes: Outcomes = { refused: new Map(), deferred: new Map() };
     await this.#send(batch, { from: 0, outcomes, signal });
-    await storeRejected(outcomes.refused);
+    await storeRejected(outcomes.refused, outcomes.deferred.size);
     return outcomes.deferred;
   }
 
