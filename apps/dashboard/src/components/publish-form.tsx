@@ -1,6 +1,5 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
-import { post } from '../data/api-client.js';
-import type { PublishResult } from '../data/api-types.js';
+import { type PublishOutcome, publishMessage } from '../data/publish-message.js';
 import { link } from '../data/router.js';
 import { Input } from './submit-form.js';
 import { useResult } from './use-action-result.js';
@@ -12,11 +11,11 @@ interface PublishFormProps {
   readonly onPublished?: () => void;
 }
 
-type Outcome = { readonly published: PublishResult } | { readonly error: string };
-
 /** Publishes a message and lists the clients that received it. */
 export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX.Element {
-  const [result, setResult] = useResult<Outcome>();
+  const [result, setResult] = useResult<PublishOutcome>();
+  // A retained message is deleted by a second submit of the unchanged form.
+  const topicToConfirm = result && 'topicToConfirm' in result ? result.topicToConfirm : undefined;
   const publish = async (event: TargetedSubmitEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -26,16 +25,12 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
       qos: Number(form.get('qos')),
       retain: form.has('retain'),
     };
-    setResult(
-      await post<PublishResult>('/publish', message).then(
-        (published) => ({ published }),
-        (error: Error) => ({ error: error.message }),
-      ),
-    );
-    onPublished?.();
+    const outcome = await publishMessage(message, topicToConfirm);
+    setResult(outcome);
+    if (!('topicToConfirm' in outcome)) onPublished?.();
   };
   return (
-    <form class="form" onSubmit={publish}>
+    <form class="form" onSubmit={publish} onInput={() => topicToConfirm && setResult(undefined)}>
       <Input label="Topic" name="topic" defaultValue={topic} dir="auto" spellcheck={false} required />
       <label>
         Message
@@ -54,7 +49,7 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
           <input type="checkbox" name="retain" /> Retain for future subscribers
         </label>
         <button type="submit" class="main push">
-          Publish
+          {topicToConfirm ? 'Publish anyway' : 'Publish'}
         </button>
       </div>
       <div role="status">{result && <ResultView result={result} />}</div>
@@ -64,7 +59,9 @@ export function PublishForm({ topic, text, onPublished }: PublishFormProps): JSX
 
 const CLASSES = { delivered: '', queued: 'wait', dropped: 'lost' } as const;
 
-function ResultView({ result }: { result: Outcome }): JSX.Element {
+function ResultView({ result }: { result: PublishOutcome }): JSX.Element {
+  if ('topicToConfirm' in result)
+    return <p class="answer lost-t">An empty message deletes the retained message of this topic.</p>;
   if ('error' in result) return <p class="answer lost-t">{result.error}</p>;
   const { message, subscribers } = result.published;
   return (
