@@ -39,7 +39,8 @@ it('a weak hash is replaced when its user logs in', async () => {
     passwordId: expect.any(String),
   });
   const [compared] = transact.mock.calls[0]?.[0].when ?? [];
-  const before = Buffer.isBuffer(compared?.value) ? compared.value : undefined;
+  const before = Buffer.isBuffer(compared?.than) ? compared.than : undefined;
+  expect(compared).toMatchObject({ is: 'equal' }); // the form that a MetaClient written for 0.3.0 reads
   expect(before?.buffer.byteLength).toBe(before?.length); // a cached user pins no other memory
   kept.close();
 });

@@ -173,8 +173,8 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     file: `${BROKER}/session/session-store.ts`,
     changes: [
       [
-        "{ key: this.#prefix + clientId, target: 'modRevision', operator: '==', value: revision }",
-        "{ key: this.#prefix, target: 'modRevision', operator: '==', value: revision * 0 }",
+        "condition(this.#prefix + clientId, 'modRevision', '==', revision)",
+        "condition(this.#prefix, 'modRevision', '==', revision * 0)",
       ],
     ],
   },

@@ -8,7 +8,7 @@
 // its own replica then decides, and the identity is unconfirmed.
 
 import { createHash, createHmac, randomBytes, randomInt, timingSafeEqual } from 'node:crypto';
-import type { LeaseId, MetaClient, RangeOptions } from '@robustmq/meta-raft/client';
+import { condition, type LeaseId, type MetaClient, type RangeOptions } from '@robustmq/meta-raft/client';
 import { AccessStore } from '@robustmq/mqtt-broker/access';
 import { limitedSignal } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
@@ -109,7 +109,7 @@ export class LoginSessions {
   async redeemCode(code: string): Promise<Identity | undefined> {
     const key = keyOfCode(code);
     const { succeeded, results } = await this.#meta.transact({
-      when: [{ key, target: 'version', operator: '>', value: 0 }],
+      when: [condition(key, 'version', '>', 0)],
       then: [{ get: { key } }, { delete: { key } }],
     });
     const [stored] = results.flatMap((result) => ('get' in result ? result.get.kvs : []));
@@ -271,7 +271,7 @@ export class LoginSessions {
     const existing = await this.#meta.get(KEY, { consistency: 'serializable' });
     if (existing !== undefined) return existing.value;
     const { results } = await this.#meta.transact({
-      when: [{ key: KEY, target: 'version', operator: '==', value: 0 }],
+      when: [condition(KEY, 'version', '==', 0)],
       then: [{ put: { key: KEY, value: randomBytes(32) } }, { get: { key: KEY } }],
       otherwise: [{ get: { key: KEY } }],
     });

@@ -1,6 +1,6 @@
 // The progress and outcome of the latest backup. They are stored in the metadata, so that every node can report them.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { condition, type MetaClient } from '@robustmq/meta-raft/client';
 import { BACKUP_KEYS } from '@robustmq/roles';
 import * as z from 'zod';
 
@@ -59,7 +59,7 @@ export async function readBackupRun(meta: MetaClient): Promise<BackupRun | undef
 /** Writes nothing if the lock has changed since `lockRevision`. Errors: MetaError. */
 export async function writeBackupRun(meta: MetaClient, run: BackupRun, lockRevision: number): Promise<void> {
   await meta.transact({
-    when: [{ key: BACKUP_KEYS.running, target: 'modRevision', operator: '==', value: lockRevision }],
+    when: [condition(BACKUP_KEYS.running, 'modRevision', '==', lockRevision)],
     then: [{ put: { key: BACKUP_KEYS.run, value: Buffer.from(JSON.stringify(run)) } }],
   });
 }

@@ -8,7 +8,7 @@
 //   - The auditor is the node that holds a leased key. If two nodes both believe that they hold the key, they only
 //     duplicate work, because every change is a transaction.
 
-import { LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
+import { condition, LeaseRenewer, type MetaClient, type WatchEvent } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
@@ -327,7 +327,7 @@ export class NodeHeartbeat {
       await Promise.all(
         kvs.slice(at, at + DELETE_CONCURRENCY).map(({ key, modRevision }) =>
           meta.transact({
-            when: [{ key, target: 'modRevision', operator: '==', value: modRevision }],
+            when: [condition(key, 'modRevision', '==', modRevision)],
             then: [{ delete: { key } }],
           }),
         ),
@@ -347,8 +347,7 @@ export class NodeHeartbeat {
     const found = await meta.get(key, LOCAL_READ);
     if (found) return found.value.toString() === mine && found.lease === lease;
     const put = { key, value: Buffer.from(mine), lease };
-    return (await meta.transact({ when: [{ key, target: 'version', operator: '==', value: 0 }], then: [{ put }] }))
-      .succeeded;
+    return (await meta.transact({ when: [condition(key, 'version', '==', 0)], then: [{ put }] })).succeeded;
   }
 }
 

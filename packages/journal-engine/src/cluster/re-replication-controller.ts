@@ -18,7 +18,7 @@
 //   - Writers are balanced only when there is no other work, and a few at a time, because each move pauses the shard
 //     for some milliseconds.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { condition, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { Clock } from '@robustmq/stdx/clock';
 import type { Logger } from '@robustmq/stdx/logger';
@@ -192,7 +192,7 @@ export class ReReplicationController {
         return { put: { key: JOURNAL_KEYS.takeOvers(node) + name, value: Buffer.from(writer?.token ?? '') } };
       });
       const { succeeded } = await meta.transact({
-        when: [{ key: JOURNAL_KEYS.auditor, target: 'value', operator: '==', value: self }],
+        when: [condition(JOURNAL_KEYS.auditor, 'value', '==', self)],
         then: puts,
       });
       if (!succeeded) return 'refused';

@@ -6,7 +6,7 @@
 //   - The disks are recorded as lost before they are removed from any record, so a disk that reappears is recognized.
 
 import { randomUUID } from 'node:crypto';
-import type { MetaClient, Operation, RangeOptions } from '@robustmq/meta-raft/client';
+import { condition, type MetaClient, type Operation, type RangeOptions } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { check, checkMeta, JournalError } from '../model/errors.js';
 import {
@@ -269,7 +269,7 @@ async function transact(
   },
 ): Promise<boolean> {
   const { name, uid } = shard.record;
-  const unchanged = (key: string, value: number) => ({ key, target: 'modRevision', operator: '==', value }) as const;
+  const unchanged = (key: string, value: number) => condition(key, 'modRevision', '==', value);
   const when = [
     unchanged(JOURNAL_KEYS.shard(name), shard.revision),
     ...touched.map(({ record, revision }) => unchanged(JOURNAL_KEYS.segment(uid, record.epoch), revision)),

@@ -1,7 +1,7 @@
 // Caches the highest generation of each consumer group. Transactions compare the cached revision, so a stale or evicted
 // entry only costs a retry.
 
-import type { Compare, Operation, OperationResult } from '@robustmq/meta-raft/client';
+import { type Compare, condition, type Operation, type OperationResult } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 
@@ -26,7 +26,7 @@ export class GroupGenerationCache {
   /** Returns a condition that holds while the group's generation is unchanged. */
   isUnchanged(group: string): Compare {
     const { revision } = this.#known.get(group) ?? NONE;
-    return { key: JOURNAL_KEYS.generationOf(group), target: 'modRevision', operator: '==', value: revision };
+    return condition(JOURNAL_KEYS.generationOf(group), 'modRevision', '==', revision);
   }
 
   readOperation(group: string): Operation {

@@ -21,6 +21,7 @@
 
 import {
   type Compare,
+  condition,
   FencedMetaClient,
   type KeyValue,
   type MetaClient,
@@ -394,7 +395,7 @@ export class GroupOffsets {
       if (then.length + when.length === 0) return this.#newest; // all commits were rejected
       const isContended = tries >= CONTENTION.conflicts;
       const { succeeded, revision, results } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', operator: '==', value: this.#newest }, ...when],
+        when: [condition(key, 'modRevision', '==', this.#newest), ...when],
         then: [...then, { put: { key, value } }, ...probe],
         otherwise: [{ get: { key } }, ...look, ...(isContended ? [{ put: { key: contention, value: NOTHING } }] : [])],
       });

@@ -8,7 +8,14 @@
 //     applied. Some changes leave the shard record unchanged. For those, the retry also checks the newest segment
 //     record of the change.
 
-import { type Compare, type KeyValue, type MetaClient, type Operation, unchanged } from '@robustmq/meta-raft/client';
+import {
+  type Compare,
+  condition,
+  type KeyValue,
+  type MetaClient,
+  type Operation,
+  unchanged,
+} from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { type Claim, fencingError } from '@robustmq/storage-adapter';
 import { JournalError } from '../model/errors.js';
@@ -123,7 +130,7 @@ export class JournalMetadataStore {
       const node = await this.#meta.get(key);
       if (!node) return;
       await this.#meta.transact({
-        when: [{ key, target: 'modRevision', operator: '==', value: node.modRevision }],
+        when: [condition(key, 'modRevision', '==', node.modRevision)],
         then: [{ put: { key, value: node.value } }],
       });
     });
@@ -144,7 +151,7 @@ export class JournalMetadataStore {
         const node = await this.#meta.get(key);
         if (!node) return 'unknown';
         const { succeeded } = await this.#meta.transact({
-          when: [{ key, target: 'modRevision', operator: '==', value: node.modRevision }],
+          when: [condition(key, 'modRevision', '==', node.modRevision)],
           then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, node.value), mode }) } }],
         });
         if (succeeded) return 'set';
@@ -162,7 +169,7 @@ export class JournalMetadataStore {
       const found = await this.#meta.get(key);
       if (!found || decodeNode(key, found.value).isAway) return;
       const { succeeded } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', operator: '==', value: found.modRevision }],
+        when: [condition(key, 'modRevision', '==', found.modRevision)],
         then: [{ put: { key, value: encodeRecord({ ...decodeNode(key, found.value), isAway: true }) } }],
       });
       if (!succeeded) throw new JournalError('UNAVAILABLE', `the record of node ${node} has just changed; retry`);
@@ -187,7 +194,7 @@ export class JournalMetadataStore {
         if (refusal) throw refusal;
         const created: ShardRecord = { ...record, uid, ...claimed };
         const { succeeded, revision, results } = await this.#meta.transact({
-          when: [{ key, target: 'version', operator: '==', value: 0 }, ...unchanged],
+          when: [condition(key, 'version', '==', 0), ...unchanged],
           then: [
             { put: { key, value: encodeRecord(created) } },
             { put: { key: JOURNAL_KEYS.segment(uid, firstSegment.epoch), value: encodeRecord(firstSegment) } },
@@ -264,8 +271,8 @@ export class JournalMetadataStore {
     const key = JOURNAL_KEYS.segment(shard.record.uid, to.epoch);
     const shardKey = JOURNAL_KEYS.shard(shard.record.name);
     const when: Compare[] = [
-      { key: shardKey, target: 'modRevision', operator: '==', value: shard.revision },
-      { key, target: 'modRevision', operator: '==', value: from.revision },
+      condition(shardKey, 'modRevision', '==', shard.revision),
+      condition(key, 'modRevision', '==', from.revision),
     ];
     const then = [{ put: { key, value: encodeRecord(to) } }, ...tombstones.map(putTombstone)];
     return await withMetaErrors(async () => (await this.#meta.transact({ when, then })).succeeded);
@@ -290,7 +297,7 @@ export class JournalMetadataStore {
         : [];
       const then = [{ delete: { key } }, { delete: { prefix: JOURNAL_KEYS.segmentsOf(uid) } }, ...all];
       const { succeeded } = await this.#meta.transact({
-        when: [{ key, target: 'modRevision', operator: '==', value: shard.revision }],
+        when: [condition(key, 'modRevision', '==', shard.revision)],
         then: then.slice(0, OPERATIONS_MAX),
       });
       if (!succeeded && (await this.#meta.get(key))) throw fenced(name);
@@ -363,12 +370,9 @@ export class JournalMetadataStore {
   }
 
   async #commit(changes: readonly ShardChange[]): Promise<RegisteredShard[]> {
-    const when: Compare[] = changes.map(({ from }) => ({
-      key: JOURNAL_KEYS.shard(from.record.name),
-      target: 'modRevision',
-      operator: '==',
-      value: from.revision,
-    }));
+    const when: Compare[] = changes.map(({ from }) =>
+      condition(JOURNAL_KEYS.shard(from.record.name), 'modRevision', '==', from.revision),
+    );
     const then = changes.flatMap((change) => this.#operations(change));
     return await withMetaErrors(async () => {
       const { succeeded, revision } = await this.#meta.transact({ when, then });

@@ -1,6 +1,6 @@
 // Administration of journal nodes: lists what each node holds, drains nodes and unregisters them.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { condition, type MetaClient } from '@robustmq/meta-raft/client';
 import { check, checkMeta } from '../model/errors.js';
 import {
   decodeLive,
@@ -141,7 +141,7 @@ export async function forgetJournalNode(
   const key = JOURNAL_KEYS.liveNode(node);
   const { succeeded } = await withMetaErrors(() =>
     meta.transact({
-      when: [{ key, target: 'version', operator: '==', value: 0 }],
+      when: [condition(key, 'version', '==', 0)],
       then: [
         { delete: { key: JOURNAL_KEYS.node(node) } },
         { delete: { prefix: JOURNAL_KEYS.takeOvers(node) } },

@@ -8,7 +8,7 @@
 //   - Each generation is assigned only once, so two attempts to rewrite a segment never use the same file name. Late
 //     writes from an abandoned attempt cannot affect valid files.
 
-import type { Compare, MetaClient, Operation } from '@robustmq/meta-raft/client';
+import { type Compare, condition, type MetaClient, type Operation } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import {
   encodeRecord,
@@ -75,9 +75,9 @@ export class ReplicaSets {
     // list.
     const gone = nodesOf(without(record.replicas, replicas));
     const when: Compare[] = [
-      { key, target: 'modRevision', operator: '==', value: revision },
+      condition(key, 'modRevision', '==', revision),
       ...(life ? [isAlive(life)] : []),
-      ...added.map((node) => ({ key: tombstone(node), target: 'version', operator: '==', value: 0 }) as const),
+      ...added.map((node) => condition(tombstone(node), 'version', '==', 0)),
     ];
     const then: Operation[] = [
       { put: { key, value: encodeRecord({ ...record, replicas }) } },
@@ -130,17 +130,12 @@ export class ReplicaSets {
 function unchanged(shard: Registered<ShardRecord>, segments: readonly Registered<SegmentRecord>[]): Compare[] {
   const { name, uid } = shard.record;
   return [
-    { key: JOURNAL_KEYS.shard(name), target: 'modRevision', operator: '==', value: shard.revision },
-    ...segments.map(
-      ({ record: { epoch }, revision }) =>
-        ({ key: JOURNAL_KEYS.segment(uid, epoch), target: 'modRevision', operator: '==', value: revision }) as const,
+    condition(JOURNAL_KEYS.shard(name), 'modRevision', '==', shard.revision),
+    ...segments.map(({ record: { epoch }, revision }) =>
+      condition(JOURNAL_KEYS.segment(uid, epoch), 'modRevision', '==', revision),
     ),
   ];
 }
 
-const isAlive = ({ node, revision }: NodeInstance): Compare => ({
-  key: JOURNAL_KEYS.node(node),
-  target: 'modRevision',
-  operator: '==',
-  value: revision,
-});
+const isAlive = ({ node, revision }: NodeInstance): Compare =>
+  condition(JOURNAL_KEYS.node(node), 'modRevision', '==', revision);

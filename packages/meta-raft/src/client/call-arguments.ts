@@ -11,8 +11,8 @@ import type {
   Transaction,
   TransactionInput,
 } from './meta-client-interface.js';
+import { RELATION_OF } from './meta-client-interface.js';
 
-const RELATION_OF = { '==': 'equal', '!=': 'notEqual', '<': 'less', '>': 'greater' } as const;
 const OPERATORS = ['==', '!=', '<', '>'] as const;
 const RELATIONS = Object.values(RELATION_OF);
 const TARGETS = ['version', 'createRevision', 'modRevision', 'value'] as const;

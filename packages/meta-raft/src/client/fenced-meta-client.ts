@@ -11,6 +11,7 @@ import { toSelector } from './call-arguments.js';
 import {
   type CallOptions,
   type Compare,
+  condition,
   type KeySelector,
   type KeyValue,
   type MetaClient,
@@ -58,7 +59,7 @@ export class FencedMetaClient implements MetaClient, AsyncDisposable {
     const { key, epoch } = checkFence(meta, fence);
     this.#inner = meta;
     this.#fence = fence;
-    this.#fenceCondition = { key, target: 'value', operator: '==', value: Buffer.from(String(epoch)) };
+    this.#fenceCondition = condition(key, 'value', '==', Buffer.from(String(epoch)));
   }
 
   async put(key: string, value: BytesLike, putOptions: PutOptions = {}): Promise<{ readonly revision: number }> {

@@ -53,6 +53,7 @@ export {
   type CallOptions,
   type Compare,
   type Comparison,
+  condition,
   type DisposableMetaClient,
   type KeySelector,
   type KeyValue,

@@ -87,6 +87,18 @@ export type Compare =
   | LegacyComparison<'version' | 'createRevision' | 'modRevision', number>
   | LegacyComparison<'value', Uint8Array>;
 
+export const RELATION_OF = { '==': 'equal', '!=': 'notEqual', '<': 'less', '>': 'greater' } as const;
+
+/** @internal Builds a condition in the form that an application's own `MetaClient`, written for 0.3.0, understands. */
+export function condition<Target extends Compare['target']>(
+  key: string,
+  target: Target,
+  operator: '==' | '!=' | '<' | '>',
+  value: Target extends 'value' ? Uint8Array : number,
+): Compare {
+  return { key, target, is: RELATION_OF[operator], than: value } as Compare; // the signature ties the value to the target
+}
+
 /**
  * Returns a condition that holds if the key has not changed since it was read. `found` is undefined if the key was
  * absent. Errors: INVALID_ARGUMENT.
@@ -94,7 +106,7 @@ export type Compare =
 export function unchanged(key: string, found: Pick<KeyValue, 'modRevision'> | undefined): Compare {
   check.string('key', key);
   if (found) check.integer('found.modRevision', found.modRevision);
-  return { key, target: 'modRevision', operator: '==', value: found?.modRevision ?? 0 };
+  return condition(key, 'modRevision', '==', found?.modRevision ?? 0);
 }
 
 /** An operation of a transaction. */

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { condition } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { ownCopy } from '@robustmq/stdx/buffer-slab-allocator';
 import { errorMessage } from '@robustmq/stdx/coded-error';
@@ -102,7 +103,7 @@ export class StoredUserAuthenticator implements UserSource, ScramSource {
   async #replace(username: string, { record, value, what }: Replacement): Promise<void> {
     const { meta, tenant, logger } = this.#deps;
     const key = usersPrefix(tenant) + username;
-    const unchanged = { key, target: 'value', operator: '==', value: record } as const;
+    const unchanged = condition(key, 'value', '==', record);
     try {
       await meta.transact({ when: [unchanged], then: [{ put: { key, value } }] });
       logger.info({ username, what }, 'the stored credentials of a user were upgraded');

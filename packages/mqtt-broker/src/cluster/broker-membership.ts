@@ -10,6 +10,7 @@
 
 import {
   type Compare,
+  condition,
   type Fence,
   FencedMetaClient,
   type LeaseId,
@@ -416,7 +417,7 @@ export class BrokerMembership {
       await storage.fence({ writer: writerOf(node), epoch: next.epoch }).catch(unlessHigher);
     const { succeeded: isFirst } = await this.#fenced.transact({
       // Do not recreate the key if a peer has deleted it as no longer needed.
-      when: [{ key: keys.life, target: 'createRevision', operator: '>', value: 0 }],
+      when: [condition(keys.life, 'createRevision', '>', 0)],
       then: [{ put: { key: keys.life, value: encodeInstance({ ...known, state: 'fenced' }) } }],
     });
     if (isFirst) logger.info({ node, epoch }, 'a broker has stopped or is partitioned: its sessions are taken over');

@@ -9,7 +9,7 @@
 //     watermark, or while a stopped broker may have sessions left to adopt.
 //   - A list of offsets that predates a shard has no entry for it. The missing entry counts as 0.
 
-import type { MetaClient } from '@robustmq/meta-raft/client';
+import { condition, type MetaClient } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import { SerialQueue } from '@robustmq/stdx/serial-queue';
 import type { CommonLog } from '../session/cursor-committer.js';
@@ -61,7 +61,7 @@ export class LowWatermarks implements CommonLog {
     const last = this.#revision ?? (await this.#meta.get(key))?.modRevision ?? 0;
     this.#revision = undefined;
     const { succeeded, revision } = await this.#meta.transact({
-      when: [{ key, target: 'modRevision', operator: '==', value: last }],
+      when: [condition(key, 'modRevision', '==', last)],
       then: [{ put: { key, value: Buffer.from(JSON.stringify(lowWatermark)) } }],
     });
     if (!succeeded) {

@@ -11,7 +11,7 @@
 //   - A broker joins in a transaction. That transaction also verifies that the layout has not changed since the broker
 //     opened its shards.
 
-import { type Compare, type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
+import { type Compare, condition, type KeyValue, type MetaClient, unchanged } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
 import type { SpreadAgreement } from '../log/remove-legacy-shards.js';
 import type { SlotAgreement, SlotLabels } from '../log/stream-shard-assignment.js';
@@ -47,7 +47,7 @@ export class ShardLayout implements SlotAgreement, SpreadAgreement {
 
   /** The condition that no broker has assigned a slot or removed shards since agree() and agreeOnSpread(). */
   get isUnchanged(): Compare {
-    return { key: this.#key, target: 'modRevision', operator: '==', value: this.#revision };
+    return condition(this.#key, 'modRevision', '==', this.#revision);
   }
 
   /** Errors: MetaError. */

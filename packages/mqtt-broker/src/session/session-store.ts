@@ -14,6 +14,7 @@
 // Callers must serialize the writes of each client id.
 
 import {
+  condition,
   DEFAULT_REQUEST_LIMITS,
   type KeyValue,
   type MetaClient,
@@ -269,7 +270,7 @@ export class SessionStore {
     const nowMs = clock.wallTime();
     const aside = this.#lossesPrefix + lossKey({ kind: 'session', clientId, why, atMs: nowMs });
     await this.#meta.transact({
-      when: [{ key, target: 'modRevision', operator: '==', value: modRevision }],
+      when: [condition(key, 'modRevision', '==', modRevision)],
       then: [{ put: { key: aside, value: encodeSessionLoss(why, nowMs, value) } }, { delete: { key } }],
     });
     logger.error(
@@ -457,7 +458,7 @@ export class SessionStore {
   }
 
   #hasRevision(clientId: string, revision: number) {
-    return { key: this.#prefix + clientId, target: 'modRevision', operator: '==', value: revision } as const;
+    return condition(this.#prefix + clientId, 'modRevision', '==', revision);
   }
 
   async #replace(clientId: string, change: Pick<SessionWrite, 'then' | 'isWanted'>, revision: number): Promise<number> {

@@ -1,7 +1,7 @@
 // Checks whether the metadata accepts writes. If the metadata responds but rejects writes, the node is degraded but
 // stays ready. Other nodes share the same metadata, and messages do not pass through it.
 
-import type { MetaClient, Transaction } from '@robustmq/meta-raft/client';
+import { condition, type MetaClient, type Transaction } from '@robustmq/meta-raft/client';
 import type { CheckResult, Config } from '@robustmq/node-runtime';
 import type { Clock } from '@robustmq/stdx/clock';
 import { waitAtMost } from '@robustmq/stdx/pause';
@@ -17,7 +17,7 @@ const PROBE_KEY = 'health/probe';
  * During an alarm, etcd rejects it because it contains a put.
  */
 export const WRITE_PROBE: Transaction = {
-  when: [{ key: PROBE_KEY, target: 'version', operator: '<', value: 0 }],
+  when: [condition(PROBE_KEY, 'version', '<', 0)],
   then: [{ put: { key: PROBE_KEY, value: Buffer.alloc(0) } }],
 };
 
