@@ -26,13 +26,15 @@ const FEWER_COLLECTIONS = [
   '--no-memory-reducer',
   '--no-flush-bytecode',
 ];
+const NODE_MAJOR = Number.parseInt(process.versions.node, 10);
 /** By major version, because Node refuses to start with a V8 flag that it does not have. */
 const V8_FLAGS = {
-  20: FEWER_COLLECTIONS,
+  // Optimized code is discarded with each test file, so only what runs for long is worth optimizing.
+  20: [...FEWER_COLLECTIONS, '--interrupt-budget=1000000'],
   // By default V8 marks the whole heap after every 64 MiB of buffers.
   24: [...FEWER_COLLECTIONS, '--external-memory-accounted-in-global-limit'],
 };
-const flags = [...ESM_FLAGS, ...(V8_FLAGS[process.versions.node.split('.')[0]] ?? [])];
+const flags = [...ESM_FLAGS, ...(V8_FLAGS[NODE_MAJOR] ?? [])];
 /** The long subset includes a second run with this configuration, if a package has one. */
 const PEERS = 'jest.peers.config.mjs';
 
@@ -65,9 +67,11 @@ function pool() {
       transform: preset.transform,
     };
   });
-  // Many tests wait for disks and sockets, so a third worker can use the idle CPU. Jest does not free all the memory of
-  // a test file.
-  return { projects, testSequencer, testTimeout, maxWorkers: 3, workerIdleMemoryLimit: '1500MB' };
+  // Jest does not free all the memory of a test file. Before Node 24, each file also leaves an AsyncLocalStorage that
+  // slows down every later promise of its worker, so workers are replaced sooner.
+  const workerIdleMemoryLimit = NODE_MAJOR < 24 ? '500MB' : '1500MB';
+  // Many tests wait for disks and sockets, so a third worker can use the idle CPU.
+  return { projects, testSequencer, testTimeout, maxWorkers: 3, workerIdleMemoryLimit };
 }
 
 function run(folder, resultsFile, args) {
