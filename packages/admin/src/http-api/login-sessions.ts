@@ -98,7 +98,7 @@ export class LoginSessions {
   #quorumMissedMs = Number.NEGATIVE_INFINITY;
   #key: Promise<Buffer> | undefined;
 
-  constructor(meta: MetaClient, clock: Clock, stopping = new AbortController().signal) {
+  constructor(meta: MetaClient, clock: Clock, stopping: AbortSignal = new AbortController().signal) {
     this.#stopping = stopping;
     this.#meta = meta;
     this.#clock = clock;
