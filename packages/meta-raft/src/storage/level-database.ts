@@ -1,5 +1,5 @@
 import { MessageChannel } from 'node:worker_threads';
-import { Level } from 'level';
+import type { Level } from 'level';
 import { MetaError, REPAIR_OR_REPLACE } from '../errors.js';
 import { isNoSpace, noSpaceToOpen } from './disk-full-errors.js';
 
@@ -22,7 +22,9 @@ interface LevelTables {
  * full, and DAMAGED if it is unreadable.
  */
 export async function openLevelDatabase(directory: string): Promise<LevelDatabase> {
-  const db = new Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
+  // Loaded on first use, so that a bundle that never opens a database does not need the native addon.
+  const { default: level } = await import('level');
+  const db = new level.Level<string, Buffer>(directory, { keyEncoding: 'utf8', valueEncoding: 'buffer' });
   try {
     await db.open();
   } catch (error) {
