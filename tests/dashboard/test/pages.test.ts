@@ -355,7 +355,7 @@ inBrowser('the everyday jobs', () => {
     const { page } = await open(browser, server.url, desk);
     await page.goto(`${server.url}/#/watch`);
     await page.getByLabel('Find a watched topic').fill('valve');
-    await page.getByText('1 topic found').waitFor();
+    await page.getByText(/^1 topic, including/).waitFor();
     expect(await page.locator('.watched tbody tr').textContent()).toMatch(/valvewatched1 h 30 min, configured/);
     await page.context().close();
   });
