@@ -2,7 +2,8 @@
 //
 //   mqtt/brokers/<node>    {"epoch":17,"address":"host:1229","state":"joining|serving|drained","unheard":{"12":"refused"}}
 //                          attached to the broker's lease, and deleted when the lease ends. Also has `streams`
-//                          (StreamReport), unless the broker's version cannot change streams at runtime
+//                          (StreamReport), unless the broker's version cannot change streams at runtime, and
+//                          `featureLevel`, unless that is 0
 //   mqtt/epochs/<epoch>    {"node":3,"lostAt":1766…,"fenced":true}
 //                          one broker instance; `lostAt` and `fenced` are added when it stops. The key
 //                          remains until the sessions of that instance are no longer needed
@@ -20,6 +21,14 @@ export const BROKER_KEYS = {
   /** The highest epoch allocated so far. */
   newest: 'mqtt/broker-epoch',
 } as const;
+
+/**
+ * Raised by a release that adds frames or stored formats. They are used only when all brokers report that level.
+ * Level 1: message shards by publisher, work queues, presence, and permissions from the login.
+ */
+export const FEATURE_LEVEL = 1;
+
+export const supportsFeatures = ({ featureLevel = 0 }: ListedBroker): boolean => featureLevel >= FEATURE_LEVEL;
 
 /**
  * `refused`: the peer's port accepted a connection earlier and is now closed. `silent`: no response for SILENCE_MS.
@@ -47,6 +56,7 @@ export interface ListedBroker {
   /** The peers that this broker cannot reach, by epoch. */
   readonly unheard: ReadonlyMap<number, Unreachability>;
   readonly streams?: StreamReport | undefined;
+  readonly featureLevel?: number | undefined;
 }
 
 export interface BrokerInstance {
@@ -108,8 +118,10 @@ function isUnreachable({ unheard }: ListedBroker, { epoch }: ListedBroker): bool
   return found === 'silent' || found === 'gone';
 }
 
-export function encodeBroker({ epoch, address, state, unheard, streams }: ListedBroker): Buffer {
-  return Buffer.from(JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard), streams }));
+export function encodeBroker({ epoch, address, state, unheard, streams, featureLevel }: ListedBroker): Buffer {
+  return Buffer.from(
+    JSON.stringify({ epoch, address, state, unheard: Object.fromEntries(unheard), streams, featureLevel }),
+  );
 }
 
 /** Returns undefined for an entry that cannot be parsed. Such an entry was written by an unknown version. */
@@ -126,6 +138,8 @@ export function decodeBroker(node: number, bytes: Buffer): ListedBroker | undefi
       address: text(fields['address'], 'address'),
       state: STATES.find((state) => state === fields['state']) ?? 'joining',
       unheard: new Map(unheard),
+      featureLevel:
+        fields['featureLevel'] === undefined ? undefined : wholeNumber(fields['featureLevel'], 'featureLevel'),
       streams: streams && { wanted: text(streams['wanted'], 'wanted'), step: wholeNumber(streams['step'], 'step') },
     };
   } catch {

@@ -37,6 +37,7 @@ import {
   decodeInstance,
   encodeBroker,
   encodeInstance,
+  FEATURE_LEVEL,
   isRefused,
   type ListedBroker,
   type StreamReport,
@@ -431,6 +432,7 @@ export class BrokerMembership {
       epoch: this.epoch,
       state: this.#state,
       unheard: this.#unreachable,
+      featureLevel: FEATURE_LEVEL,
       streams,
     }).toString();
   }
@@ -494,7 +496,15 @@ async function allocateEpoch(
     // If the metadata was lost, storage may still be fenced with an epoch that the metadata no longer records. Using
     // the wall time keeps the new epoch above such epochs.
     const epoch = Math.max(last + 1, Math.floor(clock.wallTime()));
-    const own = { node, epoch, address, state: 'joining', unheard: new Map(), streams } as const;
+    const own = {
+      node,
+      epoch,
+      address,
+      state: 'joining',
+      unheard: new Map(),
+      streams,
+      featureLevel: FEATURE_LEVEL,
+    } as const;
     const { succeeded } = await meta.transact({
       when: [unchanged(keys[0], newest), unchanged(keys[1], fence), ...expected],
       then: [

@@ -9,7 +9,7 @@
 
 import { createMemoryMeta } from '@robustmq/meta-raft/memory';
 import { STANDALONE_EPOCH } from '../session/session-record.js';
-import type { ListedBroker } from './broker-list.js';
+import { FEATURE_LEVEL, type ListedBroker } from './broker-list.js';
 import { type BrokerClusterOptions, ClusterFacade, type ClusterFacadeDeps, type Membership } from './cluster-facade.js';
 
 export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' | 'logger' | 'limitReporter'> {
@@ -18,7 +18,14 @@ export interface SingleNodeClusterDeps extends Pick<ClusterFacadeDeps, 'clock' |
   readonly leaseExpiresAtWallMs?: (() => number) | undefined;
 }
 
-const SELF: ListedBroker = { node: 1, epoch: STANDALONE_EPOCH, address: '', state: 'serving', unheard: new Map() };
+const SELF: ListedBroker = {
+  node: 1,
+  epoch: STANDALONE_EPOCH,
+  address: '',
+  state: 'serving',
+  unheard: new Map(),
+  featureLevel: FEATURE_LEVEL,
+};
 
 const nothing = () => {};
 const done = () => Promise.resolve();
