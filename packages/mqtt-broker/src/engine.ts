@@ -187,6 +187,7 @@ export function engineStats(sources: StatsSources): EngineStats {
     payloadBytesDelivered: stats.deliveredBytes,
     messagesStored: publishPath.stored,
     lossesUnconfirmed: losses.unconfirmed,
+    cursorLagMs: cursors.lagMs,
     silence: silence.counts,
     logMessages,
     logBytes: publishPath.stored === 0 ? 0 : Math.round((logMessages * publishPath.storedBytes) / publishPath.stored),

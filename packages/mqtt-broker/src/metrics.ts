@@ -63,6 +63,13 @@ export function registerBrokerMetrics(metrics: MetricsRegistry, numbers: BrokerN
     },
     () => engine().lossesUnconfirmed,
   );
+  metrics.gauge(
+    {
+      name: 'mqtt_cursor_commit_lag_seconds',
+      help: 'Age of the oldest uncommitted acknowledgement. A crash redelivers the messages of this period.',
+    },
+    () => engine().cursorLagMs / 1000,
+  );
   metrics.gauge({ name: 'mqtt_replays', help: 'Replay subscriptions.' }, () => engine().replays);
   metrics.counter(
     { name: 'mqtt_messages_replayed_total', help: 'Messages sent because of a replay.' },

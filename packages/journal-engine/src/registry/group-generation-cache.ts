@@ -3,10 +3,11 @@
 
 import { type Compare, condition, type Operation, type OperationResult } from '@robustmq/meta-raft/client';
 import { assert } from '@robustmq/stdx/assert';
+import { LRUCache } from 'lru-cache';
 import { JOURNAL_KEYS } from '../model/meta-records.js';
 
-/** Maximum cached groups. Groups without a generation are not cached. */
-const CACHED_MAX = 10_000;
+/** Twice a broker's default connection limit. Groups without a generation are not cached. */
+const CACHED_MAX = 200_000;
 
 interface Known {
   readonly generation: number;
@@ -16,8 +17,8 @@ interface Known {
 const NONE: Known = { generation: 0, revision: 0 };
 
 export class GroupGenerationCache {
-  /** Least recently updated first. */
-  readonly #known = new Map<string, Known>();
+  /** Bounded by `maxSize`, because `max` allocates all entries in advance. */
+  readonly #known = new LRUCache<string, Known>({ maxSize: CACHED_MAX, sizeCalculation: () => 1 });
 
   newestOf(group: string): number {
     return (this.#known.get(group) ?? NONE).generation;
@@ -44,7 +45,5 @@ export class GroupGenerationCache {
     if (!known) return;
     assert(known.generation >= 0, 'a generation is not negative');
     this.#known.set(group, known);
-    const [longest] = this.#known.keys();
-    if (this.#known.size > CACHED_MAX && longest !== undefined) this.#known.delete(longest);
   }
 }

@@ -146,6 +146,7 @@ export async function loadStoredState(options: ResolvedEngineOptions, deps: Stor
     options: { cursorCommitIntervalMs, trimIntervalMs },
     endOf: (shard) => dispatched.endOf(shard),
     knownEndOf: (shard) => dispatched.knownEndOf(shard),
+    brokers: () => cluster.listed.length,
     lowWatermarks,
     shards,
   });

@@ -156,6 +156,8 @@ export interface EngineStats {
   readonly messagesStored: number;
   /** Damaged message ranges and unreadable sessions that no operator has confirmed. */
   readonly lossesUnconfirmed: number;
+  /** How long the oldest acknowledgement of a subscriber has been waiting for its cursor commit. */
+  readonly cursorLagMs: number;
   /** Messages in the log that are queued for sessions or retained by streams. */
   readonly logMessages: number;
   /** @deprecated Use `logMessages`. */

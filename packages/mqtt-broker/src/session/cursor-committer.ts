@@ -13,6 +13,7 @@
 //   - The first acknowledgement after an idle period is committed immediately, so that a broker in a crash loop still
 //     makes progress. Later acknowledgements are committed in batches. The larger a batch, the longer the delay after
 //     it: 250 ms for a few sessions, and at most `cursorCommitIntervalMs` for many.
+//   - The brokers share a budget of commits. Above it, the cursors that have waited longest are committed first.
 //   - An idle session's cursors advance with the log but are not committed. Committing them would write an offset for
 //     every session and shard each minute. COMMIT_LAG_MIN bounds how much startup must scan for such a session.
 
@@ -50,6 +51,8 @@ export interface CursorCommitterDeps {
   readonly endOf: (shard: number) => number;
   /** Returns the highest log end offset of a shard known to this broker. */
   readonly knownEndOf: (shard: number) => number;
+  /** Returns the number of brokers that share the commit budget. Default: 1. */
+  readonly brokers?: () => number;
   /** The low watermarks of the peers. */
   readonly lowWatermarks: CommonLog;
   readonly shards: {
@@ -61,11 +64,14 @@ export interface CursorCommitterDeps {
   };
 }
 
-/** Concurrent commits: enough to share a group commit, few enough to leave capacity for messages. */
-const COMMIT_CONCURRENCY = 64;
 /**
- * A commit costs the metadata service 3 ms of CPU plus 0.1 ms per offset. These pauses limit that to 1 to 3% of a core.
+ * A batch of concurrent commits is sized to take about `targetMs`. The journal writes thousands together, whereas they
+ * would delay the appends of a storage that writes each one separately.
  */
+const BATCH = { sizeMin: 64, sizeMax: 4096, targetMs: 250 };
+/** The cluster's budget for commit rounds. The burst covers a broadcast to a fleet that was idle. */
+const BUDGET = { commitsPerMs: 5, burstMs: 4000 };
+/** A round costs the metadata service 3 ms of CPU plus 0.1 ms per offset, so a pause follows it. */
 const PAUSE_MS_MIN = 250;
 const PAUSE_MS_PER_OFFSET = 4;
 assert(
@@ -102,8 +108,8 @@ const NO_OWNERS: CursorOwners = {
 /** Commits the cursors of all sessions and shared subscriptions of one broker. */
 export class CursorCommitter {
   readonly #deps: CursorCommitterDeps;
-  /** Owners whose cursors have moved since the last commit, with the affected message shards. */
-  readonly #moved = new Map<CursorOwner, Set<number>>();
+  /** Owners whose cursors have moved since the last commit, oldest first, with the affected message shards. */
+  readonly #moved = new Map<CursorOwner, { readonly shards: Set<number>; readonly sinceMs: number }>();
   #owners: CursorOwners = NO_OWNERS;
   #pauseTimer: Timer | undefined;
   #intervalTimer: Timer | undefined;
@@ -119,12 +125,28 @@ export class CursorCommitter {
   #pace: 'quiet' | 'busy' = 'quiet';
   /** Number of offsets written in the last round. */
   #written = 0;
+  #batchSize = BATCH.sizeMin;
+  /** The budget is spent up to this time. */
+  #spentUntilMs = Number.NEGATIVE_INFINITY;
+  /** When the oldest cursor of the current round moved. A failed commit carries it over to the next round. */
+  #roundSinceMs = Number.POSITIVE_INFINITY;
+  #hasFailed = false;
   /** The log start offset of each message shard, as far as this broker knows. */
   readonly #trimmedTo: number[];
 
   constructor(deps: CursorCommitterDeps) {
     this.#deps = deps;
     this.#trimmedTo = [...deps.shards.starts];
+  }
+
+  /** How long the oldest acknowledgement has been waiting for its commit. */
+  get lagMs(): number {
+    return Math.max(0, this.#deps.clock.now() - this.#oldestMoveMs());
+  }
+
+  #oldestMoveMs(): number {
+    const [oldest] = this.#moved.values();
+    return Math.min(this.#roundSinceMs, oldest?.sinceMs ?? Number.POSITIVE_INFINITY);
   }
 
   /** An upper bound on countStored(), which includes offset gaps. */
@@ -154,9 +176,9 @@ export class CursorCommitter {
   moved(owner: CursorOwner, shard: number): void {
     if (owner.cursorState !== 'kept') return;
     assert(shard < this.#trimmedTo.length, 'a cursor must be in a message shard');
-    const shards = this.#moved.get(owner);
-    if (shards === undefined) this.#moved.set(owner, new Set([shard]));
-    else shards.add(shard);
+    const moved = this.#moved.get(owner);
+    if (moved === undefined) this.#moved.set(owner, { shards: new Set([shard]), sinceMs: this.#deps.clock.now() });
+    else moved.shards.add(shard);
     if (this.#pace === 'quiet') this.#commitSoon();
   }
 
@@ -247,7 +269,7 @@ export class CursorCommitter {
   async commit(owner: CursorOwner): Promise<void> {
     while (this.#writing.has(owner)) await this.#writing.get(owner);
     const moved = this.#moved.get(owner);
-    if (moved !== undefined) await this.#begin(owner, moved);
+    if (moved !== undefined) await this.#begin(owner, moved.shards);
   }
 
   /** Commits the owner's cursors in all shards. */
@@ -266,7 +288,7 @@ export class CursorCommitter {
   async #write(owner: CursorOwner, moved: Iterable<number>): Promise<void> {
     this.#moved.delete(owner);
     if (owner.cursorState !== 'kept') return;
-    const { storage, shards, options, logger } = this.#deps;
+    const { storage, shards, logger } = this.#deps;
     const now = owner.cursors();
     assert(now.length === shards.ids.length, 'a commit must have a cursor for each shard');
     const before = owner.committedAt; // write only changed offsets
@@ -287,7 +309,7 @@ export class CursorCommitter {
       owner.committed(after);
       this.#written += offsets.length;
     } catch (error) {
-      this.#written += options.cursorCommitIntervalMs; // back off: storage is unavailable
+      this.#hasFailed = true;
       for (const n of changed) this.moved(owner, n);
       const { consumer } = owner;
       logger.warn({ consumer, error: errorMessage(error) }, 'a cursor could not be committed; retrying');
@@ -344,10 +366,24 @@ export class CursorCommitter {
     this.#deps.clock.setImmediate(() =>
       this.#run(async () => {
         this.#written = 0;
-        await this.#inBatches([...this.#moved.keys()], (owner) => this.commit(owner));
+        this.#hasFailed = false;
+        this.#roundSinceMs = this.#oldestMoveMs();
+        await this.#inBatches(this.#takeBudget(), (owner) => this.commit(owner));
+        if (!this.#hasFailed) this.#roundSinceMs = Number.POSITIVE_INFINITY;
         this.#pause();
       }),
     );
+  }
+
+  /** Returns the moved owners that fit into this broker's share of the budget. */
+  #takeBudget(): readonly CursorOwner[] {
+    const { clock, options, brokers } = this.#deps;
+    const perMs = BUDGET.commitsPerMs / Math.max(1, brokers?.() ?? 1);
+    const nowMs = clock.now();
+    const fromMs = Math.max(this.#spentUntilMs, nowMs - Math.max(BUDGET.burstMs, options.cursorCommitIntervalMs));
+    const owners = [...this.#moved.keys()].slice(0, Math.floor((nowMs - fromMs) * perMs));
+    this.#spentUntilMs = Math.min(nowMs, fromMs + owners.length / perMs);
+    return owners;
   }
 
   #pause(): void {
@@ -355,7 +391,8 @@ export class CursorCommitter {
     const { cursorCommitIntervalMs } = this.#deps.options;
     assert(this.#pace === 'busy', 'a pause must follow a commit round');
     const pauseMs = Math.min(Math.max(this.#written * PAUSE_MS_PER_OFFSET, PAUSE_MS_MIN), cursorCommitIntervalMs);
-    this.#pauseTimer = this.#deps.clock.setTimer(pauseMs, () => {
+    this.#pauseTimer = this.#deps.clock.setTimer(this.#hasFailed ? cursorCommitIntervalMs : pauseMs, () => {
+      if (this.#moved.size === 0) this.#roundSinceMs = Number.POSITIVE_INFINITY;
       this.#pace = 'quiet';
       this.#commitSoon();
     });
@@ -384,8 +421,16 @@ export class CursorCommitter {
   }
 
   async #inBatches(owners: readonly CursorOwner[], commit: (owner: CursorOwner) => Promise<void>): Promise<void> {
-    for (let i = 0; i < owners.length; i += COMMIT_CONCURRENCY)
-      await Promise.all(owners.slice(i, i + COMMIT_CONCURRENCY).map(commit));
+    const { clock } = this.#deps;
+    for (let i = 0; i < owners.length; ) {
+      const batch = owners.slice(i, i + this.#batchSize);
+      const startMs = clock.now();
+      await Promise.all(batch.map(commit));
+      i += batch.length;
+      if (batch.length < this.#batchSize) continue;
+      const factor = this.#hasFailed ? 0 : Math.min(4, BATCH.targetMs / (clock.now() - startMs));
+      this.#batchSize = Math.min(Math.max(Math.floor(batch.length * factor), BATCH.sizeMin), BATCH.sizeMax);
+    }
   }
 
   /** Trims messages that no session needs, and commits lagging cursors to bound the startup scan. */
