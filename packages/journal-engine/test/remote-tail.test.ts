@@ -1,5 +1,6 @@
 // Tests the tail of a shard: the stream of records that a journal node sends to the shard's readers.
 
+import { EventEmitter, once } from 'node:events';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
 import { createPrng } from '@robustmq/stdx/prng';
@@ -169,4 +170,41 @@ it('watch() receives the records of other clients, and a read does not return th
   await peer.trim(shard, parseOffset(4));
   const read = own.read(shard, { from: parseOffset(2), maxRecords: 1, maxBytes: 1 });
   await expect(read).rejects.toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' });
+});
+
+it('watch() omits the records that feed hints exclude for its listener, and names the oldest hint', async () => {
+  const meta = createMemoryMeta({ clock });
+  const disk = new SimDisk(createPrng('disk'));
+  const journal = await startJournal(
+    { directory: '/journal', diskReserveBytes: 0 },
+    { disk, clock, meta: meta.connect() },
+  );
+  opened.push(() => journal.close());
+  const { node } = await serve(journal.storage);
+  const [own, peer] = [await remoteOf(() => [node], { clock, meta }), await remoteOf(() => [node], { clock, meta })];
+  opened.push(() => Promise.all([own.close(), peer.close()]));
+  const shard = await own.createShard('shard', { cleanup: 'keep' });
+  await peer.append(shard, [record('before')]);
+  const pages: string[] = [];
+  const ends = new EventEmitter();
+  own.watch(shard, {
+    onEnd: () => void ends.emit('end'),
+    onPage: ({ from, next, records, filter }) =>
+      void pages.push(`${from}-${next} v${filter?.version} ${records.map(({ payload }) => payload).join('')}`),
+    demand: () => 'immediate',
+    filterId: () => 7,
+  });
+  await once(ends, 'end');
+  await own.describeShard(shard); // follows the demand on the same connection
+  const append = (texts: string, listener: number, version: number, needed: number[]) =>
+    peer.append(
+      shard,
+      Array.from(texts, (text) => record(text)),
+      { feedHints: [{ listener, version, needed }] },
+    );
+  await Promise.all([once(ends, 'end'), append('abc', 7, 3, [0, 2]), append('de', 8, 1, []), append('fg', 7, 2, [1])]);
+  await Promise.all([once(ends, 'end'), append('hi', 7, 3, [])]);
+  await Promise.all([once(ends, 'end'), append('j', 8, 3, [])]);
+  expect(pages).toEqual(['1-8 v2 acdeg', '8-10 v3 ', '10-11 vundefined j']);
+  await expect(append('kl', 7, 3, [1, 0])).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
 });

@@ -3,6 +3,7 @@ export type { Capabilities, Durability } from './contract/capabilities.js';
 export { assertEnd } from './contract/conflict-errors.js';
 export type { DriverOptions } from './contract/driver-options.js';
 export { STORAGE_ERRORS, StorageError, type StorageErrorCode, type StorageErrorOptions } from './contract/errors.js';
+export type { FeedFilter, FeedHint } from './contract/feed-hint.js';
 export {
   type Admission,
   type ProducerState,

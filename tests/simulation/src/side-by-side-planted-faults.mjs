@@ -84,6 +84,13 @@ export const SIDE_BY_SIDE_PLANTED_FAULTS = [
     changes: [['const isNext = page.from <= this.#deps.dispatched.endOf(this.#shard);', 'const isNext = true;']],
   },
   {
+    name: 'outdated-feed-filter',
+    what: 'a session moves to a broker whose feed omits its messages, and the broker does not read them',
+    from: 70,
+    file: `${BROKER}/log/ordered-log-dispatcher.ts`,
+    changes: [['page.filter.version !== feedFilterOf(shard)?.version', 'feedFilterOf(shard) === undefined']],
+  },
+  {
     name: 'will-without-producer',
     what: 'a will that two brokers publish is delivered twice',
     from: 6,

@@ -17,7 +17,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { StorageError } from '@robustmq/storage-adapter';
 import { type Outcome, readOutcomes, writeAppend } from '../transport/append-frame.js';
-import { type CallIdentity, callMetadata, takesIfEnd } from '../transport/call-metadata.js';
+import { type CallIdentity, callMetadata, takesFeedHints, takesIfEnd } from '../transport/call-metadata.js';
 import { JOURNAL_SERVICE } from '../transport/grpc-service-definitions.js';
 import { storageError } from '../transport/rpc-error-mapping.js';
 import { MESSAGE_HEADER_BYTES, sealMessage } from '../transport/zero-copy-protobuf-codec.js';
@@ -68,6 +68,7 @@ export class AppendConnection {
   #inFlightBytes = 0;
   #windowBytes = 0;
   #supportsIfEnd = false;
+  #supportsHints = false;
   #ordinal = 0;
   #flush: 'idle' | 'scheduled' = 'idle';
   /**
@@ -115,6 +116,7 @@ export class AppendConnection {
     assert(this.isUp, 'appends are sent only after the welcome message');
     assert(group.producer !== undefined, 'a sent group has a producer, so that retries are idempotent');
     assert(!this.#outgoing.has(group), 'a group is queued once');
+    if (!this.#supportsHints) group.hints = undefined;
     const bytes = group.framedBytes;
     this.#outgoing.set(group, { queue, group, attempt: group.attempt, bytes });
     this.#outgoingBytes += bytes;
@@ -161,8 +163,10 @@ export class AppendConnection {
       callMetadata(identity, node),
     );
     this.#supportsIfEnd = false;
+    this.#supportsHints = false;
     call.on('metadata', (abilities) => {
       this.#supportsIfEnd = takesIfEnd(abilities);
+      this.#supportsHints = takesFeedHints(abilities);
     });
     return call;
   }

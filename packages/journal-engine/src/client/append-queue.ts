@@ -106,7 +106,7 @@ export class AppendQueue {
         group = new ShardAppendBatch(this.shard, this.#deps.clock.now(), options);
         this.#waiting.push(group);
       }
-      group.add({ records, resolve, reject }, recordBytes);
+      group.add({ records, resolve, reject }, recordBytes, options.feedHints);
     });
   }
 

@@ -24,8 +24,10 @@ const RETRY_MS = 200;
 interface Watched {
   readonly shard: ShardId;
   readonly pageListeners: Set<AppendListener>;
-  /** `demand` is the last one sent to the node. */
-  subscription: { readonly tail: TailConnection; readonly id: number; demand: PageDemand } | undefined;
+  /** `demand` and `filterId` are the last ones sent to the node. */
+  subscription:
+    | { readonly tail: TailConnection; readonly id: number; demand: PageDemand; filterId?: number | undefined }
+    | undefined;
   timer: Timer | undefined;
 }
 
@@ -126,9 +128,10 @@ export class LogEndWatch {
     }
   }
 
-  #onPage({ pageListeners }: Watched, { from, records, next }: TailPage): void {
-    const page = { from: parseOffset(from), records, next: parseOffset(next) };
-    for (const listener of pageListeners) listener.onPage(page);
+  #onPage({ pageListeners }: Watched, { from, records, next, filter }: TailPage): void {
+    const page = { from: parseOffset(from), records, next: parseOffset(next), filter };
+    for (const listener of pageListeners)
+      if (!filter || filter.listener === listener.filterId?.()) listener.onPage(page);
   }
 
   /** Sends the highest demand of the listeners to the node, if it has changed. */
@@ -138,9 +141,12 @@ export class LogEndWatch {
       const wanted = listener.demand();
       if (demand === 'none' || wanted === 'immediate') demand = wanted;
     }
-    if (subscription === undefined || subscription.demand === demand) return;
+    const [first] = pageListeners;
+    const filterId = pageListeners.size === 1 ? first?.filterId?.() : undefined; // the listeners share the pages
+    if (subscription === undefined || (subscription.demand === demand && subscription.filterId === filterId)) return;
+    subscription.filterId = filterId;
     subscription.demand = demand;
-    subscription.tail.demand(subscription.id, demand, this.#deps.producerId);
+    subscription.tail.demand(subscription.id, { demand, producer: this.#deps.producerId, listener: filterId });
   }
 
   #retry(watched: Watched): void {

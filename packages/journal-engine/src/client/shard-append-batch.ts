@@ -3,15 +3,18 @@ import type {
   AppendOptions,
   AppendRecord,
   AppendResult,
+  FeedHint,
   Offset,
   Producer,
   StorageError,
 } from '@robustmq/storage-adapter';
-import { framedBytes } from '../transport/append-frame.js';
+import { framedBytes, hintBytes, type RangeHint } from '../transport/append-frame.js';
 
 /** Maximum group size. The journal stores a group atomically, and the client buffers it until it is acknowledged. */
 const GROUP_BYTES_MAX = 1024 * 1024;
 const GROUP_RECORDS_MAX = 65_536;
+/** Further feed hints are dropped, so their listeners get all records. */
+const HINT_BYTES_MAX = 256 * 1024;
 
 interface WaitingAppend {
   readonly records: readonly AppendRecord[];
@@ -31,6 +34,8 @@ export class ShardAppendBatch {
   readonly origin: 'gathered' | 'alone';
   readonly ifEnd: number | undefined;
   producer: Producer | undefined;
+  hints: RangeHint[] | undefined;
+  #hintBytes = 0;
   recordCount = 0;
   recordBytes = 0;
   /** `written`: the group may have reached a journal node. */
@@ -60,11 +65,18 @@ export class ShardAppendBatch {
     return this.recordCount + recordCount <= GROUP_RECORDS_MAX && this.recordBytes + recordBytes <= GROUP_BYTES_MAX;
   }
 
-  add(append: WaitingAppend, recordBytes: number): void {
+  add(append: WaitingAppend, recordBytes: number, hints: readonly FeedHint[] = []): void {
     const isFree = this.origin === 'gathered' ? this.producer === undefined : this.appends.length === 0;
     assert(isFree, 'a group does not grow after it has a sequence');
     this.appends.push(append);
+    const from = this.recordCount;
     this.recordCount += append.records.length;
+    for (const { listener, version, needed } of hints) {
+      this.#hintBytes += hintBytes(needed);
+      if (this.#hintBytes > HINT_BYTES_MAX) break;
+      this.hints ??= [];
+      this.hints.push({ listener, version, from, to: this.recordCount, needed });
+    }
     this.recordBytes += recordBytes;
   }
 

@@ -5,7 +5,7 @@
 import { assert } from '@robustmq/stdx/assert';
 import type { Backoff } from '@robustmq/stdx/backoff';
 import type { Clock } from '@robustmq/stdx/clock';
-import { type PageDemand, type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
+import { type FeedFilter, type ShardId, StorageError, type StoredRecord } from '@robustmq/storage-adapter';
 import type {
   JournalServiceClient,
   TailDemand,
@@ -36,6 +36,7 @@ export interface TailPage {
   readonly records: readonly StoredRecord[];
   readonly next: number;
   readonly end: number;
+  readonly filter?: FeedFilter | undefined;
   /** The credit that this page consumed, in bytes. */
   readonly bytes: number;
 }
@@ -82,10 +83,10 @@ export class TailConnection {
     if (this.#listeners.has(id)) this.#write({ $case: 'credit', value: { subscription: id, creditBytes } });
   }
 
-  /** Asks for the new records of a subscription without a start offset, except those that `producer` appends. */
-  demand(id: number, demand: PageDemand, producer: string): void {
+  /** Asks for the new records of a subscription without a start offset. */
+  demand(id: number, demand: Omit<TailDemand, 'subscription'>): void {
     if (!this.#listeners.has(id)) return;
-    const value = { subscription: id, demand, producer };
+    const value = { subscription: id, ...demand };
     if (this.#call.isUp) this.#write({ $case: 'demand', value });
     else this.#demands.set(id, value);
   }
@@ -102,9 +103,9 @@ export class TailConnection {
 
   #onResponse({ ends, records, failures }: TailResponse): void {
     if (!this.#isEstablished) this.#onEstablished();
-    for (const { subscription, page, from, next, end } of records) {
+    for (const { subscription, page, from, next, end, filter } of records) {
       const listener = this.#listeners.get(subscription);
-      listener?.onRecords?.({ from, records: decodePage(page), next, end, bytes: page.length });
+      listener?.onRecords?.({ from, records: decodePage(page), next, end, filter, bytes: page.length });
     }
     for (const { subscription, end } of ends) this.#listeners.get(subscription)?.onEnd(end);
     for (const { subscription, code, message } of failures) {

@@ -74,7 +74,7 @@ export class AppendStream {
   }
 
   #append(append: ReceivedAppend): void {
-    const { ordinal, bytes, shard, producer } = append;
+    const { ordinal, bytes, shard, producer, hints } = append;
     const { storage, windowBytes, onStored } = this.#deps;
     // If nothing is in flight, any size is accepted. Otherwise an append larger than the window could never be sent.
     if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > windowBytes) {
@@ -90,7 +90,7 @@ export class AppendStream {
     };
     appendTo(storage, append).then(
       ({ firstOffset, lastOffset }) => {
-        if (producer) onStored({ shard, producer: producer.id, from: firstOffset, to: lastOffset + 1 });
+        if (producer) onStored({ shard, producer: producer.id, from: firstOffset, to: lastOffset + 1, hints });
         settled({ kind: 'done', ordinal, firstOffset });
       },
       (error: unknown) => settled(refusal(ordinal, closedToUnavailable(error))),

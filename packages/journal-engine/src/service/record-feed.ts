@@ -1,7 +1,8 @@
 // Sends a shard's new records to one subscriber together with the log end, so that the subscriber need not read them.
 //
 // Invariants:
-//   - A page has all records from its `from` to its `next`. It is read just before it is sent, and is not kept.
+//   - A page has all records from its `from` to its `next`, except those that the writer's hints omit. It then names the
+//     lowest version of those hints. A page is read just before it is sent, and is not kept.
 //   - The feed has no backlog. It omits large records, and all records while the subscriber is slow. The subscriber
 //     learns the log end in any case, and reads what is missing.
 //   - The subscriber's own appends are omitted, because their outcomes tell it their offsets. The records before such an
@@ -10,8 +11,9 @@
 
 import { KiB } from '@robustmq/stdx/byte-size';
 import type { Clock, Timer } from '@robustmq/stdx/clock';
-import type { PageDemand, ShardId, ShardStorage } from '@robustmq/storage-adapter';
+import type { FeedFilter, PageDemand, ShardId, ShardStorage, StoredRecord } from '@robustmq/storage-adapter';
 import { recordBytes } from '../batch/batch-encoder.js';
+import type { RangeHint } from '../transport/append-frame.js';
 import { encodePage } from '../transport/read-response-codec.js';
 import { boundedRead } from './read-size-limits.js';
 
@@ -21,6 +23,7 @@ const BATCH_MS = 5;
 const OWN_END_MS = 100;
 /** Maximum encoded size of a page. Beyond it, the overhead of a read is negligible. */
 const PAGE_BYTES_MAX = 512 * KiB;
+const NO_RECORDS = encodePage([]);
 
 /** The offsets from `from` to `to`, exclusive. */
 export interface OffsetRange {
@@ -32,6 +35,7 @@ export interface FeedPage {
   readonly page: Buffer;
   readonly from: number;
   readonly next: number;
+  readonly filter: FeedFilter | undefined;
 }
 
 /** The subscriber's stream. */
@@ -58,6 +62,8 @@ export class RecordFeed {
   #end: number;
   /** The subscriber's own appends from `#next` on, in offset order. */
   #own: OffsetRange[] = [];
+  /** The hints from `#next` on, in offset order. */
+  #hints: RangeHint[] = [];
   #state: 'idle' | 'scheduled' | 'reading' | 'closed' = 'idle';
   #batching: Timer | undefined;
   #ownEnd: Timer | undefined;
@@ -91,6 +97,13 @@ export class RecordFeed {
     this.onEnd(range.to);
   }
 
+  /** Called when another client's append, which starts at `firstOffset`, is committed with a hint for the subscriber. */
+  onHint({ listener, version, from, to, needed }: RangeHint, firstOffset: number): void {
+    if (firstOffset + from < (this.#hints.at(-1)?.to ?? this.#next) || this.#state === 'reading') return;
+    this.#hints.push({ listener, version, from: firstOffset + from, to: firstOffset + to, needed });
+    this.onEnd(firstOffset + to);
+  }
+
   close(): void {
     this.#state = 'closed';
     this.#batching?.cancel();
@@ -110,10 +123,12 @@ export class RecordFeed {
     if (this.#state === 'closed') return;
     const { clock, output } = this.#deps;
     const ranges = rangesBetween(this.#own, { from: this.#next, to: this.#end });
+    const hints = this.#hints;
     this.#own = [];
+    this.#hints = [];
     this.#next = this.#end;
     if (ranges.length > 0) {
-      void this.#send(ranges, this.#end);
+      void this.#send(ranges, hints, this.#end);
       return;
     }
     this.#state = 'idle';
@@ -123,14 +138,15 @@ export class RecordFeed {
     });
   }
 
-  async #send(ranges: readonly OffsetRange[], end: number): Promise<void> {
+  async #send(ranges: readonly OffsetRange[], hints: readonly RangeHint[], end: number): Promise<void> {
     const { clock, output } = this.#deps;
     this.#state = 'reading';
     const pages: FeedPage[] = [];
     let maxBytes = output.hasRoom() ? PAGE_BYTES_MAX : 0;
     for (const range of ranges) {
+      const within = hints.filter(({ from, to }) => range.from <= from && to <= range.to);
       // The subscriber's own read will report the error.
-      const page = maxBytes > 0 ? await this.#read(range, maxBytes).catch(() => undefined) : undefined;
+      const page = maxBytes > 0 ? await this.#read(range, within, maxBytes).catch(() => undefined) : undefined;
       if (page === undefined) break;
       pages.push(page);
       maxBytes -= page.page.length;
@@ -147,17 +163,20 @@ export class RecordFeed {
   }
 
   /** Returns as much of the range as fits, or undefined if its first record is too large. */
-  async #read({ from, to }: OffsetRange, maxBytes: number): Promise<FeedPage | undefined> {
+  async #read({ from, to }: OffsetRange, hints: readonly RangeHint[], maxBytes: number): Promise<FeedPage | undefined> {
+    const filter = oldestOf(hints);
+    if (omittedCount(hints) === to - from) return { page: NO_RECORDS, from, next: to, filter };
     const options = boundedRead({ from, maxRecords: to - from, maxBytes });
-    const { records, next } = await this.#deps.storage.read(this.#shard, options);
-    if (recordBytes(records) <= maxBytes) return { page: encodePage(records), from, next };
+    const { records: all, next } = await this.#deps.storage.read(this.#shard, options);
+    const records = filter ? neededOf(all, hints) : all;
+    if (recordBytes(records) <= maxBytes) return { page: encodePage(records), from, next, filter };
     let bytes = 0;
     const count = records.findIndex((record) => {
       bytes += recordBytes([record]);
       return bytes > maxBytes;
     });
     const cut = records[count];
-    return count > 0 && cut ? { page: encodePage(records.slice(0, count)), from, next: cut.offset } : undefined;
+    return count > 0 && cut ? { page: encodePage(records.slice(0, count)), from, next: cut.offset, filter } : undefined;
   }
 }
 
@@ -171,4 +190,27 @@ function rangesBetween(omitted: readonly OffsetRange[], whole: OffsetRange): Off
   }
   if (from < whole.to) ranges.push({ from, to: whole.to });
   return ranges;
+}
+
+function oldestOf(hints: readonly RangeHint[]): FeedFilter | undefined {
+  let oldest: FeedFilter | undefined;
+  for (const hint of hints) if (oldest === undefined || hint.version < oldest.version) oldest = hint;
+  return oldest;
+}
+
+const omittedCount = (hints: readonly RangeHint[]): number =>
+  hints.reduce((sum, { from, to, needed }) => sum + to - from - needed.length, 0);
+
+/** Returns the records that no hint omits. Both lists are in offset order. */
+function neededOf(records: readonly StoredRecord[], hints: readonly RangeHint[]): StoredRecord[] {
+  let current = 0;
+  let passed = 0;
+  return records.filter(({ offset }) => {
+    let hint = hints[current];
+    for (; hint !== undefined && hint.to <= offset; passed = 0) hint = hints[++current];
+    if (hint === undefined || offset < hint.from) return true;
+    const index = offset - hint.from;
+    while ((hint.needed[passed] ?? index) < index) passed++;
+    return hint.needed[passed] === index;
+  });
 }

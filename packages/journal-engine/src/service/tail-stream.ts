@@ -16,6 +16,7 @@ import type { Clock, Timer } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import { parseShardId, type ShardId, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
 import type { TailDemand, TailRequest, TailResponse, TailSubscribe } from '../gen/robustmq/journal/v1/journal.js';
+import type { RangeHint } from '../transport/append-frame.js';
 import { RPC_LIMITS } from '../transport/rpc-limits.js';
 import type { ReadResponseCache } from './read-response-cache.js';
 import { type FeedOutput, type OffsetRange, RecordFeed } from './record-feed.js';
@@ -51,6 +52,8 @@ interface Subscription {
 export interface StoredAppend extends OffsetRange {
   readonly shard: string;
   readonly producer: string;
+  /** Their ranges count from the append's first record. */
+  readonly hints?: readonly RangeHint[] | undefined;
 }
 
 export interface TailStreamDeps {
@@ -116,6 +119,8 @@ export class TailStream {
   onStored(append: StoredAppend): void {
     for (const { demand, feed } of this.#fed.get(append.shard) ?? [])
       if (demand?.producer === append.producer) feed?.onOwnAppend(append);
+      else
+        for (const hint of append.hints ?? []) if (hint.listener === demand?.listener) feed?.onHint(hint, append.from);
   }
 
   #endAll(shard: ShardId, error: StorageError): void {
@@ -208,8 +213,8 @@ export class TailStream {
       hasRoom,
       scheduleWrite: () => this.#schedule(),
       send: (pages, end) => {
-        for (const { page, from, next } of hasRoom() ? pages : []) {
-          this.#response.records.push({ subscription: subscription.id, page, from, next, end });
+        for (const { page, from, next, filter } of hasRoom() ? pages : []) {
+          this.#response.records.push({ subscription: subscription.id, page, from, next, end, filter });
           this.#responseBytes += page.length;
           this.#unsentBytes += page.length;
           this.#schedule();

@@ -6,7 +6,10 @@
 //     8  u64  ordinal: counts the appends of the stream from 1
 //    16  u16  size of the shard name, then the name
 //        u16  size of the producer id, 0 for no producer; otherwise the id, u32 epoch, u64 sequence (producer-codec.ts)
-//        u32  record count, with the highest bit set if u64 ifEnd follows; then the records, encoded as in a batch
+//        u32  record count; its highest bit is set if u64 ifEnd follows, and the next bit if feed hints follow
+//        u32  number of feed hints, each: u64 listener, u64 version, u32 first record, u32 record count,
+//             u32 number of needed records, and a u32 index for each, counted from the first record
+//        the records, encoded as in a batch
 //
 //   response: a sequence of outcomes, each
 //     0  u64  ordinal of the append; 0 in a welcome
@@ -24,7 +27,7 @@ import { ByteReader } from '@robustmq/stdx/byte-reader';
 import { ByteWriter } from '@robustmq/stdx/byte-writer';
 import { crc32 } from '@robustmq/stdx/crc32';
 import { writeU64 } from '@robustmq/stdx/u64';
-import type { AppendRecord, Producer } from '@robustmq/storage-adapter';
+import type { AppendRecord, FeedHint, Producer } from '@robustmq/storage-adapter';
 import { encodeProducer, encodeRecords, producerBytes } from '../batch/batch-encoder.js';
 import { fromEncodedProducer } from '../batch/producer-codec.js';
 import { RecordReader } from '../batch/record-reader.js';
@@ -32,13 +35,21 @@ import { RecordReader } from '../batch/record-reader.js';
 const FIXED_BYTES = 16;
 const CHECKED_FROM = 8;
 const NO_PRODUCER_BYTES = 2;
-/** A flag in the record count field. Real counts are far smaller. */
+/** Flags in the record count field. Real counts are far smaller. */
 const HAS_IF_END = 0x8000_0000;
+const HAS_HINTS = 0x4000_0000;
+
+/** A feed hint for the records from `from` to `to`, exclusive. Its indexes count from `from`. */
+export interface RangeHint extends FeedHint {
+  readonly from: number;
+  readonly to: number;
+}
 
 export interface FramedAppend {
   readonly shard: string;
   readonly producer: Producer | undefined;
   readonly ifEnd?: number | undefined;
+  readonly hints?: readonly RangeHint[] | undefined;
   /** The caller's appends that are sent as one. */
   readonly appends: readonly { readonly records: readonly AppendRecord[] }[];
   readonly recordCount: number;
@@ -51,6 +62,7 @@ export interface ReceivedAppend {
   readonly shard: string;
   readonly producer: Producer | undefined;
   readonly ifEnd: number | undefined;
+  readonly hints: readonly RangeHint[] | undefined;
   readonly records: readonly AppendRecord[];
   /** The encoded size of the append. */
   readonly bytes: number;
@@ -61,10 +73,13 @@ export type Outcome =
   | { readonly kind: 'refused'; readonly ordinal: number; readonly code: string; readonly message: string }
   | { readonly kind: 'welcome'; readonly windowBytes: number };
 
+export const hintBytes = (needed: readonly number[]): number => 28 + 4 * needed.length;
+
 /** Returns the encoded size of an append. */
-export function framedBytes({ shard, producer, ifEnd, recordBytes }: Omit<FramedAppend, 'appends'>): number {
+export function framedBytes({ shard, producer, ifEnd, hints, recordBytes }: Omit<FramedAppend, 'appends'>): number {
   const named = producer ? producerBytes(producer) : NO_PRODUCER_BYTES;
-  return FIXED_BYTES + 2 + Buffer.byteLength(shard) + named + 4 + (ifEnd === undefined ? 0 : 8) + recordBytes;
+  const hinted = hints?.reduce((sum, { needed }) => sum + hintBytes(needed), 4) ?? 0;
+  return FIXED_BYTES + 2 + Buffer.byteLength(shard) + named + 4 + (ifEnd === undefined ? 0 : 8) + hinted + recordBytes;
 }
 
 /** Writes one append, which takes framedBytes() bytes. Returns the end position. */
@@ -74,13 +89,14 @@ export function writeAppend(into: Buffer, append: FramedAppend, target: { ordina
   writeU64(into, target.ordinal, start + 8);
   let at = writeName(into, append.shard, start + FIXED_BYTES);
   at = append.producer ? encodeProducer(into, append.producer, at) : into.writeUInt16BE(0, at);
-  const { recordCount, ifEnd } = append;
-  assert(recordCount < HAS_IF_END, 'the record count leaves its highest bit free');
-  at = into.writeUInt32BE(ifEnd === undefined ? recordCount : HAS_IF_END + recordCount, at);
+  const { recordCount, ifEnd, hints } = append;
+  assert(recordCount < HAS_HINTS, 'the record count leaves the flag bits free');
+  at = into.writeUInt32BE((ifEnd === undefined ? 0 : HAS_IF_END) + (hints ? HAS_HINTS : 0) + recordCount, at);
   if (ifEnd !== undefined) {
     writeU64(into, ifEnd, at);
     at += 8;
   }
+  if (hints) at = writeHints(into, hints, at);
   let delta = 0;
   for (const { records } of append.appends) {
     at = encodeRecords(into, records, { at, delta });
@@ -96,6 +112,34 @@ function writeName(into: Buffer, text: string, at: number): number {
   const bytes = into.write(text, at + 2, 'utf8');
   into.writeUInt16BE(bytes, at);
   return at + 2 + bytes;
+}
+
+function writeHints(into: Buffer, hints: readonly RangeHint[], start: number): number {
+  let at = into.writeUInt32BE(hints.length, start);
+  for (const { listener, version, from, to, needed } of hints) {
+    at = writeU64(into, listener, at);
+    at = writeU64(into, version, at);
+    at = into.writeUInt32BE(from, at);
+    at = into.writeUInt32BE(to - from, at);
+    at = into.writeUInt32BE(needed.length, at);
+    for (const index of needed) at = into.writeUInt32BE(index, at);
+  }
+  return at;
+}
+
+function readHints(reader: ByteReader, recordCount: number): RangeHint[] {
+  const hints: RangeHint[] = [];
+  for (let left = reader.u32(); left > 0; left--) {
+    const listener = reader.u64();
+    const version = reader.u64();
+    const from = reader.u32();
+    const to = from + reader.u32();
+    if (to > recordCount) throw new RangeError('a feed hint extends beyond its append');
+    const needed: number[] = [];
+    for (let count = reader.u32(); count > 0; count--) needed.push(reader.u32());
+    hints.push({ listener, version, from, to, needed });
+  }
+  return hints;
 }
 
 /** Yields the appends of a frame in order. Throws RangeError on malformed input. */
@@ -122,7 +166,8 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
       : fromEncodedProducer({ id: reader.raw(idBytes).toString(), epoch: reader.u32(), sequence: reader.u64() });
   const counted = reader.u32();
   const ifEnd = counted >= HAS_IF_END ? reader.u64() : undefined;
-  const count = counted % HAS_IF_END;
+  const count = counted % HAS_HINTS;
+  const hints = counted & HAS_HINTS ? readHints(reader, count) : undefined;
   const found = new RecordReader(frame, start + reader.position, end);
   const records: AppendRecord[] = [];
   for (let i = 0; i < count; i++) {
@@ -130,7 +175,7 @@ function readAppend(frame: Buffer, start: number, end: number): ReceivedAppend {
     records.push(key === undefined ? { tags, payload } : { key, tags, payload });
   }
   if (!found.done) throw new RangeError('an append is longer than its records');
-  return { ordinal, shard, producer, ifEnd, records, bytes: end - start };
+  return { ordinal, shard, producer, ifEnd, hints, records, bytes: end - start };
 }
 
 /** Encodes outcomes into one frame, after `header` reserved bytes. */

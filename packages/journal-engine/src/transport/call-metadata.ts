@@ -14,6 +14,7 @@ const KEYS = {
   epoch: 'robustmq-claimed-epoch',
   writer: 'robustmq-claimed-writer',
   takesIfEnd: 'robustmq-takes-if-end',
+  takesFeedHints: 'robustmq-takes-feed-hints',
 } as const;
 
 export interface CallIdentity {
@@ -74,17 +75,22 @@ export function claimOf(metadata: Metadata): Claim | undefined {
 }
 
 /**
- * Returns the capabilities that a node announces when an Append stream opens. Earlier versions announce no capabilities
- * and cannot parse `ifEnd`.
+ * Returns the capabilities that a node announces when an Append stream opens. A node cannot parse the fields that it
+ * does not announce.
  */
 export function appendCapabilities(): Metadata {
   const metadata = new Metadata();
   metadata.set(KEYS.takesIfEnd, 'yes');
+  metadata.set(KEYS.takesFeedHints, 'yes');
   return metadata;
 }
 
 export function takesIfEnd(capabilities: Metadata): boolean {
   return capabilities.get(KEYS.takesIfEnd).length > 0;
+}
+
+export function takesFeedHints(capabilities: Metadata): boolean {
+  return capabilities.get(KEYS.takesFeedHints).length > 0;
 }
 
 /** Returns the reason to reject a call, if any. The server has already checked the cluster secret. */

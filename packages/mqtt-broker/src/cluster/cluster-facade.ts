@@ -130,6 +130,8 @@ export class ClusterFacade {
   readonly #identity: BrokerClusterOptions & { readonly node: number };
   readonly #deps: ClusterFacadeDeps;
   readonly #table = new PeerRoutingTable();
+  /** The version of each peer's filters that subscribedPeers() reflects. */
+  readonly filterVersions: ReadonlyMap<PeerConnection, number> = this.#table.versions;
   /** Peers whose initial filter snapshot is complete. */
   readonly #known = new Set<PeerConnection>();
   /** Epochs of the broker instances whose filters were received. */
@@ -405,11 +407,11 @@ export class ClusterFacade {
     if (isReading(topicName)) return undefined;
     const found = this.#table.match(topicName);
     const isCoordinator = isShared || found?.isShared ? this.peerOf(this.firstListed) : undefined;
-    const { live, any } = found ?? { live: NO_PEERS, any: NO_PEERS };
+    const { live, any, kept } = found ?? { live: NO_PEERS, any: NO_PEERS, kept: NO_PEERS };
     if (isCoordinator !== undefined && !any.includes(isCoordinator))
-      return { live, any: [...any, isCoordinator], isStored: true, isShared: true };
+      return { live, any: [...any, isCoordinator], kept, isStored: true, isShared: true };
     if (found?.isStored || !this.announcer.matchesMigrated(topicName)) return found;
-    return { live, any, isStored: true, isShared: false };
+    return { live, any, kept, isStored: true, isShared: false };
   }
 
   /** The epoch of the oldest listed broker. That broker is the share group coordinator until it stops. */
@@ -572,6 +574,7 @@ export class ClusterFacade {
     const update = decodeFilterChange(content);
     if (update.change === 'known') {
       this.#known.add(from);
+      if (update.version !== undefined) this.#table.versions.set(from, update.version);
       this.#announcedEpochs.add(from.epoch);
       this.#checkMissingFilters();
       this.#notifyChange();

@@ -14,10 +14,10 @@ import type { PeerConnection } from './peer-connection.js';
 import { SILENCE_MS } from './peer-connection-pool.js';
 import { FILTER_KINDS, type FilterKind } from './peer-routing-table.js';
 
-/** `known` marks the end of the initial filter snapshot sent to a new peer. */
+/** `known` marks the end of the initial filter snapshot sent to a new peer. Earlier releases send no version. */
 export type FilterChange =
   | { readonly change: 'add' | 'remove'; readonly kind: FilterKind; readonly filter: string }
-  | { readonly change: 'known' };
+  | { readonly change: 'known'; readonly version?: number | undefined };
 
 /** Whether all peers have received a session's filters from its new broker. */
 export type MigrationKnowledge = 'know' | 'may not know';
@@ -49,6 +49,8 @@ export class FilterAnnouncer {
 
   /** Number of announcements in flight. */
   announcing = 0;
+  /** Counts the announcements of `kept` filters. Each peer starts from the snapshot's value, and counts along. */
+  version = 0;
 
   constructor(peers: () => Iterable<PeerConnection>) {
     this.#peers = peers;
@@ -62,6 +64,7 @@ export class FilterAnnouncer {
     this.#counts[kind].set(filter, count + 1);
     const pending = this.#announcing[kind];
     if (count > 0) return pending.get(filter) ?? KNOWN_BY_ALL;
+    if (kind === 'kept') this.version++;
     const told = [...this.#peers()].map(
       (peer) =>
         new Promise<void>((resolve) =>
@@ -142,17 +145,17 @@ export class FilterAnnouncer {
     for (const kind of FILTER_KINDS)
       for (const filter of this.#counts[kind].keys())
         peer.send(FrameType.filter, encodeFilterChange({ change: 'add', kind, filter }));
-    peer.send(FrameType.filter, encodeFilterChange({ change: 'known' }));
+    peer.send(FrameType.filter, encodeFilterChange({ change: 'known', version: this.version }));
   }
 }
 
 const CHANGES: readonly (FilterChange['change'] | undefined)[] = [undefined, 'add', 'remove', 'known'];
 const KINDS: readonly (FilterKind | undefined)[] = [undefined, ...FILTER_KINDS];
 
-/** Encodes a filter change as u8 change, u8 kind, filter text. */
+/** Encodes a filter change as u8 change, u8 kind, filter text. `known` has the decimal version as its text. */
 export function encodeFilterChange(news: FilterChange): Buffer {
   const change = CHANGES.indexOf(news.change);
-  if (news.change === 'known') return Buffer.from([change, 0]);
+  if (news.change === 'known') return Buffer.from([change, 0, ...Buffer.from(`${news.version ?? ''}`)]);
   return Buffer.concat([Buffer.from([change, KINDS.indexOf(news.kind)]), Buffer.from(news.filter)]);
 }
 
@@ -160,7 +163,8 @@ export function encodeFilterChange(news: FilterChange): Buffer {
 export function decodeFilterChange(content: Buffer): FilterChange {
   const change = CHANGES[content[0] ?? 0];
   const kind = KINDS[content[1] ?? 0];
-  if (change === 'known') return { change };
+  if (change === 'known')
+    return { change, version: content.length > 2 ? Number(content.toString('latin1', 2)) : undefined };
   if (change === undefined || kind === undefined)
     throw new MqttError('PROTOCOL_ERROR', 'a peer sent an unknown filter change');
   return { change, kind, filter: content.toString('utf8', 2) };

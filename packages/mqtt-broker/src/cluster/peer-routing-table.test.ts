@@ -24,13 +24,19 @@ it('tracks which peers subscribe to a topic, and removes peers that have left', 
   table.add(one, 'live', 'a/+');
   table.add(one, 'kept', 'a/b');
   table.add(other, 'kept', 'a/#');
-  expect(table.match('a/b')).toEqual({ live: [one], any: [one, other], isStored: true, isShared: false });
+  expect(table.match('a/b')).toMatchObject({
+    live: [one],
+    any: [one, other],
+    kept: [one, other],
+    isStored: true,
+    isShared: false,
+  });
   expect(table.match('b')).toBeUndefined();
   table.endLive(one);
-  expect(table.match('a/c')).toEqual({ live: [], any: [other], isStored: true, isShared: false });
+  expect(table.match('a/c')).toMatchObject({ live: [], any: [other], isStored: true, isShared: false });
   table.remove(one, 'kept', 'a/b');
   table.add(one, 'shared', 's');
-  expect(table.match('s')).toEqual({ live: [], any: [], isStored: true, isShared: true });
+  expect(table.match('s')).toMatchObject({ live: [], any: [], isStored: true, isShared: true });
   table.remove(one, 'shared', 's');
   await table.dismiss(other, slowClock());
   await table.dismiss(one, slowClock());
@@ -66,8 +72,8 @@ it('removes a peer in time slices, and keeps concurrent updates from other peers
   table.add(other, 'shared', '9/+');
   await dismissed;
   table.admit(last); // reuses the freed slot
-  expect(table.match('a/0')).toEqual({ live: [next], any: [next], isStored: false, isShared: false });
-  expect(table.match('9/x')).toEqual({ live: [next], any: [next], isStored: true, isShared: true });
+  expect(table.match('a/0')).toMatchObject({ live: [next], any: [next], isStored: false, isShared: false });
+  expect(table.match('9/x')).toMatchObject({ live: [next], any: [next], isStored: true, isShared: true });
   for (const filter of filters) table.remove(next, 'live', filter);
   expect(table.size).toBe(1);
 });

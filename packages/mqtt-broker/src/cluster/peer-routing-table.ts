@@ -27,6 +27,8 @@ export interface SubscribedPeers {
   readonly live: readonly PeerConnection[];
   /** Peers to which QoS 0 messages are forwarded. */
   readonly any: readonly PeerConnection[];
+  /** Peers whose persistent sessions read the topic from the log. */
+  readonly kept: readonly PeerConnection[];
   /** Whether a session reads the topic from the log. */
   readonly isStored: boolean;
   /** Whether a share group with remote members subscribes to the topic. */
@@ -42,6 +44,8 @@ export class PeerRoutingTable {
   readonly #slots: (PeerConnection | undefined)[] = [];
   /** Mask that excludes the brokers that have left the list. */
   #listed = ALL;
+  /** The `FilterAnnouncer.version` that this table reflects, for each listed peer that has sent one. */
+  readonly versions = new Map<PeerConnection, number>();
 
   /** Number of filters with remote subscribers. */
   get size(): number {
@@ -59,6 +63,8 @@ export class PeerRoutingTable {
     const wanted = this.#filters.get(filter) ?? { live: 0n, kept: 0n, shared: 0n };
     wanted[kind] |= bit;
     this.#filters.set(filter, wanted);
+    const version = kind === 'kept' ? this.versions.get(peer) : undefined;
+    if (version !== undefined) this.versions.set(peer, version + 1);
   }
 
   remove(peer: PeerConnection, kind: FilterKind, filter: string): void {
@@ -74,6 +80,7 @@ export class PeerRoutingTable {
    */
   endLive(peer: PeerConnection): void {
     this.#listed &= ~this.#bitOf(peer);
+    this.versions.delete(peer);
   }
 
   /**
@@ -110,7 +117,14 @@ export class PeerRoutingTable {
     live &= this.#listed;
     if ((live | kept | shared) === 0n) return undefined;
     const isShared = shared !== 0n;
-    return { live: this.#peersOf(live), any: this.#peersOf(live | kept), isStored: kept !== 0n || isShared, isShared };
+    const any = this.#peersOf(live | kept);
+    return {
+      live: this.#peersOf(live),
+      any,
+      kept: live === 0n ? any : this.#peersOf(kept),
+      isStored: kept !== 0n || isShared,
+      isShared,
+    };
   }
 
   #deleteUnwanted(filter: string, { live, kept, shared }: Wanted): void {

@@ -264,6 +264,12 @@ export async function createEngine(options: ResolvedEngineOptions, deps: CreateE
     reader,
     dispatched,
     liveTopics,
+    filterVersions: cluster.filterVersions,
+    feedFilterOf: (shard) => {
+      // The announced filters cover neither the readers of a stream nor the remote members of share groups.
+      const needsAll = !shards.trimmed.has(shard) || (index.sharedSize > 0 && shares.isCoordinator === 'here');
+      return needsAll ? undefined : { listener: cluster.epoch, version: cluster.announcer.version };
+    },
     onDispatched: (message, at) => {
       if (at.shard < shards.spread) return; // not a stream shard
       replays.onStored(message, at);

@@ -104,10 +104,10 @@ export class CachedPageReader {
     return first?.offset === offset ? first.message : undefined;
   }
 
-  /** Decodes a page that storage has sent unasked, and caches it for the sessions that are slightly behind. */
-  accept(shard: number, { from, records, next }: AppendedPage): MessagePage {
+  /** Decodes a page that storage has sent unasked. A complete page is cached for the sessions that are slightly behind. */
+  accept(shard: number, { from, records, next, filter }: AppendedPage): MessagePage {
     const page = { messages: this.#decode(at(this.#shards, shard), records), next };
-    this.#cache[shard] = { shard, from, page };
+    if (filter === undefined) this.#cache[shard] = { shard, from, page };
     return page;
   }
 

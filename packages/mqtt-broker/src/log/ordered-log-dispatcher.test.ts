@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { systemClock } from '@robustmq/stdx/clock';
-import type { AppendedPage } from '@robustmq/storage-adapter';
+import { type AppendedPage, parseOffset } from '@robustmq/storage-adapter';
 import type { CachedPageReader } from './cached-page-reader.js';
 import { DispatchedOffsets } from './dispatched-offsets.js';
 import type { MessagePage, MessageRange } from './message-page.js';
@@ -15,6 +15,7 @@ describe('A log with several writers', () => {
     const follower = new OrderedLogDispatcher({
       reader: messages as unknown as CachedPageReader, // only what a single-shard reader calls
       dispatched,
+      feedFilterOf: () => undefined,
       onRead: (_, { offset }) => got.push(offset) > 0,
     });
     follower.onGrown({ shard: 0, offset: 9 });
@@ -42,17 +43,19 @@ describe('Pages that storage sends unasked', () => {
     const reads: string[] = [];
     const reader = {
       clock: systemClock,
-      accept: (_: number, { from, next }: AppendedPage) => messagesOf(from, next),
+      accept: (_: number, { from, next, filter }: AppendedPage) => messagesOf(filter ? next : from, next),
       read: async (_: number, { from, maxRecords }: MessageRange) => {
         reads.push(`${from}-${from + maxRecords}`);
         return messagesOf(from, from + maxRecords);
       },
     };
     const got: number[] = [];
+    const filter = { listener: 7, version: 1 };
     const awaited = new Set<number>();
     const follower = new OrderedLogDispatcher({
       reader: reader as unknown as CachedPageReader, // only what a single-shard reader calls
       dispatched: new DispatchedOffsets([0]),
+      feedFilterOf: () => filter,
       onRead: (_, { offset }) => got.push(offset) > 0 && awaited.has(offset),
     });
     const send = (from: number, next: number, payload = Buffer.alloc(1)) => {
@@ -63,7 +66,9 @@ describe('Pages that storage sends unasked', () => {
       expect(follower.onStored({ shard: 0, offset })).toBe('now');
       got.push(offset);
     };
-    return { follower, reads, got, awaited, send, store };
+    const skip = (from: number, next: number) =>
+      follower.onPage(0, { from: parseOffset(from), next: parseOffset(next), records: [], filter: { ...filter } });
+    return { follower, filter, skip, reads, got, awaited, send, store };
   }
 
   it('are dispatched once and in order among local messages, without a read', async () => {
@@ -77,6 +82,18 @@ describe('Pages that storage sends unasked', () => {
     await settle();
     send(0, 2);
     expect({ got, reads }).toEqual({ got: range(0, 7), reads: [] });
+  });
+
+  it('may omit records, unless the broker has added a filter before their dispatch', async () => {
+    const { follower, filter, skip, reads, got, send, store } = setUp();
+    skip(0, 2);
+    skip(3, 5);
+    filter.version++;
+    store(2);
+    await settle();
+    expect({ got, reads, id: follower.filterIdOf(0) }).toEqual({ got: [2, 3, 4], reads: ['3-5'], id: undefined });
+    for (const offset of range(5, 13)) send(offset, offset + 1);
+    expect(follower.filterIdOf(0)).toBe(7);
   });
 
   it('wait until the gap before them has been read', async () => {

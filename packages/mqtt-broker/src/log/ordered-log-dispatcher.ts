@@ -3,10 +3,14 @@
 // If all earlier messages have been dispatched, a local message is dispatched as soon as it is stored, without a read.
 // The messages of peers normally arrive in pages that storage sends with the log end. A page is dispatched when it is
 // next in order. What no page has is read from the shard, once for all sessions of this broker.
+//
+// A filtered page omits the messages that matched none of this broker's filters, as the publishing broker knew them. If
+// this broker has added a filter since, the page's range is read instead. Filtering therefore never changes what a
+// session receives.
 
 import { assert } from '@robustmq/stdx/assert';
 import { MiB } from '@robustmq/stdx/byte-size';
-import type { AppendedPage, PageDemand } from '@robustmq/storage-adapter';
+import type { AppendedPage, FeedFilter, PageDemand } from '@robustmq/storage-adapter';
 import { expiryNow, type OutgoingMessage } from '../protocol/outgoing-message.js';
 import type { CachedPageReader } from './cached-page-reader.js';
 import type { DispatchedOffsets } from './dispatched-offsets.js';
@@ -20,12 +24,16 @@ const WAITING_BYTES_MAX = 4 * MiB;
 const RECORD_BYTES = 200;
 /** After this many pages without a message that anyone awaits, storage may batch the pages of the shard. */
 const UNAWAITED_PAGES_MAX = 32;
+/** After an outdated page, this many complete pages are requested, because new filters tend to come in bursts. */
+const UNFILTERED_PAGES = 8;
 
 export interface OrderedLogDispatcherDeps {
   readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
   /** Receives the next message of a shard. Returns whether a connected client or a stream consumer may await it. */
   readonly onRead: (message: OutgoingMessage, at: StoredAt, nowMs: number) => boolean;
+  /** Returns the current version of this broker's filters, or undefined if it needs all messages of the shard. */
+  readonly feedFilterOf: (shard: number) => FeedFilter | undefined;
 }
 
 /** Decides for each stored record whether it is dispatched immediately or after earlier records. */
@@ -82,6 +90,11 @@ export class OrderedLogDispatcher {
     return (this.#reading.get(shard)?.unawaitedPages ?? 0) < UNAWAITED_PAGES_MAX ? 'immediate' : 'batched';
   }
 
+  /** Returns this broker's number in feed hints, or undefined while it wants complete pages. */
+  filterIdOf(shard: number): number | undefined {
+    return (this.#reading.get(shard)?.unfilteredPages ?? 0) > 0 ? undefined : this.#deps.feedFilterOf(shard)?.listener;
+  }
+
   close(): void {
     for (const reading of this.#reading.values()) reading.close();
   }
@@ -107,6 +120,8 @@ class ShardConsumer implements LogConsumer {
   #to = 0;
   /** The number of pages since the last awaited message. */
   unawaitedPages = 0;
+  /** The number of pages until filtering resumes. */
+  unfilteredPages = 0;
 
   constructor(shard: number, deps: OrderedLogDispatcherDeps, waiting: { bytes: number }) {
     this.#waiting = waiting;
@@ -152,8 +167,14 @@ class ShardConsumer implements LogConsumer {
   }
 
   #dispatch(page: AppendedPage): void {
-    const { reader } = this.#deps;
+    const { reader, feedFilterOf } = this.#deps;
     const shard = this.#shard;
+    if (page.filter !== undefined && page.filter.version !== feedFilterOf(shard)?.version) {
+      this.unfilteredPages = UNFILTERED_PAGES;
+      this.readTo(page.next);
+      return;
+    }
+    if (this.unfilteredPages > 0) this.unfilteredPages--;
     this.unawaitedPages++;
     for (const { offset, message } of reader.accept(shard, page).messages)
       this.offer(message, { shard, offset }, expiryNow(reader.clock, message));

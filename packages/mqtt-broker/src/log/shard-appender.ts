@@ -85,6 +85,8 @@ export interface ShardAppenderHandler<P> {
   onFailed(publication: P, error: unknown, shard: number): void;
   /** Called every 30 seconds while the publication depends on an append whose outcome is unknown. It stays pending. */
   onOverdue?(publication: P): void;
+  /** Called when the records are sent to storage. */
+  feedHintsOf?(publications: readonly P[]): AppendOptions['feedHints'];
 }
 
 export interface ShardAppenderDeps<P> {
@@ -124,7 +126,7 @@ export class ShardAppender<P> {
   readonly #successorOf: SearchedStorage['successorOf'];
   readonly #follower: ShardAppenderDeps<P>['follower'];
   readonly #failAfterRefused: ShardAppenderDeps<P>['failAfterRefused'];
-  readonly #options: AppendOptions;
+  readonly #priority: AppendOptions['priority'];
   readonly #shards: AppenderShard<P>[] = [];
   readonly #newBacklog: () => Backlog;
   #dirty: AppenderShard<P>[] = [];
@@ -143,7 +145,7 @@ export class ShardAppender<P> {
     this.#successorOf = deps.successorOf;
     this.#follower = deps.follower;
     this.#failAfterRefused = deps.failAfterRefused;
-    this.#options = deps.priority === undefined ? {} : { priority: deps.priority };
+    this.#priority = deps.priority;
     this.#newBacklog = deps.newBacklog ?? (() => new Backlog(backlogKinds(deps.clock).storage, NO_LIMITS));
     for (const shard of shards) this.addShard(shard);
   }
@@ -314,7 +316,11 @@ export class ShardAppender<P> {
   #send(target: AppenderShard<P>, batch: Batch<P>): void {
     const { producer } = batch;
     batch.sentMs = this.#clock.now();
-    this.#storage.append(target.id, batch.records, producer === undefined ? this.#options : { producer }).then(
+    const options =
+      producer === undefined
+        ? { priority: this.#priority, feedHints: this.#handler.feedHintsOf?.(batch.publications) }
+        : { producer };
+    this.#storage.append(target.id, batch.records, options).then(
       (result) => {
         // Storage may confirm a duplicate append while earlier appends are still in flight.
         if (target.inFlight[0] === batch) this.#stored(target, batch, result);

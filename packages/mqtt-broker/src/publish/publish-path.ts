@@ -21,8 +21,8 @@ import { at } from '@robustmq/stdx/at';
 import type { Clock } from '@robustmq/stdx/clock';
 import { errorMessage } from '@robustmq/stdx/coded-error';
 import type { Logger } from '@robustmq/stdx/logger';
-import { type ShardStorage, StorageError } from '@robustmq/storage-adapter';
-import type { PeerMessageOrigin } from '../cluster/cluster-facade.js';
+import { type FeedHint, type ShardStorage, StorageError } from '@robustmq/storage-adapter';
+import type { ClusterFacade, PeerMessageOrigin } from '../cluster/cluster-facade.js';
 import { forwardToPeers, sendPayloadAhead } from '../cluster/forward-to-peers.js';
 import type { FrameOutcome } from '../cluster/frame-resend-buffer.js';
 import { idOfPosition, MessageDeduplicator } from '../cluster/message-deduplicator.js';
@@ -42,7 +42,7 @@ import { FENCE_RECORD } from '../log/fence-record.js';
 import type { MessageProducer as Producer } from '../log/find-earlier-attempt.js';
 import type { StoredAt } from '../log/message-position.js';
 import type { MessageShards } from '../log/message-shards.js';
-import { OrderedLogDispatcher } from '../log/ordered-log-dispatcher.js';
+import { OrderedLogDispatcher, type OrderedLogDispatcherDeps } from '../log/ordered-log-dispatcher.js';
 import { ShardAppender, type ShardAppenderHandler } from '../log/shard-appender.js';
 import { encodeStoredMessage, StoredMessage } from '../log/stored-message.js';
 import type { ReplacedBrokerCheck } from '../metadata/replaced-broker-check.js';
@@ -56,6 +56,7 @@ import type { SessionMatch } from '../session/subscription-index-types.js';
 import { AckLatency } from './ack-latency.js';
 import { describeReceivers, reportReceivers } from './dispatch-dry-run.js';
 import type { Audience, Dispatcher } from './dispatcher.js';
+import { feedHintsFor } from './feed-hints.js';
 import { PendingPublish } from './pending-publish.js';
 import { PublishAckTracker } from './publish-ack-tracker.js';
 import { birthCertificateOf } from './sparkplug-birth-certificate.js';
@@ -73,6 +74,8 @@ export interface PublishPathDeps {
   readonly shards: Pick<MessageShards, 'ids' | 'ends' | 'storages'>;
   readonly reader: CachedPageReader;
   readonly dispatched: DispatchedOffsets;
+  readonly filterVersions: ClusterFacade['filterVersions'];
+  readonly feedFilterOf: OrderedLogDispatcherDeps['feedFilterOf'];
   /** Topics under live observation. */
   readonly liveTopics: LiveTopicCounters;
   /** Called after a stored message was dispatched. */
@@ -133,6 +136,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.#follower = new OrderedLogDispatcher({
       reader,
       dispatched,
+      feedFilterOf: deps.feedFilterOf,
       onRead: (message, place, nowMs) => this.#onRead(message, place, nowMs),
     });
     this.log = new ShardAppender(
@@ -383,6 +387,13 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
     this.log.enqueueAfterPending(shard, publication, publication.message.heldBytes);
   }
 
+  feedHintsOf(publications: readonly PendingPublish[]): FeedHint[] | undefined {
+    const { filterVersions } = this.#deps;
+    if (filterVersions.size === 0) return undefined;
+    const readers = publications.map((publication) => this.#subscribedPeers(publication)?.kept);
+    return feedHintsFor(readers, filterVersions);
+  }
+
   // Called by the appender when a message is stored.
 
   onStored(publication: PendingPublish, shard: number, offset: number, dispatch: 'now' | 'later'): void {
@@ -529,7 +540,7 @@ export class PublishPath implements ShardAppenderHandler<PendingPublish> {
   }
 
   /** Receives the pages of new records that storage sends unasked. */
-  get pages(): Pick<OrderedLogDispatcher, 'onPage' | 'demandOf'> {
+  get pages(): Pick<OrderedLogDispatcher, 'onPage' | 'demandOf' | 'filterIdOf'> {
     return this.#follower;
   }
 

@@ -48,6 +48,7 @@ export class PeerAppendFollower {
         },
         onPage: (page) => publishPath.pages.onPage(shard, page),
         demand: () => publishPath.pages.demandOf(shard),
+        filterId: () => publishPath.pages.filterIdOf(shard),
       }),
     );
   }

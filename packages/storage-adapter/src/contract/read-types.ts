@@ -1,3 +1,4 @@
+import type { FeedFilter } from './feed-hint.js';
 import type { Offset, StoredRecord } from './record.js';
 
 /** The range of a read. A caller may omit any field; a driver receives all. */
@@ -24,11 +25,13 @@ export interface ReadResult {
 /** Called with the new log end when records become readable. Must not throw or block. */
 export type EndListener = (end: Offset) => void;
 
-/** All records of a shard from `from` to `next`, exclusive. */
+/** The records of a shard from `from` to `next`, exclusive. Without a `filter`, it has all of them. */
 export interface AppendedPage {
   readonly from: Offset;
   readonly records: readonly StoredRecord[];
   readonly next: Offset;
+  /** Set if feed hints omitted records. It has the lowest version of those hints. */
+  readonly filter?: FeedFilter | undefined;
 }
 
 /**
@@ -44,4 +47,6 @@ export interface AppendListener {
   onPage(page: AppendedPage): void;
   /** Called after each notification. A change takes effect with a delay. */
   demand(): PageDemand;
+  /** Returns the number by which feed hints name this listener, or undefined for complete pages. Called like demand(). */
+  filterId?(): number | undefined;
 }

@@ -32,6 +32,7 @@ import {
 } from './argument-validation.js';
 import type { Capabilities } from './capabilities.js';
 import { StorageError } from './errors.js';
+import { type FeedHint, parseFeedHints } from './feed-hint.js';
 import type { AppendListener, EndListener, ReadOptions, ReadResult } from './read-types.js';
 import type { AppendRecord, Offset, Producer, ShardId, StoredRecord } from './record.js';
 import { parseConfig, type ShardConfig } from './shard-config.js';
@@ -68,6 +69,8 @@ export interface AppendOptions<Position extends number = Offset> {
    * memory. Default: none.
    */
   readonly priority?: 'reclaim' | undefined;
+  /** The records that listeners of watch() need. Default: each listener needs all. */
+  readonly feedHints?: readonly FeedHint[] | undefined;
 }
 
 export interface AppendResult {
@@ -255,10 +258,11 @@ export abstract class ShardStorage implements AsyncDisposable {
   }
 
   #parseAppendOptions(options: AppendOptions<number>, records: number): AppendOptions {
-    const { producer, ifEnd, priority } = check.object('options', options);
-    const parsed: { producer?: Producer; ifEnd?: Offset; priority?: 'reclaim' } = {};
+    const { producer, ifEnd, priority, feedHints } = check.object('options', options);
+    const parsed: { -readonly [Name in keyof AppendOptions]: AppendOptions[Name] } = {};
     if (producer !== undefined) parsed.producer = parseProducer(producer, records);
-    if (priority !== undefined) parsed.priority = check.oneOf('priority', priority, ['reclaim']);
+    if (priority !== undefined) parsed.priority = check.oneOf('priority', priority, ['reclaim'] as const);
+    if (feedHints !== undefined) parsed.feedHints = parseFeedHints(feedHints, records);
     if (ifEnd === undefined) return parsed;
     parsed.ifEnd = parseOffsetArgument('ifEnd', ifEnd);
     const { manyWriters, conditionalAppend } = this.capabilities;

@@ -56,6 +56,8 @@ export class SharedStorage {
   refusesAppends: 'DISK_FULL' | 'OVERLOADED' | undefined;
   /** Whether watch() sends pages. They may be omitted, overlap, overtake each other or arrive long after a read. */
   sendsPages = false;
+  /** The feed hints of each append, by shard and offset range. */
+  readonly hints = new Map<string, AppendOptions['feedHints']>();
 
   constructor(deps: FarServiceDeps, origin: SimHost) {
     this.#deps = deps;
@@ -175,7 +177,9 @@ class FarStorage extends ShardStorage {
         const refusal = this.#shared.refusesAppends;
         if (refusal !== undefined) throw new StorageError(refusal, 'there is no room for now');
         if (run.state === 'broken') throw new StorageError('UNAVAILABLE', 'the append before it was refused');
-        return await this.#records.append(shard, records, options);
+        const result = await this.#records.append(shard, records, options);
+        this.#shared.hints.set(`${shard} ${result.firstOffset} ${result.lastOffset + 1}`, options.feedHints);
+        return result;
       });
       this.#appended = appended.catch(onFailed);
       return appended;
@@ -235,8 +239,11 @@ class FarStorage extends ShardStorage {
       const from = (this.#prng.chance(OVERLAP_CHANCE) ? start - 1 : start) as Offset; // `start` is an end after a record
       void this.#records.read(shard, { from, maxRecords: end - from, maxBytes: Number.POSITIVE_INFINITY }).then(
         async (page) => {
+          const id = listener.filterId?.();
           await this.#calls.told();
-          if (next !== undefined) listener.onPage({ from, records: page.records, next: page.next });
+          const filter = this.#shared.hints.get(`${shard} ${from} ${page.next}`)?.find((hint) => hint.listener === id);
+          const records = page.records.filter(({ offset }) => filter?.needed.includes(offset - from) ?? true);
+          if (next !== undefined) listener.onPage({ from, records, next: page.next, filter });
         },
         () => {}, // trimmed
       );

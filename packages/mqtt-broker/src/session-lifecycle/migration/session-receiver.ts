@@ -73,7 +73,11 @@ export class SessionReceiver {
   ): Promise<{ readonly session: Session; readonly announced: Promise<void> }> {
     const { dispatched, lifecycle, lowWatermarks, writeTimeout } = this.#deps;
     const { ends: endsThere, received } = moved;
-    await this.#deps.catchUp.to(endsThere);
+    // No announced filter covers the messages from before a downgrade to QoS 0, so the session must read them itself.
+    const downgrades = moved.subscriptions.flatMap(({ earlier }) => earlier ?? []);
+    await this.#deps.catchUp.to(
+      endsThere.map((end, shard) => downgrades.reduce((most, { until }) => Math.max(most, until.get(shard) ?? 0), end)),
+    );
     const positions = dispatched.ends();
     assert(
       endsThere.every((end, shard) => (positions[shard] ?? 0) >= end),

@@ -218,6 +218,8 @@ export interface TailDemand {
   demand: string;
   /** The client's producer id. The records that it appends are omitted. */
   producer: string;
+  /** The number by which the feed hints of appends name this client. If it is set, pages may be filtered. */
+  listener?: number | undefined;
 }
 
 export interface TailCredit {
@@ -249,6 +251,14 @@ export interface TailRecords {
   end: number;
   /** The page has all records from this offset to `next`. Set only in response to a TailDemand. */
   from: number;
+  /** Set if feed hints omitted some of those records. */
+  filter?: TailFilter | undefined;
+}
+
+export interface TailFilter {
+  listener: number;
+  /** The lowest version of the hints that were applied. */
+  version: number;
 }
 
 /** Ends a subscription with an error. */
@@ -1907,7 +1917,7 @@ export const TailSubscribe: MessageFns<TailSubscribe> = {
 };
 
 function createBaseTailDemand(): TailDemand {
-  return { subscription: 0, demand: "", producer: "" };
+  return { subscription: 0, demand: "", producer: "", listener: undefined };
 }
 
 export const TailDemand: MessageFns<TailDemand> = {
@@ -1920,6 +1930,9 @@ export const TailDemand: MessageFns<TailDemand> = {
     }
     if (message.producer !== "") {
       writer.uint32(26).string(message.producer);
+    }
+    if (message.listener !== undefined) {
+      writer.uint32(32).uint64(message.listener);
     }
     return writer;
   },
@@ -1959,6 +1972,14 @@ export const TailDemand: MessageFns<TailDemand> = {
             }
 
             message.producer = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.listener = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2203,7 +2224,7 @@ export const TailEnd: MessageFns<TailEnd> = {
 };
 
 function createBaseTailRecords(): TailRecords {
-  return { subscription: 0, page: Buffer.alloc(0), next: 0, end: 0, from: 0 };
+  return { subscription: 0, page: Buffer.alloc(0), next: 0, end: 0, from: 0, filter: undefined };
 }
 
 export const TailRecords: MessageFns<TailRecords> = {
@@ -2222,6 +2243,9 @@ export const TailRecords: MessageFns<TailRecords> = {
     }
     if (message.from !== 0) {
       writer.uint32(40).uint64(message.from);
+    }
+    if (message.filter !== undefined) {
+      TailFilter.encode(message.filter, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -2277,6 +2301,71 @@ export const TailRecords: MessageFns<TailRecords> = {
             }
 
             message.from = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.filter = TailFilter.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTailFilter(): TailFilter {
+  return { listener: 0, version: 0 };
+}
+
+export const TailFilter: MessageFns<TailFilter> = {
+  encode(message: TailFilter, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.listener !== 0) {
+      writer.uint32(8).uint64(message.listener);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).uint64(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TailFilter {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTailFilter();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.listener = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
             continue;
           }
         }
