@@ -352,8 +352,11 @@ export class GroupOffsets {
   async #put(parts: readonly CommitPart[]): Promise<void> {
     const generations = this.#generations;
     let open = parts;
+    // The reads would be half of the transaction, and a cached generation is rarely stale.
+    let reads = open.some(({ commit }) => commit.generation > generations.newestOf(commit.group));
     const onConflict = (results: readonly OperationResult[]) => {
-      for (const [at, { commit }] of open.entries()) generations.applyResult(commit.group, results[at]);
+      if (reads) for (const [at, { commit }] of open.entries()) generations.applyResult(commit.group, results[at]);
+      reads = true;
     };
     const revision = await this.#change(() => {
       open = open.filter(({ commit }) => this.#isLatest(commit));
@@ -361,7 +364,7 @@ export class GroupOffsets {
       return {
         when: open.map(({ commit }) => generations.isUnchanged(commit.group)),
         then: [...open.flatMap(({ puts }) => puts), ...raised.map(({ commit }) => raise(commit))],
-        look: open.map(({ commit }) => generations.readOperation(commit.group)),
+        look: reads ? open.map(({ commit }) => generations.readOperation(commit.group)) : [],
       };
     }, onConflict);
     for (const { commit } of open)
